@@ -1,29 +1,54 @@
 """Who a request is from: by password, token or certificate."""
 
 import asyncio
+import threading
 from base64 import b64encode
 from contextlib import ExitStack
+from types import SimpleNamespace
+from typing import cast
 
 import pytest
+from argon2 import PasswordHasher
 
 from kvorum.errors import Overloaded, Unauthenticated
-from kvorum.mvcc.commands import AddToken, AddUser, DeleteUser, SetPassword
+from kvorum.mvcc.auth import change_users
+from kvorum.mvcc.commands import (
+    AddToken,
+    AddUser,
+    ChangeUsers,
+    DeleteUser,
+    SetPassword,
+    UseTokens,
+    decode_batch,
+)
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.auth import login
 from kvorum.node.auth.login import (
     FAILURE_RETENTION_S,
     FREE_FAILURES,
     FREE_FAILURES_TRUSTED,
     PASSWORD_CACHE_S,
     PER_NETWORK_MAX,
+    USAGE_BATCH_MAX,
+    USAGE_INTERVAL_S,
+    USAGE_PAUSE_S,
     Caller,
     CredentialVerifier,
     HashSlots,
+    LoginThrottle,
     Passwords,
+    TokenUsage,
+    network_of,
 )
+from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.types import Identity
 from kvorum.security import digest_of, token_text
 from kvorum.tls.peer_certificate import PeerCertificate
+from tests.support.fake_history import HubKit
 from tests.unit.mvcc.users_bench import UsersBench
-from tests.unit.node.fakes import FakeClock
+from tests.unit.node.fakes import STAMP, Bench, FakeClock, node_context
+
+# --- test_sign_in
 
 SECRET = bytes(32)
 TOKEN_ID = "0123456789abcdef"
@@ -197,3 +222,135 @@ def test_a_crowd_of_strangers_leaves_places_to_others() -> None:
         held.enter_context(slots.hold("there", is_trusted=True))
     with slots.hold("there", is_trusted=False):
         pass
+
+
+# --- test_failed_logins:
+# Guessing passwords gets slower, for who guesses alone.
+
+
+def test_each_wrong_password_after_the_fifth_doubles_the_pause() -> None:
+    clock = FakeClock()
+    failures = LoginThrottle(clock)
+    pauses = []
+    for _ in range(13):
+        failures.failed("ann", "10.0.0.1")
+        try:
+            failures.check("ann", "10.0.0.1")
+        except Overloaded as refused:
+            pauses.append(refused.retry_after_s)
+            clock.advance(refused.retry_after_s)
+            failures.check("ann", "10.0.0.1")
+    assert pauses == [1, 2, 4, 8, 16, 32, 60, 60]
+
+
+def test_nobody_else_has_to_wait() -> None:
+    clock = FakeClock()
+    failures = LoginThrottle(clock)
+    for _ in range(6):
+        failures.failed("ann", "10.0.0.1")
+    failures.check("ann", "10.0.0.2")
+    failures.check("bob", "10.0.0.1")
+    with pytest.raises(Overloaded):
+        failures.check("ann", "10.0.0.1")
+    failures.succeeded("ann", "10.0.0.1")
+    failures.check("ann", "10.0.0.1")
+
+
+def test_failures_are_forgotten_in_time_and_in_number(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(login, "THROTTLED_MAX", 2)
+    clock = FakeClock()
+    failures = LoginThrottle(clock)
+    for user in ("ann", "bob", "eve"):
+        for _ in range(20):
+            failures.failed(user, "")
+    failures.check("ann", "")
+    with pytest.raises(Overloaded):
+        failures.check("bob", "")
+    clock.advance(FAILURE_RETENTION_S + 1)
+    failures.check("bob", "")
+
+
+def test_a_network_of_ipv6_is_one_place() -> None:
+    assert network_of("2001:db8::1") == network_of("2001:db8::2") == "2001:db8::/64"
+    assert network_of("2001:db8:0:1::1") != network_of("2001:db8::1")
+    assert network_of("::ffff:10.0.0.1") == network_of("10.0.0.1") == "10.0.0.1"
+    assert network_of("") == ""
+
+
+# --- test_passwords:
+# Passwords are hashed one at a time, and few may wait.
+
+QUICK = PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
+
+
+async def test_a_password_fits_its_own_hash_alone() -> None:
+    passwords = Passwords(QUICK)
+    stored = await passwords.hash("correct horse")
+    assert stored.startswith("$argon2id$")
+    assert "correct" not in stored
+    assert await passwords.verify("correct horse", stored)
+    for password, other in (("wrong", stored), ("correct horse", ""), ("", ""), ("x", "no hash")):
+        assert not await passwords.verify(password, other)
+
+
+async def test_the_hash_is_as_costly_as_owasp_wants() -> None:
+    """The least that it recommends for argon2id: 19 MiB, two passes, one lane."""
+    passwords = Passwords()
+    assert "$m=19456,t=2,p=1$" in await passwords.hash("x")
+
+
+async def test_one_more_than_may_wait_is_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(login, "WAITING_MAX", 2)
+    passwords, gate = Passwords(QUICK), threading.Event()
+    held = asyncio.ensure_future(passwords._run(gate.wait))
+    waiting = asyncio.ensure_future(passwords.hash("one"))
+    await asyncio.sleep(0)
+    with pytest.raises(Overloaded, match="2 passwords"):
+        await passwords.hash("two")
+    gate.set()
+    assert await held
+    assert await passwords.verify("one", await waiting)
+
+
+# --- test_token_uses:
+# Uses of tokens enter the log in entries that cost little.
+
+
+async def test_many_uses_are_told_bit_by_bit_and_each_once() -> None:
+    bench, machine = Bench(), StateMachine()
+    for change in (AddUser("app", "x"), AddToken("t", "app", b"d")):
+        change_users(machine.users, change, 1, 0, has_keys=True)
+    uses = TokenUsage(
+        node_context(machine=machine, clock=bench.clock), bench.proposals, HubKit().hub
+    )
+    used = [f"t{number}" for number in range(2 * USAGE_BATCH_MAX + 1)]
+
+    def use_all() -> None:
+        for token in used:
+            permissions = SimpleNamespace(identity=Identity(1, token=token))
+            uses.record(cast("UserPermissions", permissions))
+
+    def recorded() -> list[str]:
+        uses.tick()
+        found: list[str] = []
+        for _, data in bench.proposals.take_batches(STAMP):
+            for command in decode_batch(data)[1]:
+                assert isinstance(command, ChangeUsers)
+                assert isinstance(command.change, UseTokens)
+                found += command.change.ids
+        return found
+
+    use_all()
+    first = recorded()
+    assert len(first) == USAGE_BATCH_MAX
+    assert recorded() == [], "others have a turn"
+    use_all()
+    bench.clock.advance(USAGE_PAUSE_S)
+    second = recorded()
+    bench.clock.advance(USAGE_PAUSE_S)
+    third = recorded()
+    assert sorted(first + second + third) == sorted(used)
+    bench.clock.advance(USAGE_PAUSE_S)
+    assert recorded() == [], "what was used since then is told after the interval"
+    bench.clock.advance(USAGE_INTERVAL_S)
+    assert len(recorded()) == USAGE_BATCH_MAX

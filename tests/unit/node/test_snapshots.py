@@ -4,23 +4,46 @@ import asyncio
 import errno
 import logging
 from asyncio import Future
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
 from prometheus_client import CollectorRegistry
 
+from kvorum.errors import Rejected
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.member import core_options
-from kvorum.node.snapshots import CHUNK_BYTES, RETRY_S, SnapshotReceiver, load_state
+from kvorum.node.snapshots import (
+    CHUNK_BYTES,
+    IDLE_S,
+    RETRY_S,
+    SHARE,
+    Backups,
+    SnapshotReceiver,
+    SnapshotSender,
+    load_state,
+    write_paced,
+)
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
-from kvorum.raft.messages import AppendEntries, InstallSnapshot, InstallSnapshotResponse, Snapshot
+from kvorum.raft.messages import (
+    AppendEntries,
+    ChunkWanted,
+    InstallSnapshot,
+    InstallSnapshotResponse,
+    Snapshot,
+)
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from kvorum.storage.datadir import Storage, open_storage
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
-from tests.support.memory_snapshots import done
+from tests.support.memory_snapshots import MemorySnapshots, done, failed
+from tests.support.raft_cores import make_leader
+from tests.support.virtual_time import in_virtual_time
+from tests.unit.node.driver_bench import DriverBench
 from tests.unit.node.fakes import (
     OPTIONS,
     OTHER,
@@ -28,12 +51,16 @@ from tests.unit.node.fakes import (
     THIRD,
     FakeClock,
     RecordingPeers,
+    eid,
     node_context,
+    settle,
 )
 from tests.unit.storage.inline_worker import InlineWorker
 from tests.unit.storage.logs import entry, flipped, state
 from tests.unit.storage.snaps import a_snapshot, at, snaps, taken
 from tests.unit.storage.test_open_storage import directory
+
+# --- test_receiver
 
 
 def blocks_at(index: int) -> list[bytes]:
@@ -310,3 +337,215 @@ async def test_a_full_disk_is_told_of_now_and_then_and_counted_each_time(
     fs.fault = no_fault
     await bench.send(*READABLE)
     assert [snapshot for snapshot, _ in bench.installed] == [READABLE[0]]
+
+
+# --- test_sender:
+# Sending a snapshot to a follower, while what the core knows of it changes.
+
+CONTENT = b"abc"
+SNAPSHOT = Snapshot(eid(1, 9), Membership((SELF, OTHER)), len(CONTENT), 7)
+
+
+def sender_of(store: MemorySnapshots, peers: RecordingPeers) -> SnapshotSender:
+    context = node_context(core=make_leader(), snapshots=store, peers=peers)
+    return SnapshotSender(context, request_snapshot=lambda _: None)
+
+
+class CheckedDuringATick(MemorySnapshots):
+    """While a snapshot is read to check it, time passes."""
+
+    sender: SnapshotSender
+
+    def check(self, snapshot: Snapshot) -> "Future[None]":
+        self.sender.tick()
+        return done(None)
+
+    def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
+        return done(CONTENT[offset : offset + size_bytes])
+
+    def done_with(self, snapshot: Snapshot) -> None:
+        pass
+
+
+class CheckedOnAFullDisk(CheckedDuringATick):
+    """The log needs room during the first check."""
+
+    is_full = True
+
+    def check(self, snapshot: Snapshot) -> "Future[None]":
+        if self.is_full:
+            self.is_full = False
+            return failed(OSError(errno.ENOSPC, "the remaining disk space is needed for the log"))
+        return done(None)
+
+
+async def test_a_snapshot_that_could_not_be_checked_for_lack_of_room_is_sent_later() -> None:
+    store, peers = CheckedOnAFullDisk(), RecordingPeers()
+    sender = sender_of(store, peers)
+    chunk = ChunkWanted(OTHER, Term(1), SNAPSHOT, 0)
+    await sender._send(chunk)
+    assert not peers.sent
+    await sender._send(chunk)
+    assert len(peers.sent) == 1
+
+
+async def test_a_chunk_is_as_large_as_the_core_wants(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("kvorum.node.snapshots.CHUNK_BYTES", 1)
+    store, peers = CheckedDuringATick(), RecordingPeers()
+    sender = store.sender = sender_of(store, peers)
+    await sender._send(ChunkWanted(OTHER, Term(1), SNAPSHOT, 0, parts=2))
+    [chunk] = peers.sent
+    assert isinstance(chunk, InstallSnapshot)
+    assert chunk.data == b"ab"
+
+
+async def test_a_follower_that_is_gone_when_a_second_check_ends_stops_nobody() -> None:
+    """It asked for the first bytes again, and was removed, or served, meanwhile."""
+    store, peers = CheckedDuringATick(), RecordingPeers()
+    sender = store.sender = sender_of(store, peers)
+    chunk = ChunkWanted(OTHER, Term(1), SNAPSHOT, 0)
+    await sender._send(chunk)
+    await sender._send(chunk)
+    assert len(peers.sent) == 2
+
+
+# --- test_pace:
+# A snapshot is written beside the node's work: it may take its time.
+
+
+class Machine:
+    """Its blocks take time, and so do the disk that they are written to and others beside it."""
+
+    def __init__(self, block_s: float, write_s: float, others_s: float) -> None:
+        self._block_s = block_s
+        self._write_s = write_s
+        self._others_s = others_s
+        self._worked_s = 0.0
+        self.written: list[tuple[bytes, float]] = []
+
+    def monotonic_s(self) -> float:
+        return asyncio.get_running_loop().time() + self._worked_s
+
+    def blocks(self) -> Iterator[bytes]:
+        for block in (b"1", b"2", b"3"):
+            self._worked_s += self._block_s
+            yield block
+
+    def write(self, block: bytes) -> "Future[None]":
+        loop = asyncio.get_running_loop()
+        self.written.append((block, loop.time()))
+        done: Future[None] = loop.create_future()
+        loop.call_later(self._write_s, self._written, done)
+        return done
+
+    def _written(self, done: "Future[None]") -> None:
+        done.set_result(None)
+        asyncio.get_running_loop().call_soon(self._work_for_others)
+
+    def _work_for_others(self) -> None:
+        self._worked_s += self._others_s
+
+    def finish(self) -> "Future[Snapshot]":
+        raise NotImplementedError
+
+    def abort(self) -> "Future[None]":
+        raise NotImplementedError
+
+
+@in_virtual_time
+async def test_others_have_a_busy_event_loop_most_of_the_time() -> None:
+    machine = Machine(block_s=0.001, write_s=0.002, others_s=0.001)
+    await write_paced(machine.blocks(), machine, machine)
+    blocks, times_s = zip(*machine.written, strict=True)
+    assert blocks == (b"1", b"2", b"3")
+    between_s = [later - former for former, later in pairwise(times_s)]
+    assert between_s == [pytest.approx(0.001 * (SHARE - 1) - 0.001)] * 2
+
+
+@in_virtual_time
+async def test_an_idle_event_loop_goes_on_at_once() -> None:
+    machine = Machine(block_s=0.001, write_s=0.002, others_s=IDLE_S / 2)
+    await write_paced(machine.blocks(), machine, machine)
+    times_s = [at_s for _, at_s in machine.written]
+    assert [later - former for former, later in pairwise(times_s)] == [pytest.approx(0.002)] * 2
+
+
+@in_virtual_time
+async def test_a_slow_disk_leaves_them_enough() -> None:
+    machine = Machine(block_s=0.001, write_s=0.125, others_s=0.001)
+    await write_paced(machine.blocks(), machine, machine)
+    (_, first_s), *others = machine.written
+    assert [at_s - first_s for _, at_s in others] == [0.125, 0.25]
+
+
+# --- test_backup:
+# A backup lets its file go exactly once, and nobody waits for one that never comes.
+
+
+@asynccontextmanager
+async def serving(bench: DriverBench) -> AsyncIterator[Backups]:
+    """The backups of a node, which are made until the end of the block."""
+    backups = bench.member._backups
+    task = asyncio.create_task(backups.run())
+    yield backups
+    task.cancel()
+    await asyncio.wait([task])
+
+
+async def test_two_who_ask_at_once_read_one_file() -> None:
+    async with DriverBench() as bench, serving(bench) as backups:
+        await bench.lead()
+        store = bench.snapshots
+        one, two = await asyncio.gather(backups.open(), backups.open())
+        assert list(store.readers.values()) == [1]
+        one.close()
+        one.close()
+        assert list(store.readers.values()) == [1]
+        assert len(await two.read(0, two.size_bytes)) == two.size_bytes
+        two.close()
+        assert store.readers == {}
+        assert store.newest is None, "the node keeps none of it"
+
+
+async def test_whoever_goes_away_leaves_nothing_open() -> None:
+    async with DriverBench() as bench, serving(bench) as backups:
+        await bench.lead()
+        given = False
+        for turns in range(12):  # before, while and at the moment that it is done
+            asking = asyncio.create_task(backups.open())
+            for _ in range(turns):
+                await asyncio.sleep(0)
+            asking.cancel()
+            await asyncio.wait([asking])
+            given = not asking.cancelled()
+            if given:
+                asking.result().close()
+            await settle()
+            assert bench.snapshots.readers == {}
+        assert given, "the last one had it"
+
+
+async def test_a_disk_that_fails_fails_the_backup_alone() -> None:
+    async with DriverBench() as bench, serving(bench) as backups:
+        await bench.lead()
+        bench.snapshots.error = OSError("no space left")
+        with pytest.raises(OSError, match="no space left"):
+            await backups.open()
+        bench.snapshots.error = None
+        (await backups.open()).close()
+
+
+async def test_nobody_waits_for_a_backup_of_a_node_that_stops() -> None:
+    async with DriverBench() as bench:
+        await bench.lead()
+        backups = bench.member._backups
+        making = asyncio.create_task(backups.run())
+        async with bench.member._state_lock:
+            one = asyncio.create_task(backups.open())
+            await settle()
+            making.cancel()
+            await asyncio.wait([making])
+        for asked in (one, backups.open()):
+            with pytest.raises(Rejected, match="stopping"):
+                async with asyncio.timeout(1):
+                    await asked

@@ -1,0 +1,126 @@
+"""Who would be refused if users counted."""
+
+import pytest
+
+from kvorum.mvcc.auth import LOGINS_MAX, change_users
+from kvorum.mvcc.commands import AddToken, AddUser
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.authenticator import (
+    CLIENT_RETENTION_S,
+    CLIENTS_MAX,
+    OTHERS,
+    USERS_MAX,
+    WAIT_S_MAX,
+    LoginLimitWarning,
+    RateLimiter,
+    UnauthenticatedClients,
+)
+from tests.unit.node.fakes import FakeClock
+
+# --- test_visitors
+
+
+def test_the_latest_comes_first_and_who_stays_away_is_forgotten() -> None:
+    clock = FakeClock()
+    clients = UnauthenticatedClients(clock)
+    for user in ("ann", "bob", "ann", "cid"):
+        clients.record(user, "10.0.0.7", "it has no right")
+        clock.advance(CLIENT_RETENTION_S / 4)
+    found = [(one.client.user, one.requests, one.age_s) for one in clients.recent()]
+    assert found == [
+        ("cid", 1, CLIENT_RETENTION_S / 4),
+        ("ann", 2, CLIENT_RETENTION_S / 2),
+        ("bob", 1, CLIENT_RETENTION_S * 3 / 4),
+    ]
+    clock.advance(CLIENT_RETENTION_S / 2)
+    assert [one.client.user for one in clients.recent()] == ["cid"]
+
+
+def test_a_crowd_is_counted_together_until_some_are_forgotten() -> None:
+    clock = FakeClock()
+    clients = UnauthenticatedClients(clock)
+    for number in range(CLIENTS_MAX + 5):
+        clients.record(f"u{number}", "", "")
+    assert (clients.recent()[0].client, clients.recent()[0].requests) == (OTHERS, 5)
+    assert len(clients.recent()) == CLIENTS_MAX + 1
+    clock.advance(CLIENT_RETENTION_S)
+    clients.record("new", "", "")
+    assert [one.client.user for one in clients.recent()] == ["new"]
+
+
+# --- test_request_rates:
+# So many requests a second for each user.
+
+
+def test_as_many_at_once_as_a_second_allows_then_one_by_one() -> None:
+    clock = FakeClock()
+    rates = RateLimiter(10, clock)
+    assert [rates.take(1) for _ in range(10)] == [0.0] * 10
+    wait_s = rates.take(1)
+    assert 0.09 < wait_s <= 0.1001
+    assert rates.take(1) == wait_s, "what is refused does not count"
+    assert rates.take(2) == 0.0, "each user has their own"
+    clock.advance(0.1)
+    assert rates.take(1) == 0.0
+    assert rates.take(1)
+    clock.advance(3600)
+    assert sum(not rates.take(1) for _ in range(30)) == 10, "nobody saves up"
+
+
+def test_over_a_long_time_it_is_just_that_rate() -> None:
+    clock = FakeClock()
+    rates = RateLimiter(7, clock)
+    allowed = 0
+    for _ in range(10_000):
+        allowed += not rates.take(1)
+        clock.advance(0.01)
+    assert 700 <= allowed <= 707
+
+
+def test_who_is_patient_has_a_place_that_nobody_takes() -> None:
+    clock = FakeClock()
+    rates = RateLimiter(1, clock)
+    assert [round(rates.reserve(1)) for _ in range(3)] == [0, 1, 2]
+    clock.advance(1)
+    assert rates.take(1)
+
+
+def test_nobody_waits_long_for_a_place() -> None:
+    """Or many who open watches would cost others the leases that they renew."""
+    clock = FakeClock()
+    rates = RateLimiter(20, clock)
+    assert max(rates.reserve(1) for _ in range(400)) == WAIT_S_MAX
+    clock.advance(WAIT_S_MAX + 0.1)
+    assert not rates.take(1), "and soon it is everybody's turn again"
+
+
+def test_memory_is_bounded() -> None:
+    rates = RateLimiter(1, FakeClock())
+    for user in range(USERS_MAX + 1):
+        assert not rates.take(user)
+    assert rates.take(USERS_MAX)
+    assert not rates.take(0), "forgotten"
+
+
+# --- test_crowding:
+# Logins that end each other are told of.
+
+HOUR_MS = 3_600_000
+
+
+@pytest.mark.parametrize(
+    ("logins", "now_ms", "warnings"),
+    [(LOGINS_MAX - 1, 1000, 0), (LOGINS_MAX, 1000, 1), (LOGINS_MAX, HOUR_MS, 0)],
+)
+def test_it_is_told_if_logins_in_use_end(
+    logins: int, now_ms: int, warnings: int, caplog: pytest.LogCaptureFixture
+) -> None:
+    machine = StateMachine()
+    change_users(machine.users, AddUser("app", "x"), 1, 0, has_keys=True)
+    for number in range(logins):
+        token = AddToken(f"{number:016x}", "app", b"d" * 32, "", 0, HOUR_MS)
+        change_users(machine.users, token, number + 2, 0, has_keys=True)
+    warning = LoginLimitWarning(machine, lambda: now_ms)
+    for _ in range(2):
+        warning.check(machine.users.users["app"])
+    assert len(caplog.records) == warnings

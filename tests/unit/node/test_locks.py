@@ -1,0 +1,657 @@
+"""Looking at queues of claims: how much is read for it, and what is no claim at all."""
+
+import asyncio
+from asyncio import Future
+from collections.abc import Awaitable, Callable, Sequence
+from random import Random
+from typing import Any, TypeVar
+
+import pytest
+
+from kvorum.errors import (
+    Compacted,
+    Conflict,
+    Full,
+    NoLeader,
+    OutcomeUnknown,
+    Overloaded,
+    PermissionDenied,
+    Stopped,
+    WatchEnded,
+)
+from kvorum.etcd.convert import lease_id
+from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.http2.calls import CallFailed, Status
+from kvorum.mvcc.commands import (
+    Begin,
+    Command,
+    Compare,
+    Delete,
+    LeaseGrant,
+    LeaseKeepAlive,
+    LeaseRevoke,
+    Put,
+    SetAlarm,
+    Txn,
+    WriteOp,
+    encode_batch,
+    encode_command,
+)
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange, Outcome, prefix_range
+from kvorum.node import locks
+from kvorum.node.locks import PAGE_KEYS, LeaderWatch, LockService, QueueEntry, WaitQueues, revoke
+from kvorum.node.types import KeyCount, KeyRead
+from kvorum.node.watches.watch import Watch
+from tests.support.virtual_time import in_virtual_time
+from tests.unit.etcd.fake_calls import ask
+from tests.unit.etcd.node_services import node_services
+from tests.unit.rest.fake_service import FakeService
+
+# --- test_claims
+
+PREFIX = b"_locks/"
+
+T = TypeVar("T")
+
+
+class Keys:
+    """A store of one node, which answers at once and counts what it reads."""
+
+    def __init__(self, *keys: bytes) -> None:
+        self.machine = StateMachine()
+        self.items = self.reads = 0
+        owners = {key: key.rpartition(b"/")[2].decode("ascii", "replace") for key in keys}
+        leases = dict.fromkeys(("a", "b", *owners.values()))
+        self.apply(
+            *(LeaseGrant(f"grant {lease}", lease, 1000) for lease in leases),
+            *(Put(f"put {key!r}", key, b"1", lease=owners[key]) for key in keys),
+        )
+
+    def apply(self, *commands: Command) -> Sequence[Outcome]:
+        data = encode_batch([encode_command(command) for command in commands])
+        return self.machine.apply(self.machine.applied_index + 1, data)
+
+    @property
+    def revision(self) -> int:
+        return self.machine.revision
+
+    def new_request_id(self) -> str:
+        return "read"
+
+    def catch_up(self) -> "Future[None]":
+        return done(None)
+
+    def write(
+        self, request_id: str, compares: Sequence[Compare], then: Sequence[WriteOp]
+    ) -> "Future[Outcome]":
+        return done(self.apply(Txn(request_id, tuple(compares), tuple(then), ()))[0])
+
+    def range(
+        self,
+        request_id: str,
+        keys: KeyRange,
+        *,
+        revision: int = 0,
+        limit: int,
+        stale: bool = False,
+    ) -> "Future[KeyRead]":
+        page = self.machine.range(keys, revision=revision, limit=limit, bytes_max=1 << 22)
+        self.items += len(page.items)
+        self.reads += 1
+        return done(KeyRead(request_id, page, None))
+
+    def count(self, request_id: str, keys: KeyRange, *, stale: bool = False) -> "Future[KeyCount]":
+        return done(KeyCount(request_id, self.machine.count(keys, 0), 0, None))
+
+    def watch(self, keys: KeyRange, *, from_revision: int) -> Watch:
+        raise AssertionError("nobody waits")
+
+    def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]":
+        return done(self.apply(LeaseGrant(request_id, lease, ttl_ms))[0])
+
+    def keep_alive(self, request_id: str, lease: str) -> "Future[Outcome]":
+        return done(self.apply(LeaseKeepAlive(request_id, lease))[0])
+
+    def revoke_lease(self, request_id: str, lease: str) -> "Future[Outcome]":
+        return done(self.apply(LeaseRevoke(request_id, lease))[0])
+
+
+def done(result: T) -> "Future[T]":
+    future: Future[T] = asyncio.get_running_loop().create_future()
+    future.set_result(result)
+    return future
+
+
+def claims_of(keys: Keys) -> LockService:
+    return LockService(PREFIX, keys, WaitQueues(keys.watch))
+
+
+def claims_on(name: bytes, count: int) -> list[bytes]:
+    return [PREFIX + b"%s/%06d" % (name, (number * 7919) % count) for number in range(count)]
+
+
+RAW = [b"abc", b"a/b/c", b"%ff/l", b"/l", b"a%2fb/l", b"%78/l"]
+
+
+@pytest.mark.parametrize("raw", RAW)
+async def test_keys_that_are_no_claims_are_not_listed_nor_in_the_way(raw: bytes) -> None:
+    keys = Keys(PREFIX + b"x/l", PREFIX + b"y/l", PREFIX + raw)
+    claims = claims_of(keys)
+    assert await claims.names(limit=100) == ("x", "y")
+    seen, after = list[str](), ""
+    while page := await claims.names(after, limit=1):
+        seen.append(after := page[0])
+        assert len(seen) <= 2, "no name comes twice"
+    assert seen == ["x", "y"]
+
+
+async def test_many_keys_that_are_no_claims_leave_turns_to_others() -> None:
+    keys = Keys(*(PREFIX + b"raw%04d" % number for number in range(1000)))
+    listing = asyncio.create_task(claims_of(keys).names(limit=1))
+    turns = 0
+    while not listing.done():
+        turns += 1
+        await asyncio.sleep(0)
+    assert listing.result() == ()
+    assert turns > 10
+
+
+async def test_names_that_came_meanwhile_do_not_end_a_listing(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("kvorum.mvcc.store.PASSED_OVER_MAX", 1)
+    keys = Keys(*(PREFIX + b"n%03d/l" % number for number in range(100)))
+    listing = asyncio.create_task(claims_of(keys).names(limit=200))
+    await asyncio.sleep(0)
+    keys.apply(*(Put(f"{n}", PREFIX + b"n098%d/l" % n, b"1", lease="l") for n in range(3)))
+    assert len(await listing) == 100
+
+
+async def test_all_who_look_at_one_revision_share_one_look_at_a_long_queue() -> None:
+    count = 5 * PAGE_KEYS
+    keys = Keys(*claims_on(b"n", count))
+    claims = claims_of(keys)
+    queues = await asyncio.gather(*(claims.queue("n", 3) for _ in range(20)))
+    assert len({queue[0].token for queue in queues}) == 1
+    assert keys.items <= count + 20 * (1 + PAGE_KEYS)
+    keys.apply(Delete("release", claims_on(b"n", count)[0]))
+    assert (await claims.queue("n", 1))[0].lease == queues[0][1].lease, "a later look is another"
+
+
+async def test_a_long_queue_is_read_over_several_turns() -> None:
+    keys = Keys(*claims_on(b"n", 5 * PAGE_KEYS))
+    look = asyncio.create_task(claims_of(keys).queue("n"))
+    most = 0
+    while not look.done():
+        before = keys.items
+        await asyncio.sleep(0)
+        most = max(most, keys.items - before)
+    assert most <= PAGE_KEYS + 1
+    assert len(look.result()) == PAGE_KEYS
+
+
+async def test_a_queue_has_a_bound_that_those_in_it_do_not_feel(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    keys = Keys()
+    claims = claims_of(keys)
+    held = await claims.acquire("n", "a", wait_s=0, request_id="one")
+    monkeypatch.setattr(locks, "QUEUE_LENGTH_MAX", 1)
+    with pytest.raises(Overloaded, match="queued for 'n'"):
+        await claims.acquire("n", "b", wait_s=0, request_id="two")
+    assert (await claims.acquire("n", "a", wait_s=0, request_id="three")).token == held.token
+
+
+@pytest.mark.parametrize("queue", [True, False])
+async def test_a_repeated_request_whose_claim_was_released_says_so(queue: bool) -> None:
+    claims = claims_of(Keys())
+    assert (await claims.acquire("n", "a", wait_s=0, queue=queue, request_id="one")).is_held
+    assert await claims.release("n", "a", "two")
+    with pytest.raises(Conflict, match="already applied"):
+        await claims.acquire("n", "a", wait_s=0, queue=queue, request_id="one")
+
+
+async def test_a_repeated_request_that_found_it_taken_says_that_it_is_free_now() -> None:
+    claims = claims_of(Keys())
+    await claims.acquire("n", "a", wait_s=0, request_id="one")
+    with pytest.raises(Conflict, match="taken by lease a"):
+        await claims.acquire("n", "b", wait_s=0, queue=False, request_id="two")
+    await claims.release("n", "a", "three")
+    with pytest.raises(Conflict, match="free now"):
+        await claims.acquire("n", "b", wait_s=0, queue=False, request_id="two")
+
+
+# --- test_queues:
+# What it costs to wait in a long queue, and that its changes lead to what a new look finds.
+
+WAITING = 100
+CLAIMS = prefix_range(b"n/")
+
+Lock = Callable[[str], Awaitable[object]]
+
+
+class Counted(FakeService):
+    """Counts the keys that are read from it in ranges."""
+
+    def __init__(self, *leases: str, **_: object) -> None:
+        super().__init__()
+        self.append(*(LeaseGrant(f"grant {lease}", lease, 60_000) for lease in leases))
+        self.keys_read = 0
+        read = self.machine.range
+
+        def counted(*args: Any, **options: Any) -> Any:
+            page = read(*args, **options)
+            self.keys_read += len(page.items)
+            return page
+
+        self.machine.range = counted
+
+
+def by_rest(service: FakeService) -> Lock:
+    return lambda lease: service.locks.acquire("n", lease, wait_s=60)
+
+
+def by_etcd(service: FakeService) -> Lock:
+    service.append(Begin("begin"))
+    handlers = node_services(service)
+
+    def lock(lease: str) -> Awaitable[object]:
+        request = pb.LockRequest(name=b"n", lease=int(lease, 16))
+        return ask(handlers, "/v3lockpb.Lock/Lock", request, pb.LockResponse)
+
+    return lock
+
+
+async def test_who_only_looks_leaves_no_watch_behind_when_all_who_waited_have_left() -> None:
+    service = Counted()
+    shared = WaitQueues(service.watch)
+    with shared.waiting(CLAIMS):
+        for number in range(2):  # it is followed from the second look on
+            service.append(Put(f"p{number}", b"other", b"1"))
+            await shared.read_linearizable(service, CLAIMS)
+        assert service.hub.watchers == 1
+        service.append(Put("last", b"other", b"2"))
+        looking = asyncio.create_task(shared.read_linearizable(service, CLAIMS))
+        await asyncio.sleep(0)
+        assert not looking.done()
+    await looking
+    assert service.hub.watchers == 0
+
+
+FRONT_ENDS = pytest.mark.parametrize("front_end", [by_rest, by_etcd])
+
+
+@FRONT_ENDS
+async def test_nobody_reads_the_queue_again_at_each_turn(
+    front_end: Callable[[FakeService], Lock],
+) -> None:
+    leases = [lease_id(number) for number in range(1, WAITING + 1)]
+    service = Counted(*leases)
+    lock = front_end(service)
+    tasks = []
+    for lease in leases:
+        tasks.append(asyncio.ensure_future(lock(lease)))
+        await asyncio.sleep(0)
+    for number, (lease, task) in enumerate(zip(leases, tasks, strict=True)):
+        await task
+        assert not any(other.done() for other in tasks[number + 1 :])
+        service.append(LeaseRevoke(f"end {lease}", lease))
+    assert service.keys_read < 3 * WAITING
+    assert service.hub.watchers == 0
+
+
+@FRONT_ENDS
+async def test_a_queue_that_changes_faster_than_it_is_followed_is_read_anew(
+    front_end: Callable[[FakeService], Lock],
+) -> None:
+    leases = [lease_id(number) for number in range(1, 4)]
+    service = Counted(*leases, watch_buffer_events_max=5)
+    lock = front_end(service)
+    await lock(leases[0])
+    [(own, _)] = service.machine.store.range(prefix_range(b""), limit=1, bytes_max=1000).items
+    waiting = [asyncio.ensure_future(lock(lease)) for lease in leases[1:]]
+    await turns()
+    before = service.keys_read
+    for number in range(20):
+        service.append(Put(f"spoken {number}", own, b"%d" % number, lease=leases[0]))
+    await turns()
+    assert service.keys_read > before
+    for lease, task in zip(leases, waiting, strict=False):
+        assert not task.done()
+        service.append(LeaseRevoke(f"end {lease}", lease))
+        await task
+
+
+async def turns() -> None:
+    """Everything that can happen now, has happened."""
+    for _ in range(50):
+        await asyncio.sleep(0)
+
+
+async def test_a_lock_of_etcds_clients_is_waited_for_by_so_many(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(locks, "QUEUE_LENGTH_MAX", 1)
+    lock = by_etcd(Counted(lease_id(1), lease_id(2)))
+    await lock(lease_id(1))
+    with pytest.raises(CallFailed) as caught:
+        await lock(lease_id(2))
+    assert caught.value.text == "etcdserver: too many requests"
+    assert caught.value.status is Status.UNKNOWN
+    await lock(lease_id(1))
+
+
+@pytest.mark.parametrize("seed", range(5))
+async def test_changes_lead_to_what_a_new_look_finds(seed: int) -> None:
+    random, leases = Random(seed), "abcd"
+    service = Counted(*leases)
+    looks = WaitQueues(service.watch)
+    keys = [b"n/" + lease.encode() for lease in leases]
+    with looks.waiting(CLAIMS):
+        for number in range(200):
+            key, lease = random.choice(keys), random.choice(("", *leases))
+            command: Command = (
+                Delete(f"{number}", key)
+                if random.random() < 0.4
+                else Put(f"{number}", key, b"1", lease=lease)
+            )
+            service.append(command)
+            if random.random() < 0.5:
+                followed, found = (
+                    await looks.read_linearizable(service, CLAIMS),
+                    await WaitQueues(service.watch).read_linearizable(service, CLAIMS),
+                )
+                assert followed.items(9) == found.items(9)
+                assert [followed.place(key) for key in keys] == [found.place(key) for key in keys]
+                assert followed.revision == found.revision
+    assert service.hub.watchers == 0
+
+
+# --- test_leader_watch:
+# Following who leads, from change to change.
+
+NAME = "n"
+
+
+def service_with(*leases: str) -> FakeService:
+    service = FakeService()
+    for lease in leases:
+        service.append(LeaseGrant(service.new_request_id(), lease, 10_000))
+    return service
+
+
+async def leaders(watch: LeaderWatch[QueueEntry | None]) -> list[tuple[str, int, bytes] | None]:
+    """Lease, position and value of each."""
+    return [
+        None if leader is None else (leader.lease, leader.position, leader.value)
+        for leader in await watch.next(1)
+    ]
+
+
+@in_virtual_time
+async def test_it_begins_with_the_present_leader_and_tells_of_each_new_one() -> None:
+    service = service_with("a", "b")
+    elections = service.elections
+    for lease in ("a", "b"):
+        await elections.acquire(NAME, lease, b"1", wait_s=0)
+    watch = await elections.observe(NAME)
+    assert watch.leader is not None
+    assert (watch.leader.lease, watch.leader.value) == ("a", b"1")
+    await elections.proclaim(NAME, "a", b"2")
+    await elections.proclaim(NAME, "a", b"2")
+    await elections.release(NAME, "a")
+    assert await leaders(watch) == [("a", 0, b"2"), ("b", 0, b"1")]
+    await elections.release(NAME, "b")
+    assert await leaders(watch) == [None]
+    watch.close()
+    assert service.hub.watchers == 0
+
+
+@in_virtual_time
+async def test_who_only_comes_after_the_leader_does_not_put_off_the_sign_of_life() -> None:
+    service = service_with("a", *"bcdefghij")
+    elections = service.elections
+    await elections.acquire(NAME, "a", wait_s=0)
+    watch = await elections.observe(NAME)
+
+    async def follow() -> None:
+        for lease in "bcdefghij":
+            await asyncio.sleep(0.5)
+            await elections.acquire(NAME, lease, wait_s=0)
+
+    following = asyncio.create_task(follow())
+    begin_s = asyncio.get_running_loop().time()
+    assert await watch.next(2) == []
+    assert asyncio.get_running_loop().time() - begin_s == pytest.approx(2, abs=0.1)
+    await following
+    watch.close()
+
+
+@in_virtual_time
+async def test_it_ends_with_the_node() -> None:
+    service = service_with()
+    watch = await service.elections.observe(NAME)
+    assert watch.leader is None
+    service.hub.close()
+    with pytest.raises(WatchEnded):
+        await watch.next(1)
+
+
+class Forgetful(FakeService):
+    """Compacts what was read before it can be watched from there, ``times`` times."""
+
+    times = 0
+
+    def watch(
+        self,
+        keys: KeyRange,
+        *,
+        from_revision: int | None = None,
+        puts: bool = True,
+        deletes: bool = True,
+    ) -> Watch:
+        if self.times:
+            self.times -= 1
+            raise Compacted("forgotten", oldest_revision=2)
+        return super().watch(keys, from_revision=from_revision, puts=puts, deletes=deletes)
+
+
+async def test_it_reads_again_if_the_history_is_forgotten_meanwhile() -> None:
+    service = Forgetful()
+    service.times = 2
+    (await service.elections.observe(NAME)).close()
+    service.times = 3
+    with pytest.raises(Overloaded, match="compacted"):
+        await service.elections.observe(NAME)
+
+
+# --- test_new_lease:
+# A claim with a lease of its own: the lease goes where nobody could use it any more.
+
+
+@pytest.fixture
+async def service() -> FakeService:
+    service = FakeService()
+    service.append(LeaseGrant("grant", "holder", 10_000))
+    return service
+
+
+async def acquire(
+    service: FakeService, *, wait_s: float = 0, queue: bool = True, is_repeatable: bool = False
+) -> QueueEntry:
+    return await service.locks.acquire_with_new_lease(
+        "n",
+        10_000,
+        wait_s=wait_s,
+        queue=queue,
+        request_id="mine",
+        is_repeatable=is_repeatable,
+    )
+
+
+async def test_a_repeated_request_means_the_same_lease(service: FakeService) -> None:
+    claim = await acquire(service)
+    assert claim.is_held
+    again = await acquire(service)
+    assert (again.lease, again.token) == (claim.lease, claim.token)
+    assert service.machine.lease_count == 2
+
+
+async def test_the_lease_goes_if_the_lock_is_taken(service: FakeService) -> None:
+    await service.locks.acquire("n", "holder", wait_s=0)
+    with pytest.raises(Conflict, match="taken by lease holder"):
+        await acquire(service, queue=False)
+    assert service.machine.lease_count == 1
+
+
+async def test_the_lease_goes_if_there_is_no_room_for_the_claim(service: FakeService) -> None:
+    service.quota_bytes = 1
+    with pytest.raises(Full):
+        await acquire(service)
+    assert service.machine.lease_count == 1
+
+
+@pytest.mark.parametrize("is_repeatable", [True, False])
+async def test_who_cannot_ask_again_leaves_no_lease(
+    service: FakeService, *, is_repeatable: bool
+) -> None:
+    await service.locks.acquire("n", "holder", wait_s=0)
+    waiting = asyncio.create_task(acquire(service, wait_s=60, is_repeatable=is_repeatable))
+    await service.watched()
+    waiting.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await waiting
+    assert service.machine.lease_count == (2 if is_repeatable else 1)
+    assert len(await service.locks.queue("n")) == (2 if is_repeatable else 1)
+
+
+@pytest.mark.parametrize("is_repeatable", [True, False])
+async def test_a_node_that_stops_leaves_no_claim_that_its_client_does_not_know(
+    service: FakeService, *, is_repeatable: bool
+) -> None:
+    await service.locks.acquire("n", "holder", wait_s=0)
+    waiting = asyncio.create_task(acquire(service, wait_s=60, is_repeatable=is_repeatable))
+    await service.watched()
+    service.hub.close()
+    with pytest.raises(OutcomeUnknown if is_repeatable else Stopped) as told:
+        await waiting
+    if isinstance(told.value, OutcomeUnknown):
+        assert told.value.request_id == "mine"
+    assert len(await service.locks.queue("n")) == (2 if is_repeatable else 1)
+
+
+@pytest.mark.parametrize("is_repeatable", [True, False])
+@in_virtual_time
+async def test_a_renewal_of_unknown_outcome_leaves_no_claim_that_nobody_waits_for(
+    monkeypatch: pytest.MonkeyPatch, *, is_repeatable: bool
+) -> None:
+    service = FakeService()
+    service.append(LeaseGrant("grant", "holder", 10_000))
+    await service.locks.acquire("n", "holder", wait_s=0)
+    monkeypatch.setattr(service, "keep_alive", leave_in_doubt)
+    with pytest.raises(OutcomeUnknown if is_repeatable else NoLeader) as told:
+        await acquire(service, wait_s=60, is_repeatable=is_repeatable)
+    if isinstance(told.value, OutcomeUnknown):
+        assert told.value.request_id == "mine"
+    assert len(await service.locks.queue("n")) == (2 if is_repeatable else 1)
+
+
+async def leave_in_doubt(request_id: str, _lease: str) -> None:
+    raise OutcomeUnknown("not confirmed in time", request_id=request_id)
+
+
+async def test_a_claim_of_a_known_lease_is_not_called_refused(service: FakeService) -> None:
+    service.append(LeaseGrant("grant second", "second", 10_000))
+    await service.locks.acquire("n", "holder", wait_s=0)
+    waiting = asyncio.create_task(
+        service.locks.acquire("n", "second", wait_s=60, request_id="mine")
+    )
+    await service.watched()
+    service.hub.close()
+    with pytest.raises(OutcomeUnknown, match="keep its place") as told:
+        await waiting
+    assert told.value.request_id == "mine"
+
+
+async def test_a_lease_that_is_granted_for_nobody_goes(service: FakeService) -> None:
+    service.held = []
+    asking = asyncio.create_task(acquire(service))
+    while not service.held:  # noqa: ASYNC110 - nobody tells when it is asked
+        await asyncio.sleep(0)
+    asking.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await asking
+    assert service.machine.lease_count == 1
+
+
+async def test_an_id_of_another_request_makes_no_lease(service: FakeService) -> None:
+    service.append(Put("mine", b"k", b"1"))
+    with pytest.raises(Conflict, match="already used"):
+        await acquire(service)
+    assert service.machine.lease_count == 1
+
+
+async def test_the_lease_goes_if_the_queue_is_full(
+    service: FakeService, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(locks, "QUEUE_LENGTH_MAX", 1)
+    await service.locks.acquire("n", "holder", wait_s=0)
+    with pytest.raises(Overloaded):
+        await acquire(service, is_repeatable=True)
+    assert service.machine.lease_count == 1
+    await service.locks.release("n", "holder")
+    assert (await acquire(service, is_repeatable=True)).is_held, "the same request, later"
+
+
+async def test_a_request_that_could_not_claim_yet_may_come_again(
+    service: FakeService, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with monkeypatch.context() as busy:
+        busy.setattr(service, "write", refuse_to_write)
+        with pytest.raises(Overloaded):
+            await acquire(service, is_repeatable=True)
+    assert (await acquire(service, is_repeatable=True)).is_held
+
+
+def refuse_to_write(*_: object) -> None:
+    raise Overloaded("too much waits for the log")
+
+
+async def test_a_request_that_comes_again_after_the_release_claims_nothing(
+    service: FakeService,
+) -> None:
+    claim = await acquire(service, is_repeatable=True)
+    assert await service.locks.release("n", claim.lease)
+    with pytest.raises(Conflict):
+        await acquire(service, is_repeatable=True)
+    assert await service.locks.queue("n") == ()
+
+
+async def test_a_repeated_request_leaves_what_the_leader_proclaimed(service: FakeService) -> None:
+    claim = await acquire(service, is_repeatable=True)
+    await service.locks.proclaim("n", claim.lease, b'"busy"')
+    again = await acquire(service, is_repeatable=True)
+    assert (again.value, again.token) == (b'"busy"', claim.token)
+
+
+async def test_a_repeated_request_that_cannot_be_kept_is_refused(service: FakeService) -> None:
+    await acquire(service, is_repeatable=True)
+    service.append(SetAlarm("alarm", 1, is_on=True))
+    with pytest.raises(Full):
+        await acquire(service, is_repeatable=True)
+    assert await service.locks.queue("n") == ()
+
+
+@pytest.mark.parametrize("error", [PermissionDenied("no more"), NoLeader("none")])
+@in_virtual_time
+async def test_a_lease_that_cannot_be_revoked_is_told_of_at_last(
+    error: Exception, caplog: pytest.LogCaptureFixture
+) -> None:
+    service = FakeService()
+    service.raised = error
+    revoke(service, "l")
+    await asyncio.sleep(3600)
+    assert [one.message for one in caplog.records if one.levelname == "WARNING"] == [
+        f"cannot remove the lease l, so it stays until the TTL expires: {error}"
+    ]
