@@ -1,4 +1,4 @@
-"""Who would be refused if users counted."""
+"""Tracking of unauthenticated clients, rate limits and the login limit warning."""
 
 import pytest
 
@@ -17,10 +17,10 @@ from kvorum.node.authenticator import (
 )
 from tests.unit.node.fakes import FakeClock
 
-# --- test_visitors
+# --- Unauthenticated clients ------------------------------------------------------------------
 
 
-def test_the_latest_comes_first_and_who_stays_away_is_forgotten() -> None:
+def test_clients_are_listed_newest_first_and_expire() -> None:
     clock = FakeClock()
     clients = UnauthenticatedClients(clock)
     for user in ("ann", "bob", "ann", "cid"):
@@ -36,7 +36,7 @@ def test_the_latest_comes_first_and_who_stays_away_is_forgotten() -> None:
     assert [one.client.user for one in clients.recent()] == ["cid"]
 
 
-def test_a_crowd_is_counted_together_until_some_are_forgotten() -> None:
+def test_clients_over_the_limit_are_counted_as_others() -> None:
     clock = FakeClock()
     clients = UnauthenticatedClients(clock)
     for number in range(CLIENTS_MAX + 5):
@@ -48,11 +48,10 @@ def test_a_crowd_is_counted_together_until_some_are_forgotten() -> None:
     assert [one.client.user for one in clients.recent()] == ["new"]
 
 
-# --- test_request_rates:
-# So many requests a second for each user.
+# --- Request rates ----------------------------------------------------------------------------
 
 
-def test_as_many_at_once_as_a_second_allows_then_one_by_one() -> None:
+def test_the_burst_is_one_second_of_requests() -> None:
     clock = FakeClock()
     rates = RateLimiter(10, clock)
     assert [rates.take(1) for _ in range(10)] == [0.0] * 10
@@ -77,7 +76,7 @@ def test_over_a_long_time_it_is_just_that_rate() -> None:
     assert 700 <= allowed <= 707
 
 
-def test_who_is_patient_has_a_place_that_nobody_takes() -> None:
+def test_a_reserved_slot_cannot_be_taken() -> None:
     clock = FakeClock()
     rates = RateLimiter(1, clock)
     assert [round(rates.reserve(1)) for _ in range(3)] == [0, 1, 2]
@@ -85,7 +84,7 @@ def test_who_is_patient_has_a_place_that_nobody_takes() -> None:
     assert rates.take(1)
 
 
-def test_nobody_waits_long_for_a_place() -> None:
+def test_the_delay_of_a_reservation_is_bounded() -> None:
     """Or many who open watches would cost others the leases that they renew."""
     clock = FakeClock()
     rates = RateLimiter(20, clock)
@@ -102,8 +101,7 @@ def test_memory_is_bounded() -> None:
     assert not rates.take(0), "forgotten"
 
 
-# --- test_crowding:
-# Logins that end each other are told of.
+# --- Login limit warning ----------------------------------------------------------------------
 
 HOUR_MS = 3_600_000
 
@@ -112,7 +110,7 @@ HOUR_MS = 3_600_000
     ("logins", "now_ms", "warnings"),
     [(LOGINS_MAX - 1, 1000, 0), (LOGINS_MAX, 1000, 1), (LOGINS_MAX, HOUR_MS, 0)],
 )
-def test_it_is_told_if_logins_in_use_end(
+def test_evicting_active_logins_logs_a_warning(
     logins: int, now_ms: int, warnings: int, caplog: pytest.LogCaptureFixture
 ) -> None:
     machine = StateMachine()

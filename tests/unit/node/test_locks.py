@@ -1,4 +1,4 @@
-"""Looking at queues of claims: how much is read for it, and what is no claim at all."""
+"""Locks and elections: listing, shared queues, leader watches and new leases."""
 
 import asyncio
 from asyncio import Future
@@ -48,7 +48,7 @@ from tests.unit.etcd.fake_calls import ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import FakeService
 
-# --- test_claims
+# --- Listing and limits -----------------------------------------------------------------------
 
 PREFIX = b"_locks/"
 
@@ -135,7 +135,7 @@ RAW = [b"abc", b"a/b/c", b"%ff/l", b"/l", b"a%2fb/l", b"%78/l"]
 
 
 @pytest.mark.parametrize("raw", RAW)
-async def test_keys_that_are_no_claims_are_not_listed_nor_in_the_way(raw: bytes) -> None:
+async def test_foreign_keys_are_ignored(raw: bytes) -> None:
     keys = Keys(PREFIX + b"x/l", PREFIX + b"y/l", PREFIX + raw)
     claims = claims_of(keys)
     assert await claims.names(limit=100) == ("x", "y")
@@ -146,7 +146,7 @@ async def test_keys_that_are_no_claims_are_not_listed_nor_in_the_way(raw: bytes)
     assert seen == ["x", "y"]
 
 
-async def test_many_keys_that_are_no_claims_leave_turns_to_others() -> None:
+async def test_skipping_many_foreign_keys_yields_to_the_loop() -> None:
     keys = Keys(*(PREFIX + b"raw%04d" % number for number in range(1000)))
     listing = asyncio.create_task(claims_of(keys).names(limit=1))
     turns = 0
@@ -157,7 +157,7 @@ async def test_many_keys_that_are_no_claims_leave_turns_to_others() -> None:
     assert turns > 10
 
 
-async def test_names_that_came_meanwhile_do_not_end_a_listing(
+async def test_concurrent_writes_do_not_truncate_a_listing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("kvorum.mvcc.store.PASSED_OVER_MAX", 1)
@@ -168,7 +168,7 @@ async def test_names_that_came_meanwhile_do_not_end_a_listing(
     assert len(await listing) == 100
 
 
-async def test_all_who_look_at_one_revision_share_one_look_at_a_long_queue() -> None:
+async def test_readers_at_one_revision_share_a_long_queue() -> None:
     count = 5 * PAGE_KEYS
     keys = Keys(*claims_on(b"n", count))
     claims = claims_of(keys)
@@ -179,7 +179,7 @@ async def test_all_who_look_at_one_revision_share_one_look_at_a_long_queue() -> 
     assert (await claims.queue("n", 1))[0].lease == queues[0][1].lease, "a later look is another"
 
 
-async def test_a_long_queue_is_read_over_several_turns() -> None:
+async def test_reading_a_long_queue_yields_to_the_loop() -> None:
     keys = Keys(*claims_on(b"n", 5 * PAGE_KEYS))
     look = asyncio.create_task(claims_of(keys).queue("n"))
     most = 0
@@ -191,7 +191,7 @@ async def test_a_long_queue_is_read_over_several_turns() -> None:
     assert len(look.result()) == PAGE_KEYS
 
 
-async def test_a_queue_has_a_bound_that_those_in_it_do_not_feel(
+async def test_a_full_queue_rejects_only_new_waiters(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     keys = Keys()
@@ -204,7 +204,7 @@ async def test_a_queue_has_a_bound_that_those_in_it_do_not_feel(
 
 
 @pytest.mark.parametrize("queue", [True, False])
-async def test_a_repeated_request_whose_claim_was_released_says_so(queue: bool) -> None:
+async def test_a_retry_after_release_is_a_conflict(queue: bool) -> None:
     claims = claims_of(Keys())
     assert (await claims.acquire("n", "a", wait_s=0, queue=queue, request_id="one")).is_held
     assert await claims.release("n", "a", "two")
@@ -212,7 +212,7 @@ async def test_a_repeated_request_whose_claim_was_released_says_so(queue: bool) 
         await claims.acquire("n", "a", wait_s=0, queue=queue, request_id="one")
 
 
-async def test_a_repeated_request_that_found_it_taken_says_that_it_is_free_now() -> None:
+async def test_a_retried_try_lock_reports_that_the_lock_is_free() -> None:
     claims = claims_of(Keys())
     await claims.acquire("n", "a", wait_s=0, request_id="one")
     with pytest.raises(Conflict, match="taken by lease a"):
@@ -222,8 +222,7 @@ async def test_a_repeated_request_that_found_it_taken_says_that_it_is_free_now()
         await claims.acquire("n", "b", wait_s=0, queue=False, request_id="two")
 
 
-# --- test_queues:
-# What it costs to wait in a long queue, and that its changes lead to what a new look finds.
+# --- Shared queues ----------------------------------------------------------------------------
 
 WAITING = 100
 CLAIMS = prefix_range(b"n/")
@@ -263,7 +262,7 @@ def by_etcd(service: FakeService) -> Lock:
     return lock
 
 
-async def test_who_only_looks_leaves_no_watch_behind_when_all_who_waited_have_left() -> None:
+async def test_a_reader_leaks_no_watch_after_the_last_waiter_leaves() -> None:
     service = Counted()
     shared = WaitQueues(service.watch)
     with shared.waiting(CLAIMS):
@@ -283,7 +282,7 @@ FRONT_ENDS = pytest.mark.parametrize("front_end", [by_rest, by_etcd])
 
 
 @FRONT_ENDS
-async def test_nobody_reads_the_queue_again_at_each_turn(
+async def test_waiters_do_not_reread_the_queue_on_each_release(
     front_end: Callable[[FakeService], Lock],
 ) -> None:
     leases = [lease_id(number) for number in range(1, WAITING + 1)]
@@ -329,7 +328,7 @@ async def turns() -> None:
         await asyncio.sleep(0)
 
 
-async def test_a_lock_of_etcds_clients_is_waited_for_by_so_many(
+async def test_the_queue_limit_applies_to_etcd_locks(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(locks, "QUEUE_LENGTH_MAX", 1)
@@ -343,7 +342,7 @@ async def test_a_lock_of_etcds_clients_is_waited_for_by_so_many(
 
 
 @pytest.mark.parametrize("seed", range(5))
-async def test_changes_lead_to_what_a_new_look_finds(seed: int) -> None:
+async def test_an_updated_queue_equals_a_fresh_read(seed: int) -> None:
     random, leases = Random(seed), "abcd"
     service = Counted(*leases)
     looks = WaitQueues(service.watch)
@@ -368,8 +367,7 @@ async def test_changes_lead_to_what_a_new_look_finds(seed: int) -> None:
     assert service.hub.watchers == 0
 
 
-# --- test_leader_watch:
-# Following who leads, from change to change.
+# --- Leader watch -----------------------------------------------------------------------------
 
 NAME = "n"
 
@@ -390,7 +388,7 @@ async def leaders(watch: LeaderWatch[QueueEntry | None]) -> list[tuple[str, int,
 
 
 @in_virtual_time
-async def test_it_begins_with_the_present_leader_and_tells_of_each_new_one() -> None:
+async def test_a_leader_watch_reports_the_current_and_each_new_leader() -> None:
     service = service_with("a", "b")
     elections = service.elections
     for lease in ("a", "b"):
@@ -409,7 +407,7 @@ async def test_it_begins_with_the_present_leader_and_tells_of_each_new_one() -> 
 
 
 @in_virtual_time
-async def test_who_only_comes_after_the_leader_does_not_put_off_the_sign_of_life() -> None:
+async def test_new_candidates_do_not_delay_the_heartbeat() -> None:
     service = service_with("a", *"bcdefghij")
     elections = service.elections
     await elections.acquire(NAME, "a", wait_s=0)
@@ -429,7 +427,7 @@ async def test_who_only_comes_after_the_leader_does_not_put_off_the_sign_of_life
 
 
 @in_virtual_time
-async def test_it_ends_with_the_node() -> None:
+async def test_a_leader_watch_ends_when_the_node_stops() -> None:
     service = service_with()
     watch = await service.elections.observe(NAME)
     assert watch.leader is None
@@ -457,7 +455,7 @@ class Forgetful(FakeService):
         return super().watch(keys, from_revision=from_revision, puts=puts, deletes=deletes)
 
 
-async def test_it_reads_again_if_the_history_is_forgotten_meanwhile() -> None:
+async def test_a_leader_watch_rereads_after_compaction() -> None:
     service = Forgetful()
     service.times = 2
     (await service.elections.observe(NAME)).close()
@@ -466,8 +464,7 @@ async def test_it_reads_again_if_the_history_is_forgotten_meanwhile() -> None:
         await service.elections.observe(NAME)
 
 
-# --- test_new_lease:
-# A claim with a lease of its own: the lease goes where nobody could use it any more.
+# --- Acquiring with a new lease ---------------------------------------------------------------
 
 
 @pytest.fixture
@@ -490,7 +487,7 @@ async def acquire(
     )
 
 
-async def test_a_repeated_request_means_the_same_lease(service: FakeService) -> None:
+async def test_a_retry_uses_the_same_lease(service: FakeService) -> None:
     claim = await acquire(service)
     assert claim.is_held
     again = await acquire(service)
@@ -498,14 +495,14 @@ async def test_a_repeated_request_means_the_same_lease(service: FakeService) -> 
     assert service.machine.lease_count == 2
 
 
-async def test_the_lease_goes_if_the_lock_is_taken(service: FakeService) -> None:
+async def test_the_lease_is_revoked_if_the_lock_is_taken(service: FakeService) -> None:
     await service.locks.acquire("n", "holder", wait_s=0)
     with pytest.raises(Conflict, match="taken by lease holder"):
         await acquire(service, queue=False)
     assert service.machine.lease_count == 1
 
 
-async def test_the_lease_goes_if_there_is_no_room_for_the_claim(service: FakeService) -> None:
+async def test_the_lease_is_revoked_if_the_store_is_full(service: FakeService) -> None:
     service.quota_bytes = 1
     with pytest.raises(Full):
         await acquire(service)
@@ -513,7 +510,7 @@ async def test_the_lease_goes_if_there_is_no_room_for_the_claim(service: FakeSer
 
 
 @pytest.mark.parametrize("is_repeatable", [True, False])
-async def test_who_cannot_ask_again_leaves_no_lease(
+async def test_a_request_that_cannot_be_retried_leaves_no_lease(
     service: FakeService, *, is_repeatable: bool
 ) -> None:
     await service.locks.acquire("n", "holder", wait_s=0)
@@ -527,7 +524,7 @@ async def test_who_cannot_ask_again_leaves_no_lease(
 
 
 @pytest.mark.parametrize("is_repeatable", [True, False])
-async def test_a_node_that_stops_leaves_no_claim_that_its_client_does_not_know(
+async def test_a_stopping_node_leaves_no_unknown_entry(
     service: FakeService, *, is_repeatable: bool
 ) -> None:
     await service.locks.acquire("n", "holder", wait_s=0)
@@ -543,7 +540,7 @@ async def test_a_node_that_stops_leaves_no_claim_that_its_client_does_not_know(
 
 @pytest.mark.parametrize("is_repeatable", [True, False])
 @in_virtual_time
-async def test_a_renewal_of_unknown_outcome_leaves_no_claim_that_nobody_waits_for(
+async def test_an_unconfirmed_renewal_leaves_no_orphaned_entry(
     monkeypatch: pytest.MonkeyPatch, *, is_repeatable: bool
 ) -> None:
     service = FakeService()
@@ -561,7 +558,7 @@ async def leave_in_doubt(request_id: str, _lease: str) -> None:
     raise OutcomeUnknown("not confirmed in time", request_id=request_id)
 
 
-async def test_a_claim_of_a_known_lease_is_not_called_refused(service: FakeService) -> None:
+async def test_a_queued_entry_is_not_reported_as_rejected(service: FakeService) -> None:
     service.append(LeaseGrant("grant second", "second", 10_000))
     await service.locks.acquire("n", "holder", wait_s=0)
     waiting = asyncio.create_task(
@@ -574,7 +571,7 @@ async def test_a_claim_of_a_known_lease_is_not_called_refused(service: FakeServi
     assert told.value.request_id == "mine"
 
 
-async def test_a_lease_that_is_granted_for_nobody_goes(service: FakeService) -> None:
+async def test_an_abandoned_lease_is_revoked(service: FakeService) -> None:
     service.held = []
     asking = asyncio.create_task(acquire(service))
     while not service.held:  # noqa: ASYNC110 - nobody tells when it is asked
@@ -592,7 +589,7 @@ async def test_an_id_of_another_request_makes_no_lease(service: FakeService) -> 
     assert service.machine.lease_count == 1
 
 
-async def test_the_lease_goes_if_the_queue_is_full(
+async def test_a_full_queue_leaves_no_lease(
     service: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(locks, "QUEUE_LENGTH_MAX", 1)
@@ -604,7 +601,7 @@ async def test_the_lease_goes_if_the_queue_is_full(
     assert (await acquire(service, is_repeatable=True)).is_held, "the same request, later"
 
 
-async def test_a_request_that_could_not_claim_yet_may_come_again(
+async def test_a_request_that_failed_to_enqueue_can_be_retried(
     service: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as busy:
@@ -618,7 +615,7 @@ def refuse_to_write(*_: object) -> None:
     raise Overloaded("too much waits for the log")
 
 
-async def test_a_request_that_comes_again_after_the_release_claims_nothing(
+async def test_a_retry_after_release_does_not_enqueue(
     service: FakeService,
 ) -> None:
     claim = await acquire(service, is_repeatable=True)
@@ -635,7 +632,7 @@ async def test_a_repeated_request_leaves_what_the_leader_proclaimed(service: Fak
     assert (again.value, again.token) == (b'"busy"', claim.token)
 
 
-async def test_a_repeated_request_that_cannot_be_kept_is_refused(service: FakeService) -> None:
+async def test_a_retry_fails_if_its_entry_cannot_be_rewritten(service: FakeService) -> None:
     await acquire(service, is_repeatable=True)
     service.append(SetAlarm("alarm", 1, is_on=True))
     with pytest.raises(Full):
@@ -645,7 +642,7 @@ async def test_a_repeated_request_that_cannot_be_kept_is_refused(service: FakeSe
 
 @pytest.mark.parametrize("error", [PermissionDenied("no more"), NoLeader("none")])
 @in_virtual_time
-async def test_a_lease_that_cannot_be_revoked_is_told_of_at_last(
+async def test_a_failed_revocation_is_eventually_logged(
     error: Exception, caplog: pytest.LogCaptureFixture
 ) -> None:
     service = FakeService()

@@ -1,4 +1,4 @@
-"""A snapshot from the leader meets the node's own ones: files on a disk in memory, real core."""
+"""Receiving, installing, sending and pacing snapshots, and creating backups."""
 
 import asyncio
 import errno
@@ -60,7 +60,7 @@ from tests.unit.storage.logs import entry, flipped, state
 from tests.unit.storage.snaps import a_snapshot, at, snaps, taken
 from tests.unit.storage.test_open_storage import directory
 
-# --- test_receiver
+# --- Receiver ---------------------------------------------------------------------------------
 
 
 def blocks_at(index: int) -> list[bytes]:
@@ -174,7 +174,7 @@ class Bench:
             offset = told[-1]
 
 
-async def test_one_that_cannot_be_loaded_takes_no_own_ones_place() -> None:
+async def test_an_unreadable_snapshot_replaces_no_local_one() -> None:
     """Two of them would leave nothing to start from."""
     fs = MemoryFileSystem()
     storage = await with_own_snapshots(fs)
@@ -194,7 +194,7 @@ async def test_one_that_cannot_be_loaded_takes_no_own_ones_place() -> None:
     await again.close()
 
 
-async def test_one_that_cannot_be_loaded_is_told_of_once_and_sent_once(
+async def test_an_unreadable_snapshot_is_logged_and_sent_once(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     [(snapshot, content), _] = UNREADABLE
@@ -209,7 +209,7 @@ async def test_one_that_cannot_be_loaded_is_told_of_once_and_sent_once(
     assert (bench.failures, bench.installed) == (1, [])
 
 
-async def test_after_one_that_cannot_be_loaded_others_wait_a_while() -> None:
+async def test_an_unreadable_snapshot_delays_the_next_transfer() -> None:
     """A busy leader takes a snapshot every few seconds; each may be large."""
     bench = Bench(await with_own_snapshots(MemoryFileSystem()))
     await bench.send(*UNREADABLE[0])
@@ -232,7 +232,7 @@ async def test_the_next_release_finds_what_was_sent_to_this_one() -> None:
     await again.close()
 
 
-async def test_one_that_was_loaded_is_kept_before_it_is_installed() -> None:
+async def test_a_snapshot_is_durable_before_it_is_installed() -> None:
     """Durable first: the log will begin behind it."""
     bench = Bench(await with_own_snapshots(MemoryFileSystem()))
     await bench.send(*READABLE)
@@ -242,7 +242,7 @@ async def test_one_that_was_loaded_is_kept_before_it_is_installed() -> None:
     assert bench.failures == 0
 
 
-async def test_one_that_the_log_overtook_while_it_was_loaded_is_dropped() -> None:
+async def test_a_snapshot_overtaken_by_the_log_is_dropped() -> None:
     fs = MemoryFileSystem()
     storage = await with_own_snapshots(fs)
     own = snaps(fs)
@@ -264,7 +264,7 @@ async def test_one_that_the_log_overtook_while_it_was_loaded_is_dropped() -> Non
     assert (bench.installed, snaps(fs)) == ([], own)
 
 
-async def test_one_that_an_own_one_overtook_at_the_last_moment_is_not_installed(
+async def test_a_snapshot_overtaken_by_a_local_one_is_not_installed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """While the data directory is told of the snapshot's format level."""
@@ -299,7 +299,7 @@ async def test_bytes_that_change_after_they_were_verified_are_fetched_anew() -> 
     assert [snapshot for snapshot, _ in bench.installed] == [snapshot]
 
 
-async def test_one_that_cannot_get_its_name_is_taken_over_later() -> None:
+async def test_a_snapshot_is_installed_after_a_failed_rename() -> None:
     fs = MemoryFileSystem()
     bench = Bench(await with_own_snapshots(fs))
 
@@ -315,7 +315,7 @@ async def test_one_that_cannot_get_its_name_is_taken_over_later() -> None:
     assert [snapshot for snapshot, _ in bench.installed] == [READABLE[0]]
 
 
-async def test_a_full_disk_is_told_of_now_and_then_and_counted_each_time(
+async def test_a_full_disk_is_always_counted_but_rarely_logged(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     """The leader sends again several times a second."""
@@ -339,8 +339,7 @@ async def test_a_full_disk_is_told_of_now_and_then_and_counted_each_time(
     assert [snapshot for snapshot, _ in bench.installed] == [READABLE[0]]
 
 
-# --- test_sender:
-# Sending a snapshot to a follower, while what the core knows of it changes.
+# --- Sender -----------------------------------------------------------------------------------
 
 CONTENT = b"abc"
 SNAPSHOT = Snapshot(eid(1, 9), Membership((SELF, OTHER)), len(CONTENT), 7)
@@ -399,7 +398,7 @@ async def test_a_chunk_is_as_large_as_the_core_wants(monkeypatch: pytest.MonkeyP
     assert chunk.data == b"ab"
 
 
-async def test_a_follower_that_is_gone_when_a_second_check_ends_stops_nobody() -> None:
+async def test_the_sender_survives_a_follower_leaving_during_verification() -> None:
     """It asked for the first bytes again, and was removed, or served, meanwhile."""
     store, peers = CheckedDuringATick(), RecordingPeers()
     sender = store.sender = sender_of(store, peers)
@@ -409,8 +408,7 @@ async def test_a_follower_that_is_gone_when_a_second_check_ends_stops_nobody() -
     assert len(peers.sent) == 2
 
 
-# --- test_pace:
-# A snapshot is written beside the node's work: it may take its time.
+# --- Pacing -----------------------------------------------------------------------------------
 
 
 class Machine:
@@ -453,7 +451,7 @@ class Machine:
 
 
 @in_virtual_time
-async def test_others_have_a_busy_event_loop_most_of_the_time() -> None:
+async def test_a_snapshot_uses_a_small_share_of_a_busy_loop() -> None:
     machine = Machine(block_s=0.001, write_s=0.002, others_s=0.001)
     await write_paced(machine.blocks(), machine, machine)
     blocks, times_s = zip(*machine.written, strict=True)
@@ -463,7 +461,7 @@ async def test_others_have_a_busy_event_loop_most_of_the_time() -> None:
 
 
 @in_virtual_time
-async def test_an_idle_event_loop_goes_on_at_once() -> None:
+async def test_a_snapshot_does_not_pause_on_an_idle_loop() -> None:
     machine = Machine(block_s=0.001, write_s=0.002, others_s=IDLE_S / 2)
     await write_paced(machine.blocks(), machine, machine)
     times_s = [at_s for _, at_s in machine.written]
@@ -471,15 +469,14 @@ async def test_an_idle_event_loop_goes_on_at_once() -> None:
 
 
 @in_virtual_time
-async def test_a_slow_disk_leaves_them_enough() -> None:
+async def test_disk_time_counts_as_a_pause() -> None:
     machine = Machine(block_s=0.001, write_s=0.125, others_s=0.001)
     await write_paced(machine.blocks(), machine, machine)
     (_, first_s), *others = machine.written
     assert [at_s - first_s for _, at_s in others] == [0.125, 0.25]
 
 
-# --- test_backup:
-# A backup lets its file go exactly once, and nobody waits for one that never comes.
+# --- Backup -----------------------------------------------------------------------------------
 
 
 @asynccontextmanager
@@ -492,7 +489,7 @@ async def serving(bench: DriverBench) -> AsyncIterator[Backups]:
     await asyncio.wait([task])
 
 
-async def test_two_who_ask_at_once_read_one_file() -> None:
+async def test_concurrent_backups_share_one_file() -> None:
     async with DriverBench() as bench, serving(bench) as backups:
         await bench.lead()
         store = bench.snapshots
@@ -507,7 +504,7 @@ async def test_two_who_ask_at_once_read_one_file() -> None:
         assert store.newest is None, "the node keeps none of it"
 
 
-async def test_whoever_goes_away_leaves_nothing_open() -> None:
+async def test_a_cancelled_backup_leaves_no_file_open() -> None:
     async with DriverBench() as bench, serving(bench) as backups:
         await bench.lead()
         given = False
@@ -535,7 +532,7 @@ async def test_a_disk_that_fails_fails_the_backup_alone() -> None:
         (await backups.open()).close()
 
 
-async def test_nobody_waits_for_a_backup_of_a_node_that_stops() -> None:
+async def test_backups_fail_when_the_node_stops() -> None:
     async with DriverBench() as bench:
         await bench.lead()
         backups = bench.member._backups

@@ -1,11 +1,11 @@
-"""Lists of what a node has thousands of."""
+"""Listing users, roles and tokens without blocking the event loop."""
 
 import asyncio
 
 from kvorum.node.auth.admin import map_in_batches
 
 
-async def test_a_long_list_is_made_in_order_and_leaves_turns_to_others() -> None:
+async def test_a_long_listing_keeps_its_order_and_yields() -> None:
     shown = list[int]()
 
     def show(row: int) -> int:

@@ -1,4 +1,4 @@
-"""Who a request is from: by password, token or certificate."""
+"""Credential verification, login throttling, password hashing and token usage."""
 
 import asyncio
 import threading
@@ -48,7 +48,7 @@ from tests.support.fake_history import HubKit
 from tests.unit.mvcc.users_bench import UsersBench
 from tests.unit.node.fakes import STAMP, Bench, FakeClock, node_context
 
-# --- test_sign_in
+# --- Credentials ------------------------------------------------------------------------------
 
 SECRET = bytes(32)
 TOKEN_ID = "0123456789abcdef"
@@ -66,7 +66,7 @@ class CountingPasswords(Passwords):
         return bool(password_hash) and password == password_hash
 
 
-class SignInBench(UsersBench):
+class LoginBench(UsersBench):
     def __init__(self) -> None:
         super().__init__()
         self.clock = FakeClock()
@@ -86,8 +86,8 @@ class SignInBench(UsersBench):
         return await self.verifier.identify(Caller(b"Basic " + encoded))
 
 
-async def test_a_right_password_is_hashed_once_in_five_minutes() -> None:
-    bench = SignInBench()
+async def test_a_correct_password_is_cached_for_five_minutes() -> None:
+    bench = LoginBench()
     ann = bench.table.users["ann"]
     for _ in range(3):
         assert await bench.by_password("ann", "secret") == Identity(ann.number, ann.generation)
@@ -97,8 +97,8 @@ async def test_a_right_password_is_hashed_once_in_five_minutes() -> None:
     assert bench.passwords.hashed == 2
 
 
-async def test_a_right_guess_from_elsewhere_has_to_wait_like_a_wrong_one() -> None:
-    bench = SignInBench()
+async def test_a_correct_guess_from_another_address_is_throttled_too() -> None:
+    bench = LoginBench()
     await bench.verifier.check_password("ann", "secret", "10.0.0.1")
     for number in range(FREE_FAILURES + 1):
         with pytest.raises(Unauthenticated):
@@ -108,8 +108,8 @@ async def test_a_right_guess_from_elsewhere_has_to_wait_like_a_wrong_one() -> No
     await bench.verifier.check_password("ann", "secret", "10.0.0.1")
 
 
-async def test_a_new_password_ends_the_former_one_at_once() -> None:
-    bench = SignInBench()
+async def test_a_password_change_invalidates_the_cached_password() -> None:
+    bench = LoginBench()
     await bench.by_password("ann", "secret")
     bench.do(SetPassword("ann", "other"))
     with pytest.raises(Unauthenticated, match="authentication failed"):
@@ -118,7 +118,7 @@ async def test_a_new_password_ends_the_former_one_at_once() -> None:
 
 
 async def test_unknown_users_and_wrong_passwords_look_the_same() -> None:
-    bench = SignInBench()
+    bench = LoginBench()
     messages = []
     for user, password in (("ann", "wrong"), ("eve", "secret"), ("ann", "")):
         hashed = bench.passwords.hashed
@@ -128,16 +128,16 @@ async def test_unknown_users_and_wrong_passwords_look_the_same() -> None:
     assert len(set(messages)) == 1, messages
 
 
-async def test_a_user_or_password_that_is_on_its_way_counts() -> None:
-    bench = SignInBench()
+async def test_a_lagging_node_catches_up_before_rejecting_a_password() -> None:
+    bench = LoginBench()
     bench.later = [SetPassword("ann", "other")]
     await bench.by_password("ann", "other")
     bench.later = [AddUser("bob", "secret")]
     await bench.by_password("bob", "secret")
 
 
-async def test_a_token_is_its_users_until_it_ends() -> None:
-    bench = SignInBench()
+async def test_a_token_identifies_its_user() -> None:
+    bench = LoginBench()
     caller = Caller(b"Bearer " + token_text(TOKEN_ID, 3, SECRET).encode())
     bench.later = [AddToken(TOKEN_ID, "ann", digest_of(SECRET), "ci")]
     expected = Identity(1, token=TOKEN_ID, digest=digest_of(SECRET))
@@ -149,15 +149,15 @@ async def test_a_token_is_its_users_until_it_ends() -> None:
     assert bench.caught_up == 1, "this node has all that the token could be in"
 
 
-async def test_a_password_in_latin_1_is_told_what_it_has_to_be() -> None:
+async def test_a_latin_1_password_gets_an_encoding_error() -> None:
     """As Python's `requests` sends it."""
     header = b"Basic " + b64encode("ann:Grüner-Baum-2026".encode("latin-1"))
     with pytest.raises(Unauthenticated, match="UTF-8"):
-        await SignInBench().verifier.identify(Caller(header))
+        await LoginBench().verifier.identify(Caller(header))
 
 
-async def test_a_certificate_is_the_user_whose_name_it_has() -> None:
-    bench = SignInBench()
+async def test_a_certificate_identifies_the_user_in_its_common_name() -> None:
+    bench = LoginBench()
     ann = PeerCertificate("ann")
     assert await bench.verifier.identify(Caller(certificate=ann)) == Identity(1, certificate=ann)
     with pytest.raises(Unauthenticated, match="neither Basic"):
@@ -168,7 +168,7 @@ async def test_a_certificate_is_the_user_whose_name_it_has() -> None:
             await bench.verifier.identify(caller)
 
 
-async def sign_in(bench: SignInBench, password: str, address: str = "10.0.0.1") -> str:
+async def sign_in(bench: LoginBench, password: str, address: str = "10.0.0.1") -> str:
     """What becomes of it."""
     try:
         await bench.verifier.check_password("ann", password, address)
@@ -177,9 +177,9 @@ async def sign_in(bench: SignInBench, password: str, address: str = "10.0.0.1") 
     return "in"
 
 
-async def test_who_was_in_before_does_not_wait_for_somebody_elses_guesses() -> None:
+async def test_a_trusted_password_is_exempt_from_throttling() -> None:
     """Behind a proxy all have one address."""
-    bench = SignInBench()
+    bench = LoginBench()
     assert await sign_in(bench, "secret") == "in"
     bench.clock.advance(PASSWORD_CACHE_S)
     recorded = [await sign_in(bench, f"guess {number}") for number in range(FREE_FAILURES + 2)]
@@ -194,8 +194,8 @@ async def test_who_was_in_before_does_not_wait_for_somebody_elses_guesses() -> N
     assert await sign_in(bench, "secret") == "in"
 
 
-async def test_a_program_with_an_old_password_holds_up_nobody() -> None:
-    bench = SignInBench()
+async def test_repeating_an_old_password_does_not_throttle_others() -> None:
+    bench = LoginBench()
     assert {await sign_in(bench, "old") for _ in range(99)} == {"Unauthenticated"}
     assert bench.passwords.hashed == 1
     assert await sign_in(bench, "secret") == "in"
@@ -204,14 +204,14 @@ async def test_a_program_with_an_old_password_holds_up_nobody() -> None:
 
 
 async def test_one_password_is_hashed_once_however_many_ask() -> None:
-    bench = SignInBench()
+    bench = LoginBench()
     for password, recorded in (("secret", "in"), ("wrong", "Unauthenticated")):
         bench.passwords.hashed = 0
         answers = await asyncio.gather(*(sign_in(bench, password) for _ in range(99)))
         assert (set(answers), bench.passwords.hashed) == ({recorded}, 1)
 
 
-def test_a_crowd_of_strangers_leaves_places_to_others() -> None:
+def test_one_network_cannot_fill_the_hashing_queue() -> None:
     slots = HashSlots()
     with ExitStack() as held:
         for _ in range(PER_NETWORK_MAX):
@@ -224,8 +224,7 @@ def test_a_crowd_of_strangers_leaves_places_to_others() -> None:
         pass
 
 
-# --- test_failed_logins:
-# Guessing passwords gets slower, for who guesses alone.
+# --- Login throttling -------------------------------------------------------------------------
 
 
 def test_each_wrong_password_after_the_fifth_doubles_the_pause() -> None:
@@ -243,7 +242,7 @@ def test_each_wrong_password_after_the_fifth_doubles_the_pause() -> None:
     assert pauses == [1, 2, 4, 8, 16, 32, 60, 60]
 
 
-def test_nobody_else_has_to_wait() -> None:
+def test_throttling_is_per_user_and_address() -> None:
     clock = FakeClock()
     failures = LoginThrottle(clock)
     for _ in range(6):
@@ -256,7 +255,7 @@ def test_nobody_else_has_to_wait() -> None:
     failures.check("ann", "10.0.0.1")
 
 
-def test_failures_are_forgotten_in_time_and_in_number(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failures_expire_and_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(login, "THROTTLED_MAX", 2)
     clock = FakeClock()
     failures = LoginThrottle(clock)
@@ -270,20 +269,19 @@ def test_failures_are_forgotten_in_time_and_in_number(monkeypatch: pytest.Monkey
     failures.check("bob", "")
 
 
-def test_a_network_of_ipv6_is_one_place() -> None:
+def test_ipv6_addresses_are_grouped_by_64_bit_prefix() -> None:
     assert network_of("2001:db8::1") == network_of("2001:db8::2") == "2001:db8::/64"
     assert network_of("2001:db8:0:1::1") != network_of("2001:db8::1")
     assert network_of("::ffff:10.0.0.1") == network_of("10.0.0.1") == "10.0.0.1"
     assert network_of("") == ""
 
 
-# --- test_passwords:
-# Passwords are hashed one at a time, and few may wait.
+# --- Passwords --------------------------------------------------------------------------------
 
 QUICK = PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
 
 
-async def test_a_password_fits_its_own_hash_alone() -> None:
+async def test_a_password_matches_only_its_own_hash() -> None:
     passwords = Passwords(QUICK)
     stored = await passwords.hash("correct horse")
     assert stored.startswith("$argon2id$")
@@ -299,7 +297,7 @@ async def test_the_hash_is_as_costly_as_owasp_wants() -> None:
     assert "$m=19456,t=2,p=1$" in await passwords.hash("x")
 
 
-async def test_one_more_than_may_wait_is_refused_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_full_hashing_queue_rejects_immediately(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(login, "WAITING_MAX", 2)
     passwords, gate = Passwords(QUICK), threading.Event()
     held = asyncio.ensure_future(passwords._run(gate.wait))
@@ -312,11 +310,10 @@ async def test_one_more_than_may_wait_is_refused_at_once(monkeypatch: pytest.Mon
     assert await passwords.verify("one", await waiting)
 
 
-# --- test_token_uses:
-# Uses of tokens enter the log in entries that cost little.
+# --- Token usage ------------------------------------------------------------------------------
 
 
-async def test_many_uses_are_told_bit_by_bit_and_each_once() -> None:
+async def test_token_usage_is_recorded_once_and_in_batches() -> None:
     bench, machine = Bench(), StateMachine()
     for change in (AddUser("app", "x"), AddToken("t", "app", b"d")):
         change_users(machine.users, change, 1, 0, has_keys=True)

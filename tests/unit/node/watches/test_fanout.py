@@ -1,4 +1,4 @@
-"""Large revisions and many ranges: how much is done at once, and what is told of it."""
+"""Delivery of large revisions, and matching events against many ranges."""
 
 import asyncio
 from collections.abc import Callable
@@ -57,7 +57,7 @@ def counted(kit: HubKit, monkeypatch: pytest.MonkeyPatch) -> Callable[[], int]:
 
 
 class TestLargeRevision:
-    async def test_takes_many_turns_and_is_told_whole(
+    async def test_takes_many_steps_and_is_delivered_whole(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(fanout, "WORK_MAX", 1000)
@@ -128,7 +128,7 @@ class TestLargeRevision:
         assert [change.revision for change in await take(watch, 2)] == [2]
 
     @pytest.mark.parametrize("from_revision", [None, 1])
-    async def test_few_readers_get_it_in_one_turn(
+    async def test_few_readers_get_it_per_step(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch, from_revision: int | None
     ) -> None:
         monkeypatch.setattr(watch_hub, "EVENTS_PER_STEP", 10)
@@ -164,7 +164,7 @@ async def take(watch: Watch, revision: int) -> list[Change]:
     return changes
 
 
-class TestEntriesThatForgetTheOneBefore:
+class TestEntriesThatCompact:
     """As when a folder of large values is deleted page by page."""
 
     @pytest.mark.parametrize("room", [1 << 30, 100_000])

@@ -1,4 +1,4 @@
-"""Slices of the history: every watch reads all of its own, whoever read before it."""
+"""Reading the history through shared slices."""
 
 from random import Random
 

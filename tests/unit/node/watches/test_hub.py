@@ -1,4 +1,4 @@
-"""How a watch ends, what it may take, and what it costs."""
+"""The watch hub: how watches end, its limits, and its costs."""
 
 import asyncio
 
@@ -67,7 +67,7 @@ class TestEnds:
         assert (end.reason, end.resume_revision) == ("compacted", 5)
         assert kit.hub.watchers == 0
 
-    async def test_what_was_applied_is_told_although_it_is_compacted_at_once(
+    async def test_applied_events_are_delivered_despite_immediate_compaction(
         self, kit: HubKit
     ) -> None:
         watch = kit.hub.open(ALL)
@@ -177,7 +177,7 @@ class TestEnds:
 
 
 class TestRestored:
-    async def test_goes_on_where_the_history_reaches_back(self, kit: HubKit) -> None:
+    async def test_continues_if_the_history_covers_it(self, kit: HubKit) -> None:
         watch = kit.hub.open(ALL)
         kit.put(b"a")
         for _ in range(4):
@@ -257,13 +257,13 @@ class TestCosts:
         assert slow.waiting.change is not None
         assert slow.waiting.change.revision == 1
 
-    async def test_without_watches_the_history_is_not_looked_at(self, kit: HubKit) -> None:
+    async def test_without_watches_the_history_is_not_read(self, kit: HubKit) -> None:
         for _ in range(10):
             kit.put(b"a")
         await asyncio.sleep(0)
         assert kit.history.slices_read == 0
 
-    async def test_few_readers_go_on_in_one_turn_of_the_loop(self, kit: HubKit) -> None:
+    async def test_few_readers_run_per_step(self, kit: HubKit) -> None:
         """A hundred readers of much data, and yet others get their turns in between."""
         watches = [kit.hub.open(ALL) for _ in range(100)]
         most, reads = 0, 0

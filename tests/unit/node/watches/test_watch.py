@@ -1,4 +1,4 @@
-"""What the reader of a watch sees."""
+"""What the reader of a watch receives."""
 
 import asyncio
 from collections.abc import Callable
@@ -19,7 +19,7 @@ async def kit() -> HubKit:
     return HubKit()
 
 
-class TestWhatIsTold:
+class TestDelivery:
     async def test_only_what_comes_after_the_present(self, kit: HubKit) -> None:
         kit.put(b"a")
         watch = kit.hub.open(ALL)
@@ -27,9 +27,7 @@ class TestWhatIsTold:
         kit.put(b"b")
         assert revisions(await watch.next(LONG_S)) == [2]
 
-    async def test_what_was_applied_but_not_handed_out_when_it_began_is_not_told(
-        self, kit: HubKit
-    ) -> None:
+    async def test_undelivered_earlier_changes_are_skipped(self, kit: HubKit) -> None:
         first = kit.hub.open(ALL)
         kit.put(b"a")  # the turn that hands it out has not come yet
         second = kit.hub.open(ALL)
@@ -146,7 +144,7 @@ class TestWhatIsTold:
         assert revisions(first) == ([2] if from_revision is None else [1, 2])
         assert all(changes is first for changes in others)
 
-    async def test_whoever_comes_later_is_given_what_came_meanwhile(self, kit: HubKit) -> None:
+    async def test_a_later_reader_also_gets_newer_changes(self, kit: HubKit) -> None:
         early, late, far_behind = (kit.hub.open(ALL) for _ in range(3))
         kit.put(b"a")
         assert revisions(await take(early, 1)) == [1]
@@ -171,13 +169,13 @@ class TestWhatIsTold:
 
 
 class TestWaiting:
-    async def test_nothing_in_time(self, kit: HubKit) -> None:
+    async def test_times_out(self, kit: HubKit) -> None:
         watch = kit.hub.open(single_key(b"a"))
         kit.put(b"b")
         assert await watch.next(SOON_S) == ()
         assert await watch.next(0) == ()
 
-    async def test_nothing_in_time_by_a_clock_that_rings_early(
+    async def test_times_out_with_a_timer_that_fires_early(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         """As uvloop's timers do, which count in milliseconds."""
@@ -318,7 +316,7 @@ class TestReaderOfMany:
             told += revisions(watch.take())
         assert told == list(range(1, TAKE_CHANGES_MAX + 2))
 
-    async def test_the_end_is_news_as_well(self, kit: HubKit) -> None:
+    async def test_the_end_wakes_the_reader(self, kit: HubKit) -> None:
         watch = kit.hub.open(ALL)
         waiting = watch.ready()
         kit.hub.close()
