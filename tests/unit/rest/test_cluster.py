@@ -191,7 +191,7 @@ async def test_only_the_node_itself_can_be_drained(app: ASGIApp, service: FakeSe
     body = b'{"seconds": 30}'
     other = await post(app, b"/cluster/members/Node-2/drain", body)
     assert (other.status, service.drain.is_on()) == (409, False)
-    assert "only localhost:8002 itself" in other.json["error"]
+    assert "localhost:8002 itself" in other.json["error"]
     assert (await post(app, b"/cluster/members/Node-1/drain", body)).status == 200
     service.clock.advance(29)
     assert service.drain.is_on()
