@@ -131,6 +131,7 @@ rules:
 	$(BIN)/python -m tools.generate_metrics --check
 	$(BIN)/python -m tools.generate_cli_docs --check
 	$(BIN)/python -m tools.generate_python_docs --check
+	$(BIN)/python -m tools.generate_settings --check
 	$(BIN)/python -m tools.generate_dashboards --check
 
 console: setup programs ## build the console's files, which nodes serve under /console/
@@ -151,6 +152,7 @@ generate: setup ## write the protobuf code, the OpenAPI documents and the list o
 	$(BIN)/python -m tools.generate_metrics
 	$(BIN)/python -m tools.generate_cli_docs
 	$(BIN)/python -m tools.generate_python_docs
+	$(BIN)/python -m tools.generate_settings
 	$(BIN)/python -m tools.generate_dashboards
 
 lock: setup ## resolve requirements*.lock anew from pyproject.toml
