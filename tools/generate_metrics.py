@@ -22,7 +22,7 @@ _INTRODUCTION = f"""\
 
 `GET /metrics` shows them as Prometheus text, or as OpenMetrics to whoever asks for that. Every node
 shows its own; those about the store are the same on all nodes that are level. What to look at
-first: [Operate](../how-to/operate.md#metrics).
+first: [Monitor a cluster](../how-to/monitor.md#metrics).
 
 Names follow the conventions of Prometheus: base units, `_total` for counters and nothing else. A
 histogram has the endings `_bucket`, `_sum` and `_count`. Labels take their values from fixed lists

@@ -484,7 +484,7 @@ def _reason(index: Index) -> str:
     return (
         f"its state at index {index} differs from the majority's. Stop it, keep a copy of "
         "its data directory for the report, and replace it: see docs/how-to/manage-members.md, "
-        "'a lost disk'"
+        "'Replace a node'"
     )
 
 

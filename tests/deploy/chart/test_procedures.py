@@ -16,7 +16,11 @@ from kvorum.cli.arguments import parse
 from tests.deploy.chart.helm import ROOT, Manifest, one, pod_templates, render
 from tests.deploy.chart.kubernetes import Kubernetes
 
-PAGE = (ROOT / "docs" / "how-to" / "kubernetes.md").read_text(encoding="utf-8")
+GUIDES = ROOT / "docs" / "how-to"
+PAGE = "\n".join(
+    (GUIDES / name).read_text(encoding="utf-8")
+    for name in ("kubernetes.md", "recover-from-quorum-loss.md")
+)
 RUNBOOKS = sorted((ROOT / "docs" / "runbooks").glob("*.md"))
 BLOCK = re.compile(r"^( *)```sh\n(.*?)^\1```", re.DOTALL | re.MULTILINE)
 DATA = "/var/lib/kvorum"
@@ -63,7 +67,8 @@ def told(script: str, fake: str = "") -> list[list[str]]:
 def procedures(tmp_path: Path) -> list[Manifest]:
     """Quorum loss, and then a restore: from a bucket, and from a volume."""
     wanted = re.compile(r"on_volume|delete_claims_but\(\)")
-    return made(tmp_path, *(block for block in blocks(PAGE) if wanted.search(block)))
+    text = "".join(map(chapter, ("Offline maintenance", "On Kubernetes", "Backup and restore")))
+    return made(tmp_path, *(block for block in blocks(text) if wanted.search(block)))
 
 
 @pytest.fixture(scope="module")
@@ -141,8 +146,9 @@ def test_claims_of_the_former_cluster_are_deleted(
         f'#!/bin/sh\ncase "$*" in *" get "*) printf "%s\\n" {claims} ;; *) echo : "$@" ;; esac\n'
     )
     fake.chmod(0o755)
+    calls = "delete_claims_but 0\ndelete_claims_but '0|1'\ndelete_claims_but read-0"
     done = subprocess.run(
-        ["bash", "-eu", "-c", f"{function}\ndelete_claims_but '0|1'\ndelete_claims_but read-0"],
+        ["bash", "-eu", "-c", f"{function}\n{calls}"],
         capture_output=True,
         text=True,
         check=True,
@@ -230,7 +236,7 @@ def test_every_volume_is_kept_until_a_survivor_is_chosen(
 
     The sets are found by their names: Argo CD may change their labels.
     """
-    keep, stop, *_ = blocks(chapter("Quorum loss").partition("These steps are for")[2])
+    keep, stop, *_ = blocks(chapter("Offline maintenance"))
     found = 'if [ "$3" = get ]; then echo "$5" "$6"; return; fi;'
     patched = told(keep.replace("--patch '\n", "--patch '"), found)  # told() reads line by line
     assert {words[3] for words in patched} == stateful_sets.keys()
@@ -242,7 +248,7 @@ def test_every_volume_is_kept_until_a_survivor_is_chosen(
 
 def test_other_volumes_are_kept_until_the_survivor_has_started() -> None:
     """It may turn out to be useless only then."""
-    steps, _, replica = chapter("Quorum loss").partition("**If the survivor is a read replica**")
+    steps, _, replica = chapter("On Kubernetes").partition("### If the survivor is a read replica")
     for text, words in (
         (steps, ("--replicas 1`", "Once it is ready", "\n   delete_claims_but 0\n", "\n6. ")),
         (replica, ("rollout status", "\n  delete_claims_but read-0\n", "member add")),
@@ -254,7 +260,7 @@ def test_other_volumes_are_kept_until_the_survivor_has_started() -> None:
 
 def test_the_backup_of_a_survivor_is_restored_for_it_alone(tmp_path: Path) -> None:
     """The volumes of the others may be lost: their pods are added afterwards."""
-    (words,) = re.findall(r"`(\$file, --other-nodes[^`]*)`", chapter("Quorum loss"))
+    (words,) = re.findall(r"`(\$file, --other-nodes[^`]*)`", chapter("On Kubernetes"))
     (function,) = (block for block in blocks(PAGE) if "on_volume() {" in block)
     command = f'on_volume 0 "kvorum, snapshot, restore, {words}"'
     *_, pod = made(tmp_path, function, "file=kvorum.snapshot", command)
@@ -265,10 +271,13 @@ def test_the_backup_of_a_survivor_is_restored_for_it_alone(tmp_path: Path) -> No
 def test_the_former_cluster_has_read_replicas_no_more(stateful_sets: dict[str, Manifest]) -> None:
     """The new one refuses them with their data."""
     sets = stateful_sets.keys()
-    scaled = re.findall(r"scale\s+statefulset\s+(\S+)\s+--replicas\s+(\d)", chapter("Quorum loss"))
+    text = chapter("Offline maintenance") + chapter("On Kubernetes")
+    scaled = re.findall(r"scale\s+statefulset\s+(\S+)\s+--replicas\s+(\d)", text)
     assert {name for name, count in scaled if count == "0"} == sets
     assert {name for name, count in scaled if count != "0"} == sets
-    assert "step 7 of [quorum loss]" in chapter("Backup and restore")
+    for procedure in (chapter("Backup and restore"), chapter("On Kubernetes")):
+        assert "#stop-all-pods)" in procedure
+        assert "#resume-normal-operation)" in procedure
 
 
 def test_users_get_the_passwords_of_the_secret(tmp_path: Path) -> None:
@@ -350,7 +359,7 @@ def test_nothing_is_left_after_an_uninstall_but_backups() -> None:
 
 def test_the_retention_policy_is_reset_after_a_recovery(stateful_sets: dict[str, Manifest]) -> None:
     """Helm 4 fails with a conflict on a patched field that differs from the chart."""
-    (block,) = blocks(chapter("Quorum loss").partition("\n7. ")[2].partition("**If the surv")[0])
+    (block,) = blocks(chapter("Offline maintenance").partition("### Resume normal operation")[2])
     *_, patch = told(block.replace("--patch '\n", "--patch '"))
     field = "persistentVolumeClaimRetentionPolicy"
     assert json.loads(patch[-1])["spec"][field] == stateful_sets[patch[4]]["spec"][field]

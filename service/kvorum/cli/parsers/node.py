@@ -63,7 +63,7 @@ examples:
 RECOVER = """\
 UNSAFE. Create a new cluster from the data directory of one surviving node, after a majority of the
 voters is permanently lost. Acknowledged writes may be lost. Stop the node first. The command asks
-you to confirm by typing the node's name. See docs/how-to/manage-members.md for the full procedure.
+you to confirm by typing the node's name. See docs/how-to/recover-from-quorum-loss.md.
 
 examples:
   kvorum recover --data-dir data/Node-1
