@@ -130,12 +130,12 @@ class Settings(BaseSettings):
     )
     self_address: PeerAddress = Field(
         "localhost:8001",
-        description="Where the other nodes reach this node (gRPC).",
+        description="Address at which the other nodes reach this node (gRPC).",
         examples=["localhost:8001"],
     )
     self_id: NodeName = Field(
-        description="This node's name, unique in the cluster. A node alone is called as DATA_DIR "
-        "says or, at its first start, like its host.",
+        description="Name of this node, unique in the cluster. A standalone node defaults to the "
+        "name stored in DATA_DIR, or at its first start to the host name.",
         examples=["Node-1"],
     )
     other_nodes: PeerAddresses = Field(
@@ -179,9 +179,7 @@ class Settings(BaseSettings):
     )
 
     listen_address: ListenAddress = Field(
-        default_factory=lambda data: data.get(
-            "self_address", "Address at which the other nodes reach this node (gRPC)."
-        ),
+        default_factory=lambda data: data.get("self_address", ""),
         description="Address on which this node listens for peers (default: SELF_ADDRESS).",
         examples=["0.0.0.0:8001"],
     )
@@ -269,14 +267,7 @@ class Settings(BaseSettings):
         examples=["/etc/kvorum/peers/secret"],
     )
     data_dir: Annotated[Path, BeforeValidator(_not_blank)] = Field(
-        default_factory=lambda data: (
-            Path("data")
-            / data.get(
-                "self_id",
-                "Name of this node, unique in the cluster. A standalone node defaults to the name "
-                "stored in DATA_DIR, or at its first start to the host name.",
-            )
-        ),
+        default_factory=lambda data: Path("data") / data.get("self_id", ""),
         description="Directory for this node's data (default: data/<SELF_ID>, or kvorum-data "
         "without SELF_ID). Relative to the env file, if there is one.",
         examples=["/var/lib/kvorum"],
