@@ -1,14 +1,14 @@
-# `make help` lists what there is. Every target brings its own environment along.
+# `make help` lists the targets. Each target sets up the environment that it needs.
 
 SHELL := /bin/sh
 PYTHON ?= python3
 BIN := .venv/bin
 export PYTHON
-# Hundreds of processes start here, and each would compile everything anew.
+# Tests start hundreds of processes, and without cached bytecode each would recompile everything.
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-# No help text: a part of other targets.
+# Internal targets, which `make help` does not list.
 .PHONY: programs runtime run-tiers types rules
 
 .PHONY: image image-test kind kind-down kubelet dist installs wheels test-compiled
@@ -17,7 +17,7 @@ unexport PYTHONDONTWRITEBYTECODE
 help: ## show this help
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-setup: ## create or update .venv from requirements.lock (the other targets do it by themselves)
+setup: ## create or update .venv from requirements.lock (other targets do this automatically)
 	@$(PYTHON) tools/bootstrap.py all
 
 runtime:
@@ -44,77 +44,77 @@ test-long: setup programs ## before a release: long tests, mutants, explorer, ch
 programs: setup
 	@$(PYTHON) -m tools.ensure_programs
 
-coverage: setup programs ## run all tests and report the lines that none of them reaches
+coverage: setup programs ## run all tests and report line coverage
 	@rm -f .coverage .coverage.*
 	@$(BIN)/pytest --cov --cov-report=term --cov-report=html $(ARGS)
 
-etcd: setup ## compare etcd and kvorum, then run programs made for etcd (ARGS="watches": some cases alone)
+etcd: setup ## compare etcd and kvorum, then test programs written for etcd (ARGS="watches" selects cases)
 	@$(BIN)/python -m tests.etcd $(ARGS)
 	$(if $(ARGS),,@$(BIN)/pytest tests/etcd/programs/try_*.py)
 
 BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED SECONDS
-explore: setup ## visit all states of three cores within bounds (TERMS=2 MESSAGES=3 …)
+explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3 …)
 	@$(BIN)/python -m tests.exploration $(foreach bound,$(BOUNDS),$(if $($(bound)),$(bound)=$($(bound))))
 
-chaos: setup ## five real processes under every fault for TIME=300 seconds (as root: partitions too)
+chaos: setup ## inject faults into five real nodes for TIME=300 seconds (partitions need root)
 	@$(BIN)/python -m tests.chaos --time $(or $(TIME),300) $(CHAOS)
 
-upgrade: setup ## a cluster of the released program becomes today's under load, for TIME=300 seconds
+upgrade: setup ## upgrade a released cluster to this version under load, for TIME=300 seconds
 	@$(BIN)/python -m tests.released --time $(or $(TIME),300) $(UPGRADE)
 
-pods: setup programs ## the chart's pods as processes through a release's life, as root (7 minutes)
+pods: setup programs ## test the chart's lifecycle with pods as local processes, as root (7 minutes)
 	@$(BIN)/python -m tests.deploy.pods
 
 kubelet: setup ## check the chart on a real single-node Kubernetes, as root (ARGS="dns restore" for some checks)
 	@$(BIN)/python -m tests.deploy.kubelet $(ARGS)
 
-sim: setup ## simulate clusters of ever new seeds until one fails (SEED=7 tells the story of one)
+sim: setup ## run random simulation seeds until one fails (SEED=7 replays one with a trace)
 	@$(BIN)/python -m kvorum.testing.simulate $(if $(SEED),--seed=$(SEED)) $(ARGS)
 
-bench: setup ## measure kvorum beside etcd, half an hour (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
+bench: setup ## benchmark kvorum against etcd, half an hour (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
 	@$(BIN)/python -m bench run $(if $(QUICK),--quick) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 	  $(if $(SECONDS),--seconds $(SECONDS)) $(if $(TRIALS),--trials $(TRIALS)) $(if $(ONLY),--only $(ONLY))
 
 image: ## build the container image with docker, podman or buildah (IMAGE=name:tag)
 	@deploy/image/build.sh $(BUILD)
 
-image-test: setup ## build the image on a fresh Debian and run three nodes of it (as root; minutes)
+image-test: setup ## build the image on a fresh Debian and test it with three nodes (as root; minutes)
 	@$(BIN)/python -m tests.deploy.image.real $(BUILD)
 
 dist: setup ## build kvorum and kvorum-client into dist/, as wheels and sdists
 	@$(BIN)/uv build --quiet --no-build-isolation --python $(BIN)/python --out-dir dist .
 	@$(BIN)/uv build --quiet --no-build-isolation --python $(BIN)/python --out-dir dist client
 
-# Where the compiled package is put for tests: beside the source it would be taken for it.
+# Tests use the compiled package from here. Next to the source, it would shadow the .py files.
 COMPILED := build/compiled
-# Most other tests hand stand-ins to single parts, which take nothing but the real ones if compiled.
+# Most other tests pass fakes, which compiled code rejects because it checks types at run time.
 COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/http2 tests/unit/transport tests/properties \
   tests/simulation tests/integration/node tests/integration/etcd tests/integration/app tests/e2e
 
-wheels: setup ## compile kvorum for PYTHON: a wheel in dist/ that is faster (3 minutes, a C compiler)
+wheels: setup ## build a faster, compiled wheel for PYTHON in dist/ (3 minutes; needs a C compiler)
 	@rm -rf build
 	@KVORUM_COMPILE=1 $(BIN)/uv build --quiet --wheel --no-build-isolation --python $(BIN)/python --out-dir dist .
 
-test-compiled: setup programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/e2e" for some)
+test-compiled: setup programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/e2e" selects tests)
 	@rm -rf $(COMPILED)
 	@KVORUM_COMPILE=1 KVORUM_COMPILE_LEVEL=0 \
 	  $(BIN)/uv build --quiet --wheel --no-build-isolation --python $(BIN)/python --out-dir $(COMPILED) .
 	@$(BIN)/python -m zipfile -e $(COMPILED)/*.whl $(COMPILED)
 	@PYTHONPATH=$(CURDIR)/$(COMPILED) $(BIN)/pytest $(or $(ARGS),$(COMPILED_TESTS))
 
-installs: setup ## install kvorum in every way and use it (minutes; PYTHONS="python3.12 python3.13")
+installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
 	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/installs/every_way.py $(ARGS)
 
-kind: ## three nodes with Prometheus and Grafana on Kubernetes in Docker (kind)
+kind: ## start three nodes with Prometheus and Grafana on Kubernetes in Docker (kind)
 	@PATH="$$PATH:$(CURDIR)/$(BIN)" deploy/kind/up.sh
 
-kind-down: ## remove what `make kind` made
+kind-down: ## delete the cluster that `make kind` created
 	@deploy/kind/down.sh
 
-mutants: setup ## plant bugs in the code one by one, and see that each is found (MUTANTS="name name" for some)
+mutants: setup ## inject known bugs and check that the tests catch each (MUTANTS="name name" selects some)
 	@$(BIN)/python -m tests.mutants $(MUTANTS)
 
-check: setup ## lint, types, layers, generated files
+check: setup ## check lint, types, import layers and generated files
 	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target types rules
 
 types:
@@ -137,14 +137,14 @@ rules:
 console: setup programs ## build the console's files, which nodes serve under /console/
 	@$(BIN)/python tools/build_console.py
 
-console-scale: setup programs ## the console with 100,000 keys and nine tabs in a browser (minutes)
+console-scale: setup programs ## test the console with 100,000 keys and nine browser tabs (minutes)
 	@$(BIN)/pytest -s tests/integration/console/try_scale.py
 
-fix: setup generate ## mend what can be mended: lint, format, generated files
+fix: setup generate ## apply lint fixes, format the code and update generated files
 	$(BIN)/ruff check --fix .
 	$(BIN)/ruff format .
 
-generate: setup ## write the protobuf code, the OpenAPI documents and the list of metrics anew
+generate: setup ## regenerate the protobuf code, OpenAPI documents, sync client, reference docs and dashboards
 	$(BIN)/python -m tools.generate_proto
 	$(BIN)/python -m tools.generate_openapi
 	$(BIN)/python -m tools.generate_client
@@ -155,7 +155,7 @@ generate: setup ## write the protobuf code, the OpenAPI documents and the list o
 	$(BIN)/python -m tools.generate_settings
 	$(BIN)/python -m tools.generate_dashboards
 
-lock: setup ## resolve requirements*.lock anew from pyproject.toml
+lock: setup ## regenerate requirements*.lock from pyproject.toml
 	$(BIN)/python tools/lock.py
 	@$(PYTHON) tools/bootstrap.py all
 

@@ -1,7 +1,7 @@
-"""Compiles the modules that cost most time, if KVORUM_COMPILE=1; pyproject.toml says all else.
+"""Compile the hot modules with mypyc if KVORUM_COMPILE=1. Everything else is in pyproject.toml.
 
-mypyc makes machine code of the same source, and Python prefers it to the file beside it.
-``make wheels`` does so; everybody else gets the source alone, which is slower and nothing else.
+``make wheels`` sets the variable. Python imports a compiled extension in preference to the source
+file beside it. Other builds are pure Python, which behaves the same but is slower.
 """
 
 import os
@@ -17,18 +17,18 @@ if TYPE_CHECKING:
 
 
 def extensions() -> "list[Extension]":
-    """Those of `[tool.kvorum] compiled`; pip asks for metadata first, which they do not change."""
+    """Return extensions for `[tool.kvorum] compiled`, or none if pip only wants metadata."""
     if os.environ.get("KVORUM_COMPILE") != "1" or "dist_info" in sys.argv:
         return []
-    from mypyc.build import mypycify  # noqa: PLC0415 # needed for nothing else
+    from mypyc.build import mypycify  # noqa: PLC0415 # only compiled builds need mypyc
 
     project = tomllib.loads(Path("pyproject.toml").read_text(encoding="utf-8"))
     modules = [f"service/kvorum/{name}.py" for name in project["tool"]["kvorum"]["compiled"]]
     os.environ["MYPYPATH"] = "service"
     options = (
-        # Types come from the packages that kvorum will run with, wherever the build has its own.
+        # Take types from the target environment, which may differ from the build environment.
         f"--python-executable={os.environ.get('KVORUM_COMPILE_FOR', sys.executable)}",
-        # `make check` looks for errors, with stubs that a build need not have.
+        # Strict checking is left to `make check`, because a build may lack the type stubs.
         "--config-file=",
         "--follow-imports=silent",
         "--ignore-missing-imports",
@@ -40,7 +40,7 @@ def extensions() -> "list[Extension]":
         debug_level="0",
         group_name="kvorum",
     )
-    for extension in made:  # Python asks for this warning, by which gcc takes thrice as long
+    for extension in made:  # Python's flags enable this warning, which triples gcc's run time.
         extension.extra_compile_args.append("-Wno-misleading-indentation")
     return made
 

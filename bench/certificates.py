@@ -1,4 +1,4 @@
-"""A certificate for both systems, and the settings that have kvorum use it."""
+"""A shared test certificate for kvorum and etcd, and kvorum's TLS settings."""
 
 import tempfile
 from collections.abc import Iterator, Mapping
@@ -11,7 +11,7 @@ from kvorum.cli.certs import make_node
 
 @contextmanager
 def certificate() -> Iterator[TlsFiles]:
-    """For this machine; gone at the end."""
+    """Create a temporary certificate for localhost."""
     with tempfile.TemporaryDirectory(prefix="bench-tls-") as name:
         directory = Path(name)
         make_node(directory, ("localhost", "127.0.0.1"), 1)
@@ -19,7 +19,7 @@ def certificate() -> Iterator[TlsFiles]:
 
 
 def settings(files: TlsFiles) -> Mapping[str, str]:
-    """TLS between the nodes; clients may do without, so that data can be checked as always."""
+    """Return settings for peer TLS and optional client TLS, so data checks can use plain HTTP."""
     return {
         "TLS_MODE": "optional",
         "TLS_CERT_FILE": str(files.certificate),

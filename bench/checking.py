@@ -1,8 +1,8 @@
-"""That a load did what it was acknowledged to do: the data behind the figures.
+"""Checks that the stored data matches what a benchmark had acknowledged.
 
-Every key counts its writes, in both systems. So what a load acknowledged must be what its keys grew
-by, and nothing may be lost or done twice; requests that were still on their way when the generator
-stopped may have been done or not.
+In both systems a key's version counts its writes. The versions must grow by the number of
+acknowledged writes, so none is lost or duplicated. Requests that were in flight when the load
+generator stopped may or may not have been applied.
 """
 
 from collections.abc import Mapping
@@ -14,35 +14,35 @@ from bench.systems import Kvorum, Record, System
 
 
 class Writing(Protocol):
-    """A load, of whatever kind."""
+    """A workload that knows how many writes it makes."""
 
     @property
     def writes(self) -> float:
-        """Of a key, by each request on average."""
+        """The mean number of key writes per request."""
 
 
 class WrongDataError(Exception):
-    """A system lost, repeated or mixed up writes: its figures mean nothing."""
+    """A system lost, duplicated or corrupted writes, so its results are invalid."""
 
 
 class DisturbedError(Exception):
-    """Nothing is wrong, but what was measured is something else: worth another try."""
+    """An event such as a leader change invalidated a run, which should be repeated."""
 
 
 def check_run(what: str, run: Run, load: Writing, least_bytes: int) -> None:
-    """Every request answered well; reads with as many bytes as their values have."""
+    """Check that every request succeeded and that read responses were large enough."""
     if run.refused or run.broken:
         raise WrongDataError(
-            f"{what}: {run.refused} answers were not 2xx, {run.broken} requests broke"
+            f"{what}: {run.refused} responses were not 2xx, {run.broken} requests failed"
         )
     if not run.requests:
-        raise WrongDataError(f"{what}: nothing was answered")
+        raise WrongDataError(f"{what}: no request completed")
     if not load.writes and run.bytes_read < run.requests * least_bytes:
-        raise WrongDataError(f"{what}: answers are too short to hold the values")
+        raise WrongDataError(f"{what}: responses are too short to contain the values")
 
 
 def check_values(what: str, keys: Keys, records: Mapping[str, Record]) -> None:
-    """Every key is there, with its own value, and no other."""
+    """Check that exactly the expected keys exist, each with its expected value."""
     if len(records) != keys.count:
         raise WrongDataError(f"{what}: {len(records)} keys instead of {keys.count}")
     for number in range(keys.count):
@@ -58,8 +58,9 @@ def writes_between(before: Mapping[str, Record], after: Mapping[str, Record]) ->
 
 
 def check_writes(what: str, load: Writing, writes: int, requests: int, in_flight: int) -> None:
-    """``in_flight``: requests that may have been cut off when the generator stopped, in all."""
-    lost = 0 if load.writes in {0, int(load.writes)} else in_flight + 1  # reads were cut off too
+    """Check the stored write count. Up to ``in_flight`` requests may have been interrupted."""
+    # In a mixed load, reads were interrupted too.
+    lost = 0 if load.writes in {0, int(load.writes)} else in_flight + 1
     least = int(load.writes * requests) - lost
     most = int(load.writes * requests + max(1, load.writes) * (in_flight + 1)) if load.writes else 0
     if not least <= writes <= most:
@@ -70,12 +71,12 @@ def check_writes(what: str, load: Writing, writes: int, requests: int, in_flight
 
 
 def check_replicas(system: System, keys: Keys) -> Mapping[str, Record]:
-    """What the leader has. kvorum's nodes are compared with one another."""
+    """Check and return the leader's records. For kvorum, also compare all nodes."""
     leader = system.cluster.leader()
     records = system.records(leader, keys.prefix)
     check_values(system.name, keys, records)
     if isinstance(system, Kvorum):
         for node in system.cluster.nodes:
             if system.records(node, keys.prefix) != records:
-                raise WrongDataError(f"node {node} has other data than node {leader}")
+                raise WrongDataError(f"node {node} has different data from node {leader}")
     return records

@@ -1,7 +1,6 @@
-"""What a call costs a Python program: ``python -m bench.client_calls``.
+"""Measure the cost of a Python client call: ``python -m bench.client_calls``.
 
-One call after the other to one node on the same machine: the time until the answer, and the
-processor time of the program.
+Sends sequential calls to one local node, and prints the latency and the client's CPU time.
 """
 
 import asyncio
@@ -18,7 +17,7 @@ WARM_UP = 200
 def tell(what: str, began_s: float, used_s: float) -> None:
     took_us = (time.perf_counter() - began_s) / CALLS * 1e6
     cost_us = (time.process_time() - used_s) / CALLS * 1e6
-    print(f"{what}: {took_us:.0f} µs, {cost_us:.0f} µs of the program")
+    print(f"{what}: {took_us:.0f} µs, {cost_us:.0f} µs of client CPU")
 
 
 def measure(what: str, call: Callable[[], object]) -> None:

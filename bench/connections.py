@@ -1,7 +1,7 @@
-"""HTTP/1.1 on bare sockets, for loads that wrk cannot make: paced, or timed one by one.
+"""A minimal HTTP/1.1 client for workloads that wrk cannot run: paced or individually timed.
 
-The client shares the processors with the nodes, hence protocols and httptools instead of a client
-library. One request at a time on a connection.
+It shares the CPUs with the nodes, so it uses asyncio protocols and httptools instead of a client
+library. Each connection has one request in flight.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ from bench.systems import HOST
 
 
 class Done(Struct, frozen=True, gc=False):
-    """One request: when it was sent, and how it ended. ``status`` 0: the connection broke."""
+    """The timing and status of one request. Status 0 means that the connection failed."""
 
     sent_s: float
     answered_s: float
@@ -29,7 +29,7 @@ class Done(Struct, frozen=True, gc=False):
 
 
 class Connection(asyncio.Protocol):
-    """To one node. ``is_open`` is False from the moment it breaks."""
+    """A connection to one node. ``is_open`` becomes False when it is closed or lost."""
 
     def __init__(self) -> None:
         self.is_open = False
@@ -39,12 +39,12 @@ class Connection(asyncio.Protocol):
 
     @classmethod
     async def open(cls, port: int) -> "Connection":
-        """Raises ``OSError``."""
+        """Connect to a local port. Raises ``OSError``."""
         _, connection = await asyncio.get_running_loop().create_connection(cls, HOST, port)
         return connection
 
     async def send(self, request: bytes) -> Done:
-        """Send and wait for the whole answer."""
+        """Send a request and wait for the complete response."""
         assert self._answer is None, "one request at a time"
         assert self._transport is not None, "it was opened"
         sent_s = time.monotonic()
@@ -64,7 +64,7 @@ class Connection(asyncio.Protocol):
             self._transport.close()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        # uvloop's transports are no subclasses of asyncio's.
+        # uvloop's transports do not subclass asyncio's.
         self._transport, self.is_open = cast("Transport", transport), True
 
     def data_received(self, data: bytes) -> None:
@@ -85,7 +85,7 @@ class Connection(asyncio.Protocol):
 
 
 async def send_all(port: int, requests: Iterable[bytes], connections: int) -> list[Done]:
-    """All requests, on so many connections, in no order; stops at the first that is not 200."""
+    """Send all requests over concurrent connections. Fail at the first status other than 200."""
     waiting: Iterator[bytes] = iter(requests)
     done: list[Done] = []
 
@@ -95,7 +95,7 @@ async def send_all(port: int, requests: Iterable[bytes], connections: int) -> li
             for request in waiting:
                 ended = await connection.send(request)
                 if ended.status != 200:
-                    raise RuntimeError(f"a request was answered {ended.status}")
+                    raise RuntimeError(f"a request returned {ended.status}")
                 done.append(ended)
         finally:
             connection.close()

@@ -1,8 +1,8 @@
-"""Graphs of the dashboards' main panels, from a live cluster whose leader is killed.
+"""Plot the main dashboard panels from a live cluster whose leader is killed.
 
-``python -m bench.dashboards [SECONDS]``: five nodes under load and Debian's Prometheus for so long
-(default: 180); after a third of it the leader is killed, after two thirds it is started again.
-The panels' own queries are drawn into docs/images/dashboards.png.
+``python -m bench.dashboards [SECONDS]`` runs five nodes under load with Debian's Prometheus, for
+180 seconds by default. The leader is killed after a third of that time and restarted after two
+thirds. The results of the panels' queries are drawn to docs/images/dashboards.png.
 """
 
 import asyncio
@@ -48,7 +48,7 @@ NODE_COLOURS = {f"Node-{node}": f"C{node - 1}" for node in NODES}
 
 
 class Story(Struct):
-    """When what happened, seconds since 1970."""
+    """The Unix timestamps of the scenario's events."""
 
     began_s: float
     killed_s: float = 0.0
@@ -74,7 +74,7 @@ async def tell(nodes: Processes, watcher: Prometheus, seconds: float) -> Story:
     return story
 
 
-# --- drawing ---------------------------------------------------------------------------------
+# --- Drawing ---
 
 
 def _label(legend: str, series: Series) -> str:
@@ -112,7 +112,7 @@ def _lines(axes: Axes, found: Sequence[tuple[str, Series]], story: Story, panel:
 
 
 def _with_gaps(samples: Sequence[tuple[float, float]]) -> tuple[list[float], list[float]]:
-    """Nothing is drawn across the time in which a node was away."""
+    """Insert NaN where samples are missing, so that no line spans a node's downtime."""
     times, values = [samples[0][0]], [samples[0][1]]
     for time_s, value in samples[1:]:
         if time_s - times[-1] > 1.5:
@@ -152,7 +152,7 @@ def _filled(expr: str) -> str:
 
 
 async def picture(watcher: Prometheus, story: Story, path: Path) -> None:
-    """All of ``SHOWN``, four in a row."""
+    """Draw the panels in ``SHOWN``, four per row, and save the image to ``path``."""
     documents = {load(path)["title"].removeprefix("kvorum / "): load(path) for path in FILES}
     chosen = [
         panel

@@ -1,7 +1,7 @@
-"""The same loads in the words of kvorum's HTTP API and of etcd's, as bytes for the wire.
+"""Benchmark requests for kvorum's and etcd's HTTP APIs, encoded as raw bytes.
 
-A dialect writes single requests; ``LOADS`` makes of them the list that the load generator sends
-round and round. Nothing here touches a network.
+A dialect encodes single requests for one system. ``LOADS`` combines them into the lists that the
+load generator cycles through. This module does no I/O.
 """
 
 import json
@@ -12,16 +12,16 @@ from typing import Any, Protocol
 from msgspec import Struct
 
 BATCH = 128
-"""Keys of one import: as many operations as etcd takes in a transaction by default."""
+"""Keys per batch, which is etcd's default limit on operations in a transaction."""
 RANGE = 100
 READS_OF_TEN = 9
-"""In the mix."""
+"""Reads per ten requests in the mixed workload."""
 
 
 class Keys(Struct, frozen=True):
-    """``count`` keys below a prefix, each with its own text of ``value_bytes`` as its value.
+    """A data set of ``count`` keys under a prefix, each with a unique value of ``value_bytes``.
 
-    ``sample`` of them, evenly spread, take part in a load: a generator cannot hold a million.
+    A workload uses ``sample`` evenly spread keys, because the generator cannot hold a million.
     """
 
     prefix: str
@@ -33,67 +33,67 @@ class Keys(Struct, frozen=True):
         return f"{self.prefix}{number:07}"
 
     def value(self, number: int) -> str:
-        """JSON of ``value_bytes``: a text in quotes."""
+        """Return a key's value, a JSON string of ``value_bytes`` bytes."""
         return f'"{self.name(number)}'.ljust(self.value_bytes - 1, "x") + '"'
 
     def sampled(self) -> Sequence[int]:
         return range(0, self.count, max(1, self.count // self.sample))
 
     def after(self, number: int) -> str:
-        """The end of a range of ``RANGE`` keys that begins at ``number``."""
+        """Return the exclusive end of the range of ``RANGE`` keys that starts at ``number``."""
         return self.name(number + RANGE)
 
 
 class Dialect(Protocol):
-    """How one system wants to be asked."""
+    """The request encoding of one system."""
 
     def put(self, key: str, value: str) -> bytes: ...
 
     def get(self, key: str) -> bytes:
-        """Linearizable, as everything that does not say otherwise."""
+        """Encode a linearizable read. All reads except ``stale_get`` are linearizable."""
 
     def stale_get(self, key: str) -> bytes: ...
 
     def swap(self, key: str, value: str) -> bytes:
-        """Compare with ``value``, and set the same: it holds again for the next one."""
+        """Encode a compare-and-set from ``value`` to itself, which can succeed repeatedly."""
 
     def range(self, first: str, end: str) -> bytes: ...
 
     def transaction(self, read: str, write: Sequence[tuple[str, str]]) -> bytes:
-        """If the first key of ``write`` exists: write all of it, and read a key."""
+        """Encode a transaction that writes and reads if the first key in ``write`` exists."""
 
     def batch(self, pairs: Sequence[tuple[str, str]]) -> bytes:
-        """Write all at once."""
+        """Encode an atomic write of all pairs."""
 
     def watch(self, key: str) -> bytes:
-        """Ask for a stream of the changes of a key."""
+        """Encode a request to watch a key."""
 
     watch_opened: bytes
-    """What the stream says when it has begun."""
+    """The bytes that show that a watch has been established."""
 
     number_bytes: int
-    """So many bytes of an event, behind ``"value":"``, hold the number of a ``number_value``."""
+    """How many bytes after ``"value":"`` in an event contain a ``number_value``'s number."""
 
     def number_of(self, text: bytes) -> int:
-        """The number out of those bytes."""
+        """Decode the number from those ``number_bytes`` bytes of an event."""
 
 
 NUMBER_DIGITS = 11
-"""With the quote before it twelve bytes, which base64 turns into whole characters."""
+"""With the opening quote this makes twelve bytes, which base64 encodes without padding."""
 
 
 def number_value(number: int, value_bytes: int) -> str:
-    """JSON of ``value_bytes``: a text that begins with the number."""
+    """Return a JSON string of ``value_bytes`` bytes that starts with the number."""
     return f'"{number:0{NUMBER_DIGITS}}'.ljust(value_bytes - 1, ".") + '"'
 
 
 def number_of_text(value: bytes) -> int:
-    """Out of a ``number_value``."""
+    """Return the number in a value that ``number_value`` created."""
     return int(value[1 : 1 + NUMBER_DIGITS])
 
 
 def http(method: str, path: str, body: str = "") -> bytes:
-    """One request on a connection that stays open."""
+    """Encode an HTTP/1.1 keep-alive request."""
     head = f"{method} {path} HTTP/1.1\r\nHost: localhost\r\n"
     if body:
         head += f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
@@ -105,7 +105,7 @@ def _compact(what: object) -> str:
 
 
 class KvorumDialect:
-    """``/key``, ``/keys``, ``/txn`` and ``/batch``: see docs/reference/rest.md."""
+    """The encoding for kvorum's REST API, as described in docs/reference/rest.md."""
 
     def put(self, key: str, value: str) -> bytes:
         return http("PUT", f"/key/{key}", f'{{"value":{value}}}')
@@ -149,7 +149,7 @@ def base64(text: str) -> str:
 
 
 class EtcdDialect:
-    """The JSON gateway of etcd 3, ``/v3/kv/…``: keys and values in base64."""
+    """The encoding for etcd's JSON gateway, which takes keys and values in base64."""
 
     def put(self, key: str, value: str) -> bytes:
         return http("POST", "/v3/kv/put", _compact(self._put(key, value)))
@@ -189,7 +189,7 @@ class EtcdDialect:
         return http("POST", "/v3/watch", _compact({"create_request": {"key": base64(key)}}))
 
     def number_of(self, text: bytes) -> int:
-        return int(b64decode(text)[1:])  # etcd's values are what kvorum's look like
+        return int(b64decode(text)[1:])  # Skip the quote: etcd stores the same JSON text.
 
     def _put(self, key: str, value: str) -> dict[str, str]:
         return {"key": base64(key), "value": base64(value)}
@@ -199,13 +199,13 @@ class EtcdDialect:
 
 
 class Load(Struct, frozen=True):
-    """What a load asks; ``writes`` is how many writes of a key one request makes on average."""
+    """A workload. ``writes`` is the mean number of key writes per request."""
 
     title: str
     requests: Callable[[Dialect, Keys], list[bytes]]
     writes: float
     per_request: int = 1
-    """Operations that count: a rate is given in these."""
+    """The number of operations that each request contributes to the reported rate."""
 
 
 def _puts_of(dialect: Dialect, keys: Keys) -> list[bytes]:
@@ -246,12 +246,12 @@ def _transactions_of(dialect: Dialect, keys: Keys) -> list[bytes]:
 
 
 def batches(dialect: Dialect, keys: Keys, size: int = BATCH) -> list[bytes]:
-    """Requests that write all keys, ``size`` at a time."""
+    """Return requests that write all keys, ``size`` at a time."""
     return list(each_batch(dialect, keys, size))
 
 
 def each_batch(dialect: Dialect, keys: Keys, size: int = BATCH) -> Iterator[bytes]:
-    """The same, made one by one."""
+    """Lazily yield requests that write all keys, ``size`` at a time."""
     for at in range(0, keys.count, size):
         numbers = range(at, min(at + size, keys.count))
         yield dialect.batch([(keys.name(n), keys.value(n)) for n in numbers])

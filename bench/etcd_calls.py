@@ -1,6 +1,6 @@
-"""etcd's own API over gRPC: the same calls to both systems, as many at a time, by h2load.
+"""Benchmarks of etcd's gRPC API, with identical h2load calls to kvorum and etcd.
 
-h2load sends one message again and again, so all calls of a load concern one key.
+h2load repeats a single message, so all calls of a workload use the same key.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -29,7 +29,7 @@ def _range(keys: Keys) -> pb.RangeRequest:
 
 
 def _txn(keys: Keys) -> pb.TxnRequest:
-    """As Kubernetes writes; but it compares the key itself, whose revision changes each time."""
+    """Build a Kubernetes-style update. It compares an absent key so that it can be repeated."""
     unchanged = pb.Compare(
         target=pb.Compare.MOD, key=f"{keys.name(0)}/none".encode(), mod_revision=0
     )
@@ -41,7 +41,7 @@ def _txn(keys: Keys) -> pb.TxnRequest:
 
 
 class EtcdCall(Struct, frozen=True):
-    """``writes``: of a key, by each call."""
+    """A gRPC call. ``writes`` is the number of key writes per call."""
 
     method: str
     message: Callable[[Keys], pb.PutRequest | pb.RangeRequest | pb.TxnRequest]
@@ -57,7 +57,7 @@ CALLS: Mapping[str, EtcdCall] = {
 
 @dataclass(frozen=True)
 class EtcdCalls:
-    """A load of ``CALLS``."""
+    """A benchmark step that runs one workload from ``CALLS``."""
 
     load: str
     in_flight: int

@@ -1,4 +1,4 @@
-"""A throw-away cluster of etcd with its own defaults, for measuring beside ``local_cluster``."""
+"""A temporary etcd cluster with default settings, the counterpart of ``local_cluster``."""
 
 import os
 from contextlib import AbstractContextManager
@@ -11,7 +11,7 @@ CLIENT_PORT, PEER_PORT, SECRET_PORT = 24790, 24890, 24990
 
 
 class TlsFiles(NamedTuple):
-    """One certificate for clients and members."""
+    """The files of a certificate that serves both client and peer connections."""
 
     certificate: Path
     key: Path
@@ -24,12 +24,12 @@ class TlsFiles(NamedTuple):
 
 
 class EtcdCluster(Cluster):
-    """``size`` members on ports 24791… (clients) and 24891… (peers), data below ``directory``."""
+    """A local etcd cluster with client ports from 24791 and peer ports from 24891."""
 
     def __init__(
         self, program: Path, size: int, directory: Path, tls: TlsFiles | None = None
     ) -> None:
-        """With ``tls`` members speak it with each other, and with clients on a port of its own."""
+        """Configure the cluster. ``tls`` enables peer TLS and a separate TLS port for clients."""
         super().__init__(size, directory)
         self._program = program
         self._tls = tls
@@ -58,11 +58,11 @@ class EtcdCluster(Cluster):
         return f"http://127.0.0.1:{CLIENT_PORT + node}{path}"
 
     def secret_url(self, node: int) -> str:
-        """For clients that speak TLS."""
+        """Return the URL of a node's TLS client port."""
         return f"https://127.0.0.1:{SECRET_PORT + node}"
 
     def agreed_leader(self) -> int | None:
-        """Members name the leader by its id; the one whose own id that is, leads."""
+        """Return the node whose member ID all running members report as the leader, or None."""
         found = {
             node: ask(self.url(node, "/v3/maintenance/status"), b"{}") for node in self.running
         }
@@ -78,7 +78,7 @@ class EtcdCluster(Cluster):
 def etcd_cluster(
     program: Path, size: int, tls: TlsFiles | None = None
 ) -> AbstractContextManager[EtcdCluster]:
-    """All members started and agreed on a leader; gone at the end."""
+    """Run a temporary etcd cluster. The context is entered once it has a leader."""
     return running(
         lambda directory: EtcdCluster(program, size, directory, tls), prefix="etcd-bench-"
     )

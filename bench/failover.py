@@ -1,8 +1,8 @@
-"""How long nobody can write, while nodes are killed, stopped or replaced one after the other.
+"""Measure write unavailability while nodes are killed, stopped or restarted in sequence.
 
-A client writes every few milliseconds through the nodes that stay, whatever became of the writes
-before; each write is given up after a while. What counts is the longest time between two
-acknowledgements. Nothing here knows how a system elects: it only sees answers.
+A client starts a write every few milliseconds through the remaining nodes, without waiting for
+earlier ones. Each write has a timeout. The result is the longest gap between two acknowledgements,
+so the measurement is independent of how a system elects its leader.
 """
 
 import asyncio
@@ -24,14 +24,14 @@ INTERVAL_S = 0.005
 GIVE_UP_S = 2.0
 BEFORE_S = 0.5
 QUIET_S = 1.0
-"""So long must all be well again before a trial ends."""
+"""A trial ends once writes have succeeded continuously for this long."""
 TRIAL_MAX_S = 30.0
 KEYS = Keys("failover/", count=100)
 
 
 @dataclass
 class Writer:
-    """Writes every ``INTERVAL_S`` through ``nodes`` in turn; they may be exchanged meanwhile."""
+    """A client that writes every ``INTERVAL_S`` to ``nodes`` in rotation. ``nodes`` may change."""
 
     system: System
     nodes: Sequence[int]
@@ -40,7 +40,7 @@ class Writer:
     sent: int = 0
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Send writes until cancelled."""
         async with asyncio.TaskGroup() as writes:
             due_s = time.monotonic()
             while True:
@@ -69,7 +69,7 @@ class Writer:
             self._free.setdefault(node, []).append(connection)
 
     def _idle(self, node: int) -> Connection | None:
-        """One that is left of earlier writes, and did not break since."""
+        """Return an idle open connection to the node, if there is one."""
         free = self._free.get(node, [])
         while free:
             connection = free.pop()
@@ -89,7 +89,7 @@ class Writer:
                 connection.close()
 
     async def await_quiet(self, since_s: float) -> None:
-        """Until writes have been acknowledged without a pause for ``QUIET_S``."""
+        """Wait until writes have been acknowledged without a gap for ``QUIET_S``."""
         while time.monotonic() < since_s + TRIAL_MAX_S:
             await asyncio.sleep(0.05)
             now_s = time.monotonic()
@@ -101,7 +101,7 @@ class Writer:
 
 
 async def pause_of(writer: Writer, disturb: Callable[[], Awaitable[None]]) -> float:
-    """The longest time without an acknowledgement, from ``disturb`` until all is well again."""
+    """Call ``disturb`` and return the longest gap between acknowledgements until recovery."""
     async with asyncio.TaskGroup() as tasks:
         running = tasks.create_task(writer.run())
         await asyncio.sleep(BEFORE_S)
@@ -115,7 +115,7 @@ async def pause_of(writer: Writer, disturb: Callable[[], Awaitable[None]]) -> fl
 
 
 async def end_leader(writer: Writer, how: signal.Signals) -> float:
-    """Seconds without an acknowledged write through those that stay; the node is back after it."""
+    """Signal the leader, measure the write gap in seconds, then restart the node."""
     system = writer.system
     leader = system.cluster.leader()
     writer.nodes = [node for node in system.cluster.nodes if node != leader]
@@ -135,7 +135,7 @@ def restart(system: System, node: int) -> None:
 
 
 async def roll(writer: Writer) -> float:
-    """Stop and start every node; writes go through those that are not being replaced."""
+    """Restart each node while writing through the others. Return the longest write gap."""
     system = writer.system
 
     async def replace_all() -> None:
@@ -153,12 +153,12 @@ HOW = {
     "stop": ("SIGTERM of the leader", 2.8),
     "rolling": ("rolling restart", 7.0),
 }
-"""Group → what is done, seconds that a trial takes."""
+"""The description and estimated trial duration in seconds of each group."""
 
 
 @dataclass(frozen=True)
 class Failover:
-    """``trials`` of one kind on each system, in turn."""
+    """A benchmark step that runs failover trials of one kind, alternating between the systems."""
 
     group: str
     scene: Scene = Scene()  # noqa: RUF009 - it is frozen
@@ -199,7 +199,7 @@ class Failover:
 
 
 def check_acknowledged(name: str, writer: Writer, before: Mapping[str, Record]) -> None:
-    """No acknowledged write is missing. Those that were given up may have been done as well."""
+    """Check that no acknowledged write was lost. Timed-out writes may also have been applied."""
     writes = writes_between(before, check_replicas(writer.system, KEYS))
     acknowledged = len(writer.acknowledged_s())
     if not acknowledged <= writes <= writer.sent:

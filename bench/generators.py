@@ -1,8 +1,7 @@
-"""wrk and h2load: how they are run, and what they tell.
+"""Functions that run wrk and h2load and parse their output.
 
-wrk sends HTTP requests made beforehand (``bench.dialects``). h2load speaks HTTP/2 and sends one
-body again and again, which is enough for etcd's native interface: a gRPC message is five bytes
-before a protobuf message.
+wrk sends HTTP requests prepared by ``bench.dialects``. h2load repeats one body over HTTP/2, which
+is enough for gRPC: a gRPC message is a protobuf message with a five-byte prefix.
 """
 
 import os
@@ -17,11 +16,11 @@ SCRIPT = Path(__file__).resolve().parent / "requests.lua"
 TLS = SCRIPT.with_name("openssl.cnf")
 TIMEOUT_S = 10
 STREAMS = 16
-"""In flight on each connection of h2load, at most."""
+"""The maximum number of calls in flight on each h2load connection."""
 
 
 class Run(Struct, frozen=True):
-    """What one run of a generator found; latencies are None where it does not tell them."""
+    """The result of one generator run. Latencies are None if the generator does not report them."""
 
     requests: int
     seconds: float
@@ -30,9 +29,9 @@ class Run(Struct, frozen=True):
     longest_ms: float | None
     bytes_read: int
     refused: int
-    """Answers that were not 2xx."""
+    """The number of responses with a status other than 2xx."""
     broken: int
-    """Connections and requests without an answer."""
+    """The number of connection errors and requests without a response."""
 
     @property
     def per_s(self) -> float:
@@ -40,13 +39,13 @@ class Run(Struct, frozen=True):
 
 
 def frames(requests: Sequence[bytes]) -> bytes:
-    """A file that ``requests.lua`` reads."""
+    """Encode requests in the file format that ``requests.lua`` reads."""
     assert requests, "there is something to send"
     return b"".join(b"%d\n%b" % (len(request), request) for request in requests)
 
 
 def wrk(file: Path, url: str, connections: int, seconds: int) -> Run:
-    """The requests in ``file`` (``frames``) round and round, by one thread."""
+    """Run wrk on one thread, cycling through the requests in a file encoded by ``frames``."""
     options = ["-t1", f"-c{connections}", f"-d{seconds}s", f"--timeout={TIMEOUT_S}s"]
     command = ["wrk", *options, "-s", str(SCRIPT), url, "--", str(file)]
     environ = {**os.environ, "OPENSSL_CONF": str(TLS)}
@@ -55,7 +54,7 @@ def wrk(file: Path, url: str, connections: int, seconds: int) -> Run:
 
 
 def parse_wrk(printed: str) -> Run:
-    """Raises ``ValueError`` if the script's line is missing."""
+    """Parse wrk's output. Raises ``ValueError`` if the script's RESULT line is missing."""
     found = re.search(r"^RESULT (.+)$", printed, re.MULTILINE)
     if found is None:
         raise ValueError(f"wrk printed no result:\n{printed}")
@@ -75,7 +74,7 @@ def parse_wrk(printed: str) -> Run:
 
 
 def h2load(url: str, method: str, body: Path, in_flight: int, seconds: int) -> Run:
-    """One gRPC call with the message in ``body``, so many at a time."""
+    """Repeat one gRPC call with the message in ``body``, ``in_flight`` at a time."""
     connections = max(1, in_flight // STREAMS)
     options = [f"-D{seconds}", f"-c{connections}", f"-m{min(in_flight, STREAMS)}", "-t1"]
     headers = ["-H", "content-type: application/grpc", "-H", "te: trailers"]
@@ -84,7 +83,7 @@ def h2load(url: str, method: str, body: Path, in_flight: int, seconds: int) -> R
 
 
 def parse_h2load(printed: str) -> Run:
-    """Raises ``ValueError`` for a report that reads differently from what is known."""
+    """Parse h2load's report. Raises ``ValueError`` if its format is not recognized."""
     rate = re.search(r"finished in ([\d.]+)(ms|s), ([\d.]+) req/s", printed)
     requests = re.search(
         r"requests: \d+ total, \d+ started, \d+ done, (\d+) succeeded, (\d+) failed, "
@@ -103,22 +102,22 @@ def parse_h2load(printed: str) -> Run:
 
 
 def grpc_frame(message: bytes) -> bytes:
-    """Not compressed, the length in four bytes (gRPC over HTTP/2, Length-Prefixed-Message)."""
+    """Wrap a message as an uncompressed gRPC Length-Prefixed-Message."""
     return b"\0" + len(message).to_bytes(4, "big") + message
 
 
 def put_request(key: bytes, value: bytes) -> bytes:
-    """``etcdserverpb.PutRequest``: key 1, value 2."""
+    """Encode an ``etcdserverpb.PutRequest``."""
     return _field(1, key) + _field(2, value)
 
 
 def range_request(key: bytes) -> bytes:
-    """``etcdserverpb.RangeRequest`` of one key: key 1."""
+    """Encode an ``etcdserverpb.RangeRequest`` for a single key."""
     return _field(1, key)
 
 
 def _field(number: int, value: bytes) -> bytes:
-    """Protobuf's wire type 2: tag, length, bytes."""
+    """Encode a length-delimited protobuf field (wire type 2)."""
     return _varint(number << 3 | 2) + _varint(len(value)) + value
 
 

@@ -1,4 +1,4 @@
-"""``bench.watching`` over etcd's own API: many watches on few connections, and puts beside them."""
+"""The watch latency benchmark over etcd's gRPC API, with many watches on few connections."""
 
 import asyncio
 import time
@@ -13,13 +13,13 @@ from kvorum.http2.client import Client, connect
 from kvorum.http2.client_calls import ClientCall
 
 CONNECTIONS = 10
-"""Half a dozen API servers have so many; each carries a hundred watches."""
+"""Each carries a hundred watches, roughly like the connections of several API servers."""
 WRITERS = 64
-"""Puts under way at most, on a connection of their own."""
+"""The maximum number of puts in flight. They share a separate connection."""
 
 
 async def deliver_by_grpc(system: System, keys: int, per_s: float, seconds: float) -> Delivery:
-    """As :func:`bench.watching.deliver`."""
+    """Measure watch latency over gRPC, like :func:`bench.watching.deliver`."""
     names = [f"watched/{number:05}".encode() for number in range(keys)]
     port = int(system.grpc_url(system.cluster.leader()).rpartition(":")[2])
     puts = Puts(per_s)

@@ -1,4 +1,4 @@
-"""What three nodes cost that only wait: ``python -m bench.idle [SECONDS]``, kvorum beside etcd."""
+"""Compare the idle CPU use of kvorum and etcd: ``python -m bench.idle [SECONDS]``."""
 
 import sys
 import time
@@ -9,11 +9,11 @@ from bench.programs import etcd_program
 from bench.systems import Etcd, Kvorum, System
 
 SETTLED_S = 10.0
-"""After so long nodes have done what follows a start."""
+"""The time that nodes get to finish their start-up work."""
 
 
 def processor_s(system: System) -> float:
-    """Of all its nodes, since they started."""
+    """Return the total CPU seconds that the system's running nodes have used."""
     return sum(system.processor_s(node) for node in system.cluster.running)
 
 
@@ -23,7 +23,7 @@ def main() -> None:
         systems: dict[str, System] = {"kvorum": Kvorum(ours), "etcd": Etcd(theirs)}
         for system in systems.values():
             system.cluster.leader()
-        time.sleep(SETTLED_S)  # noqa: TID251 - nothing happens: that is what is measured
+        time.sleep(SETTLED_S)  # noqa: TID251 - idle time is being measured
         before = {name: processor_s(system) for name, system in systems.items()}
         time.sleep(seconds)  # noqa: TID251 - as above
         for name, system in systems.items():

@@ -1,7 +1,6 @@
-"""A file of many keys: ``python -m bench.importing [--keys 300000] [--batch 100]``.
+"""Measure import and export: ``python -m bench.importing [--keys 300000] [--batch 100]``.
 
-``kvorum import`` puts it into three fresh nodes on the machine that it runs on, then ``kvorum
-export`` writes them to another file.
+Runs ``kvorum import`` against three fresh local nodes, then ``kvorum export`` to another file.
 """
 
 import argparse

@@ -1,10 +1,10 @@
-"""Processor time of a leader for one put, without sockets and disk.
+"""Measure a leader's CPU time per put, without sockets or disk I/O.
 
     python -m bench.leader_work [--connections 64] [--puts 4000] [--rounds 6]
 
-One process: requests as bytes, the whole member, frames for two followers, answers as bytes. Disk
-and followers agree at once. Other programs disturb it less than a run with ``wrk``: compare the
-least of the rounds, of runs in turn.
+One process parses the requests, runs a whole member, and encodes the responses and the messages for
+two followers. The fake disk and followers acknowledge immediately. This is less sensitive to other
+load than a ``wrk`` run. To compare versions, alternate runs and use the fastest round.
 """
 
 import argparse
@@ -62,7 +62,7 @@ class _Clock:
 
 
 class _Disk:
-    """What it is given is durable in the next turn of the event loop."""
+    """A fake log whose writes complete in the next event loop iteration."""
 
     def append(
         self,
@@ -83,7 +83,7 @@ class _Disk:
 
 
 class _Followers:
-    """They agree to everything in the next turn of the event loop."""
+    """Fake followers that accept every request in the next event loop iteration."""
 
     def __init__(self) -> None:
         self.leader: Member | None = None
@@ -95,7 +95,7 @@ class _Followers:
         asyncio.get_running_loop().call_soon(self.leader.deliver, answers)
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
-        """They stay."""
+        """Do nothing, because the membership is fixed."""
 
     def level_max_of(self, _member: NodeId) -> int:
         return FIRST_LEVEL
@@ -118,11 +118,11 @@ def _answer(message: Message) -> Message | None:
 
 class _NoMetrics:
     def request(self, route: str, method: str, status: int, duration_s: float) -> None:
-        """Nobody looks at them here."""
+        """Discard the measurement."""
 
 
 class _Puts:
-    """So many, shared by all connections."""
+    """A budget of puts that all connections share."""
 
     def __init__(self, direct: FastPath, count: int) -> None:
         self.direct = direct
@@ -136,7 +136,7 @@ class _Puts:
 
 
 class _Client:
-    """A connection that sends its next put when the last one was answered."""
+    """A fake connection that sends its next put when it receives a response."""
 
     admission: Admission | None = None
     keep_alive = True
@@ -152,17 +152,17 @@ class _Client:
         if puts.left:
             puts.left -= 1
             taken = puts.direct.take(REQUEST % (puts.left % KEYS), self)
-            assert taken, "it is a plain request"
+            assert taken, "the fast path accepts the request"
 
     def respond(self, answer: bytes, *, last: bool) -> None:
         assert answer.startswith(b"HTTP/1.1 200 "), answer
-        assert not last, "nothing closes it"
+        assert not last, "the connection stays open"
         self._puts.answered()
         asyncio.get_running_loop().call_soon(self.send)
 
 
 async def measure(connections: int, puts: int, rounds: int) -> list[float]:
-    """Microseconds for each put, round by round."""
+    """Return the CPU microseconds per put for each round."""
     followers = _Followers()
     member = followers.leader = Member(
         OPTIONS,
@@ -196,9 +196,9 @@ async def measure(connections: int, puts: int, rounds: int) -> list[float]:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Processor time of a leader for one put.")
+    parser = argparse.ArgumentParser(description="Measure a leader's CPU time per put.")
     parser.add_argument("--connections", type=int, default=64)
-    parser.add_argument("--puts", type=int, default=4000, help="in each round")
+    parser.add_argument("--puts", type=int, default=4000, help="puts per round")
     parser.add_argument("--rounds", type=int, default=6)
     options = parser.parse_args()
     found = uvloop.run(measure(options.connections, options.puts, options.rounds))

@@ -1,4 +1,4 @@
-"""A throw-away cluster of real processes with the shipped settings, for measuring."""
+"""A temporary kvorum cluster of real processes with the shipped settings."""
 
 import os
 import sys
@@ -12,22 +12,22 @@ GRPC_PORT, REST_PORT, ETCD_PORT = 18000, 18080, 18090
 
 
 class LocalCluster(Cluster):
-    """``size`` nodes, data below ``directory``.
+    """A local kvorum cluster of ``size`` nodes with its data under ``directory``.
 
-    Ports: 18001… for peers, 18081… for REST, 18091… for etcd's API.
+    Ports start at 18001 for peers, 18081 for REST and 18091 for the etcd API.
     """
 
     def __init__(
         self, size: int, directory: Path, settings: Mapping[str, str], *, offset: int = 0
     ) -> None:
-        """``offset``: added to the ports, for a second cluster beside the first."""
+        """Configure the cluster. ``offset`` shifts all ports so that two clusters can coexist."""
         super().__init__(size, directory)
         self._settings = settings
         self._grpc_port, self._rest_port = GRPC_PORT + offset, REST_PORT + offset
         self._etcd_port = ETCD_PORT + offset
 
     def start(self, node: int, settings: Mapping[str, str] | None = None) -> None:
-        """``settings``: of this node alone, beside those of all."""
+        """Start a node. ``settings`` override the cluster's settings for this node."""
         name = f"Node-{node}"
         environ = {
             **os.environ,
@@ -66,7 +66,7 @@ class LocalCluster(Cluster):
 def local_cluster(
     size: int, settings: Mapping[str, str] | None = None, *, offset: int = 0
 ) -> AbstractContextManager[LocalCluster]:
-    """All nodes started, with ``settings`` of all, and agreed on a leader; gone at the end."""
+    """Run a temporary kvorum cluster. The context is entered once it has a leader."""
     return running(
         lambda directory: LocalCluster(size, directory, settings or {}, offset=offset),
         prefix="kvorum-bench-",

@@ -1,4 +1,4 @@
-"""What a run's figures depend on: the machine, the versions, the commit."""
+"""Descriptions of a benchmark's environment: the machine, versions and commit."""
 
 import os
 import platform
@@ -24,13 +24,13 @@ def describe_machine() -> Machine:
 
 
 def versions(etcd: Path) -> dict[str, str]:
-    """Of both systems."""
+    """Return the versions of kvorum and etcd."""
     printed = subprocess.run([etcd, "--version"], check=True, capture_output=True, text=True).stdout
     return {"kvorum": version("kvorum"), "etcd": printed.split()[2]}
 
 
 def read_commit() -> str:
-    """Short, with ``+`` behind it if files differ from it; ``unknown`` outside a work tree."""
+    """Return the short commit hash, with ``+`` if the tree is modified, or ``unknown``."""
     git = ["git", "-C", str(ROOT)]
     commit = subprocess.run(
         [*git, "rev-parse", "--short", "HEAD"], check=False, capture_output=True, text=True

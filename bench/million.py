@@ -1,7 +1,7 @@
-"""A million keys: the import, memory, rates, a snapshot under load, and a node that comes back.
+"""Benchmarks with a million keys: import, memory, throughput, restart and snapshots.
 
-One scene of its own, one part after the other on the same data, which is read back as a whole at
-the end.
+The parts run in sequence on dedicated clusters and share their data, which is read back and checked
+at the end.
 """
 
 import http.client
@@ -40,13 +40,13 @@ IMPORTERS = 8
 BEFORE_S = 3
 RESTARTS = 3
 WARM_UP_S = 15
-"""Of puts to few keys, so that history and outcomes are full there too, as after an import."""
+"""Warm-up puts fill the small cluster's history and outcomes, as the import does for the large."""
 PORT_OFFSET = 20
-"""Of the cluster with few keys beside the one with many."""
+"""The port offset of the small comparison cluster."""
 
 
 class Written(Struct):
-    """What a system was sent after the import, to be compared with what it holds at the end."""
+    """The writes sent to a system after the import, for the final data check."""
 
     requests: int = 0
     in_flight: int = 0
@@ -58,7 +58,7 @@ class Written(Struct):
 
 @dataclass(frozen=True)
 class Million:
-    """All parts, on ``keys``."""
+    """A benchmark step that runs all measurements on the large data set ``keys``."""
 
     keys: Keys = Keys("million/", count=1_000_000)  # noqa: RUF009 - they are frozen
     group: str = "million"
@@ -110,7 +110,7 @@ class Million:
         return Row(RESIDENT, MILLION, "MiB", found)
 
     def _rates(self, stage: Stage, load: str, written: Mapping[str, Written]) -> Sequence[Row]:
-        """Also of a cluster with few keys, in turn with the large ones."""
+        """Measure throughput, alternating between the large clusters and one with few keys."""
         runs: dict[str, list[Run]] = {name: [] for name in (*stage.systems, ONE_K)}
         with local_cluster(3, offset=PORT_OFFSET) as cluster:
             small, few = Kvorum(cluster), Keys("few/")
@@ -135,7 +135,7 @@ class Million:
         return _rows_of(load, f"{CONNECTIONS} connections, {MILLION}", runs)
 
     def _restarts(self, stage: Stage) -> Row:
-        """``kill -9`` of a follower: from its next start until it says that it serves."""
+        """Kill a follower and measure the time from its restart until it is ready."""
         took: dict[str, list[float]] = {name: [] for name in stage.systems}
         for _ in range(RESTARTS):
             for name, system in stage.systems.items():
@@ -148,7 +148,7 @@ class Million:
         return Row(SERVING, SERVING_AT, "s", took)
 
     def _snapshots(self, stage: Stage, written: Written) -> Sequence[Row]:
-        """Writes before and during a snapshot on the leader of kvorum, once in each round."""
+        """Measure writes before and during a snapshot on kvorum's leader, once per round."""
         node = stage.kvorum.cluster.leader()
         url, port = stage.kvorum.url(node), stage.kvorum.port(node)
         file = stage.request_files("put", self.keys)[stage.kvorum.name]
@@ -175,7 +175,7 @@ class Million:
 
 
 def until_done(running: Future[None], second: Callable[[], Run]) -> list[Run]:
-    """A second after the other until the task has ended; not the last, which outlasted it."""
+    """Repeat one-second runs until a task finishes. Drop the last run unless it is the only one."""
     runs = [second()]
     while not running.done():
         runs.append(second())
@@ -184,7 +184,7 @@ def until_done(running: Future[None], second: Callable[[], Run]) -> list[Run]:
 
 
 def together(runs: Sequence[Run]) -> Run:
-    """As one; its latencies are those of the middle run, but for the longest."""
+    """Combine runs, using the median of their percentiles and the maximum latency."""
     return Run(
         requests=sum(run.requests for run in runs),
         seconds=sum(run.seconds for run in runs),
@@ -213,11 +213,11 @@ def _rows_of(load: str, at: str, runs: Mapping[str, Sequence[Run]]) -> Sequence[
 
 
 def take_snapshot(port: int) -> None:
-    """Returns when it is complete and durable: a backup of the present state needs a fresh one."""
+    """Trigger a snapshot by requesting a backup, and wait until it is durable."""
     connection = http.client.HTTPConnection(HOST, port, timeout=120)
     connection.request("HEAD", "/snapshot")
     response = connection.getresponse()
     response.read()
     connection.close()
     if response.status != 200:
-        raise RuntimeError(f"HEAD /snapshot was answered {response.status}")
+        raise RuntimeError(f"HEAD /snapshot returned {response.status}")

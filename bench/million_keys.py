@@ -1,10 +1,9 @@
-"""A node with many keys: ``python -m bench.million_keys [--keys 1000000] [--value-bytes 256]``.
+"""Measure a large node: ``python -m bench.million_keys [--keys 1000000] [--value-bytes 256]``.
 
-Fills a data directory without a network, then measures a real node on it: how long it takes
-until it is ready, and what taking a snapshot of all keys does to writes and to the event loop.
-Writes go one after the other on each of 16 connections, on the machine that runs the node.
-``/livez`` needs neither disk nor peers: a process of its own asks for it again and again, so the
-longest answer tells for how long the event loop stood still at most.
+Fills a data directory offline and starts a real node on it. Measures the start-up time and the
+effect of a snapshot on writes and on the event loop. Writes are sequential on each of 16 local
+connections. A separate process polls ``/livez``, which needs no disk or peers, so its slowest
+response is an upper bound on event loop stalls.
 """
 
 import argparse
@@ -56,7 +55,7 @@ while True:
 
 
 async def fill(directory: Path, keys: int, value: bytes) -> None:
-    """A snapshot with all keys, and a log that begins behind it."""
+    """Create a data directory with a snapshot of all keys and a log that starts after it."""
     machine = StateMachine()
     for index in range(1, keys // BATCH + 1):
         puts = [
@@ -131,7 +130,7 @@ def metric(name: str) -> float:
 
 
 def until_ready() -> float:
-    """How long the node that was started just now takes until it serves."""
+    """Wait until the node is ready, and return the seconds waited."""
     began_s = time.monotonic()
     while get("/readyz") is None:
         Event().wait(0.02)
@@ -139,7 +138,7 @@ def until_ready() -> float:
 
 
 def until_snapshot() -> tuple[float, float]:
-    """When the first snapshot began and ended."""
+    """Wait for the first snapshot, and return its start and end times."""
     while metric("kvorum_snapshot_duration_seconds_count") < 1:
         Event().wait(0.1)
     ended_s = time.monotonic()
@@ -147,7 +146,7 @@ def until_snapshot() -> tuple[float, float]:
 
 
 class Writers:
-    """Writes on a few connections; when each began and how long it took."""
+    """A write load that records the start time and latency of each put."""
 
     def __init__(self, keys: int, value: bytes) -> None:
         self._keys = keys
@@ -184,7 +183,7 @@ class Writers:
 
 @contextmanager
 def probing(probed: Path) -> Iterator[Path]:
-    """The file gets a line for each answer: when it was asked for, and how long it took."""
+    """Poll ``/livez`` from a subprocess that logs each start time and latency to a file."""
     with probed.open("w") as output:
         probe = subprocess.Popen([sys.executable, "-u", "-c", PROBE, REST], stdout=output)
     try:
@@ -195,15 +194,15 @@ def probing(probed: Path) -> Iterator[Path]:
 
 
 def slowest(probed: Path, begin_s: float, end_s: float) -> str:
-    *lines, _ = probed.read_text().splitlines()  # the last may be incomplete
+    *lines, _ = probed.read_text().splitlines()  # The last line may be incomplete.
     answers = [tuple(map(float, line.split())) for line in lines]
     took_ms = sorted(1000 * took_s for at_s, took_s in answers if begin_s <= at_s < end_s)
     longest = ", ".join(f"{each:.1f}" for each in took_ms[-5:])
-    return f"{len(took_ms)} answers, the slowest after {longest} ms"
+    return f"{len(took_ms)} responses, the slowest took {longest} ms"
 
 
 async def load(keys: int, value: bytes, probed: Path) -> None:
-    """Until one snapshot was taken; what writing was like beside it and otherwise."""
+    """Write until a snapshot is taken. Print the performance before, during and after it."""
     writers = Writers(keys, value)
     began_s = time.monotonic()
     async with asyncio.TaskGroup() as tasks:
@@ -223,7 +222,7 @@ async def measure(keys: int, value: bytes) -> None:
         data, log = Path(directory) / "data", Path(directory) / "log"
         await fill(data, keys, value)
         gc.collect()
-        gc.freeze()  # the collector's pauses here are no delay of the node's
+        gc.freeze()  # Keep this process's GC pauses out of the measurement.
         node = serve(data, log)
         try:
             print(f"ready after {until_ready():.1f} s")

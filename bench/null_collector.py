@@ -1,4 +1,4 @@
-"""A collector of traces that throws everything away; prints its endpoint. Ends with its parent."""
+"""A trace collector that prints its endpoint and discards all spans until it is terminated."""
 
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,4 +1,4 @@
-"""Memory that one kept outcome takes: ``python bench/outcomes.py``."""
+"""Measure the memory per stored request outcome: ``python bench/outcomes.py``."""
 
 import tracemalloc
 
@@ -10,7 +10,7 @@ KEEP_ALL = Stamp(1, BATCHES * COMMANDS, 3600)
 
 
 def batch(index: int) -> bytes:
-    """Writes of one key, so that only outcomes accumulate."""
+    """Encode a batch of writes to a single key, so that only outcomes accumulate."""
     return encode_batch(
         [
             encode_command(Put(f"2a599fd1f6949ec5-{index * COMMANDS + n:x}", b"k", b"1", index))

@@ -1,8 +1,7 @@
-"""Which loads are measured, and how they vary.
+"""The benchmark plans, which list the workloads and their variations.
 
-Nothing is crossed with everything: number of connections, size of values, number of nodes and of
-keys, and the way through a follower vary one at a time around three nodes, 1,000 keys of 256 bytes
-and 64 connections to the leader.
+The baseline is three nodes, 1,000 keys of 256 bytes and 64 connections to the leader. Connections,
+value size, node count, key count and the target node are varied one at a time.
 """
 
 from collections.abc import Iterator, Sequence
@@ -31,7 +30,7 @@ def connections_of(count: int) -> str:
 
 
 def quick_plan() -> Sequence[Step]:
-    """What can be told in two minutes."""
+    """Return the steps of the two-minute benchmark."""
     return [*_puts_and_gets(QUICK_CONNECTIONS), Failover("failover")]
 
 
@@ -56,7 +55,7 @@ def full_plan() -> Sequence[Step]:
 
 
 def chosen(steps: Sequence[Step], groups: Sequence[str]) -> Sequence[Step]:
-    """Those of the groups, or all. Raises ``ValueError`` for a group that does not exist."""
+    """Return the steps in ``groups``, or all if empty. Raises ``ValueError`` for unknown groups."""
     known = {step.group for step in steps}
     unknown = set(groups) - known
     if unknown:

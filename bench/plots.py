@@ -1,4 +1,4 @@
-"""A run as a picture: rates by connections, ratios of all loads, pauses of writes."""
+"""Plots of benchmark results: throughput by connections, ratios to etcd and write gaps."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -16,7 +16,7 @@ TITLES = {"put": "put", "get": "linearizable get"}
 
 
 def draw(results: Results, to: Path) -> Sequence[Path]:
-    """Writes ``to`` with ``.png`` and ``.svg`` behind it."""
+    """Save the plots as ``to`` plus ``.png`` and ``.svg``, and return the two paths."""
     ratios = _rates_of_both(results)
     lower = max(4.0, 0.21 * len(ratios))
     figure = Figure(figsize=(13, 4.5 + lower), layout="constrained", facecolor="white")
@@ -38,7 +38,7 @@ def draw(results: Results, to: Path) -> Sequence[Path]:
 
 
 def _connections(row: Row) -> int | None:
-    """Of a row that varies nothing else."""
+    """Return a row's connection count, or None if the row also varies something else."""
     count, _, rest = row.at.partition(" ")
     return int(count) if rest in {"connection", "connections"} else None
 
@@ -76,7 +76,7 @@ def _by_connections(axes: Axes, results: Results, load: str) -> None:
 
 
 def _rates_of_both(results: Results) -> list[tuple[str, Ratio]]:
-    """kvorum's rate over etcd's, of each load."""
+    """Return the ratio of kvorum's throughput to etcd's for each workload."""
     found = [
         (name_of(row), ratio(row.values[KVORUM], row.values[ETCD]))
         for row in results.rows

@@ -1,10 +1,10 @@
-"""How long three pods take from the start of their processes until all are ready.
+"""Measure how long three pods take from process start until all are ready.
 
-``PYTHONPATH=. .venv/bin/python bench/pods.py [TRIALS]`` (root): the chart's pods as processes in
-namespaces of their own (tests/deploy/pods). A first start on empty disks, then restarts with
-100,000 keys of 256 bytes: in order, and after ``kill -9`` of all. The clock runs from the start of
-the first node's process to the last readiness; probes ask every 20 ms instead of every 2 s. Prints
-a table.
+Run as root: ``PYTHONPATH=. .venv/bin/python bench/pods.py [TRIALS]``. The chart's pods run as
+processes in their own namespaces (tests/deploy/pods). Each trial has a first start on empty disks,
+then two restarts with 100,000 keys of 256 bytes: one graceful, and one after ``kill -9`` of all
+pods. Time runs from the first process start until the last pod is ready. Probes run every 20 ms
+instead of every 2 s.
 """
 
 import asyncio
@@ -33,7 +33,7 @@ HABITS = Habits(pace=0.01, dns_ttl_s=5.0)
 
 
 class Measured(Struct):
-    """Seconds until the last pod was ready, one for each trial."""
+    """The seconds until the last pod was ready, per scenario and trial."""
 
     first: list[float]
     again: list[float]
@@ -41,14 +41,14 @@ class Measured(Struct):
 
 
 def node_start_s(init: int) -> float:
-    """When the node below the container's init began, on the clock that counts from boot."""
+    """Return when the child of a container's init process started, in seconds since boot."""
     children = Path(f"/proc/{init}/task/{init}/children").read_text().split()
     fields = Path(f"/proc/{children[0]}/stat").read_text().rpartition(")")[2].split()
     return int(fields[19]) / 100  # clock ticks
 
 
 async def ready(cluster: Cluster) -> float:
-    """Wait; seconds from the first process to the last readiness."""
+    """Wait for all pods. Return the seconds from the first process start until all were ready."""
     await cluster.settled(within_s=120.0)
     behind_s = time.clock_gettime(time.CLOCK_BOOTTIME) - time.monotonic()
     pods = list(cluster.stateful_set.pods.values())

@@ -1,4 +1,4 @@
-"""A throw-away cluster as processes of this machine: started, stopped, and asked who leads."""
+"""The base class of temporary clusters that run as local processes."""
 
 import http.client
 import json
@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 
 
 def processor_s(pid: int) -> float:
-    """That a process has taken so far."""
+    """Return the CPU seconds that a process has used."""
     fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
@@ -29,7 +29,7 @@ def resident_mib(pid: int) -> float:
 
 
 class Cluster(ABC):
-    """Nodes 1 to ``size``, each with its log and its data below ``directory``."""
+    """A cluster of nodes 1 to ``size``, with their logs and data under ``directory``."""
 
     def __init__(self, size: int, directory: Path) -> None:
         self.nodes = tuple(range(1, size + 1))
@@ -44,7 +44,7 @@ class Cluster(ABC):
 
     @abstractmethod
     def agreed_leader(self) -> int | None:
-        """The leader that all running nodes name, None while they name none or several."""
+        """Return the leader that all running nodes report, or None if they do not agree on one."""
 
     @property
     def running(self) -> Sequence[int]:
@@ -53,18 +53,18 @@ class Cluster(ABC):
     def launch(
         self, node: int, name: str, command: Sequence[str], environ: Mapping[str, str]
     ) -> None:
-        """What the process prints is added to the log of that name."""
+        """Start a node's process and append its output to ``<name>.log``."""
         with (self._directory / f"{name}.log").open("ab") as log:
             self._processes[node] = subprocess.Popen(command, env=environ, stdout=log, stderr=log)
 
     def stop(self, node: int, how: signal.Signals) -> None:
-        """Returns when the process has ended."""
+        """Signal a node and wait until it exits."""
         process = self._processes.pop(node)
         process.send_signal(how)
         process.wait()
 
     def close(self) -> None:
-        """``kill -9`` for all that run."""
+        """Kill all running nodes with SIGKILL."""
         for node in self.running:
             self.stop(node, signal.SIGKILL)
 
@@ -72,7 +72,10 @@ class Cluster(ABC):
         return self._processes[node].pid
 
     def leader(self, *, within_s: float = 60.0) -> int:
-        """The leader that all running nodes agree on. Raises ``TimeoutError``."""
+        """Wait until all running nodes agree on a leader, and return it.
+
+        Raises ``TimeoutError``.
+        """
         deadline_s = time.monotonic() + within_s
         while time.monotonic() < deadline_s:
             leader = self.agreed_leader()
@@ -87,9 +90,9 @@ ClusterT = TypeVar("ClusterT", bound=Cluster)
 
 @contextmanager
 def running(make: Callable[[Path], ClusterT], *, prefix: str) -> Iterator[ClusterT]:
-    """All nodes started and agreed on a leader; gone at the end, with all their data.
+    """Start a cluster and wait for a leader. On exit, kill it and delete its data.
 
-    ``make`` is given the directory, whose name begins with ``prefix``.
+    ``make`` receives a temporary directory whose name starts with ``prefix``.
     """
     with tempfile.TemporaryDirectory(prefix=prefix) as directory:
         cluster = make(Path(directory))
@@ -103,7 +106,7 @@ def running(make: Callable[[Path], ClusterT], *, prefix: str) -> Iterator[Cluste
 
 
 def ask(url: str, body: bytes | None = None) -> dict[str, Any] | None:
-    """The JSON object that the node answers, None if it does not. POST if there is a body."""
+    """Return the JSON response from a URL, or None on failure. Use POST if there is a body."""
     try:
         asked = urllib.request.Request(url, data=body)
         with urllib.request.urlopen(asked, timeout=1) as response:

@@ -1,11 +1,11 @@
-"""What a long run tells while it goes on: which step, what it found, when all will be done."""
+"""Progress output of a benchmark: the current step, its results and the remaining time."""
 
 import sys
 import time
 
 
 class Progress:
-    """``steps`` in all, which take about ``total_s``; begins at once."""
+    """A progress reporter for ``steps`` steps that are estimated to take ``total_s`` in total."""
 
     def __init__(self, steps: int, total_s: float) -> None:
         self._steps = steps
@@ -24,7 +24,7 @@ class Progress:
         self._say(f"    {text}")
 
     def over(self, took_s: float) -> None:
-        """What was reckoned for something is behind us."""
+        """Subtract the estimated duration of finished work from the remaining time."""
         self._left_s = max(0.0, self._left_s - took_s)
 
     def end(self) -> None:

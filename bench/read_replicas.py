@@ -1,12 +1,11 @@
-"""What reads and watchers cost the leader as read replicas are added.
+"""Measure the leader's cost per read and per watch event as read replicas are added.
 
     python -m bench.read_replicas [--replicas 0 1 2 4] [--seconds 5]
 
-Each replica gets the same load: so many linearizable reads per second, and so many watchers of a
-key that is written at a steady pace. With 0 the leader serves that load itself. Where nodes share
-few cores, replicas cannot show more throughput. But if the leader's processor time for each read
-and each event does not grow, reads and watchers can grow with the replicas. What an idle leader
-takes is subtracted.
+Each replica gets the same load: linearizable reads at a fixed rate, and watchers of a key that is
+written at a fixed rate. With 0 replicas, the leader serves that load itself. Nodes that share a few
+cores cannot show higher throughput. But if the leader's CPU time per read and per event does not
+grow, reads and watchers can scale with the replicas. The leader's idle CPU use is subtracted.
 """
 
 import argparse
@@ -24,11 +23,11 @@ from bench.watching import Arrivals, Watcher
 
 KEY = "watched"
 READERS, READS_PER_S = 16, 25
-"""Connections for each replica, and reads of each."""
+"""The connections per replica, and the read rate of each."""
 WATCHERS, PUTS_PER_S = 250, 20
 _DIALECT = KvorumDialect()
 Load = Callable[[float], Coroutine[None, None, int]]
-"""Goes on for so many seconds: how much was served."""
+"""A workload that runs for the given seconds and returns the number of reads or events."""
 
 
 async def _paced(send: Callable[[int], Awaitable[None]], per_s: float, seconds: float) -> int:
@@ -43,11 +42,11 @@ async def _paced(send: Callable[[int], Awaitable[None]], per_s: float, seconds: 
 async def _ask(connection: Connection, request: bytes) -> None:
     done = await connection.send(request)
     if done.status != 200:
-        raise RuntimeError(f"a request was answered {done.status}")
+        raise RuntimeError(f"a request returned {done.status}")
 
 
 async def _put(port: int) -> None:
-    """So that there is something to read."""
+    """Create the key that the workloads read."""
     connection = await Connection.open(port)
     await _ask(connection, _DIALECT.put(KEY, number_value(0, 256)))
     connection.close()
@@ -99,7 +98,7 @@ def _watches(ports: Sequence[int], leader: int) -> Load:
 
 
 def _add(cluster: LocalCluster, node: int) -> None:
-    """One more read replica, ready."""
+    """Start a read replica and wait until it serves reads."""
     cluster.start(node, {"READ_REPLICA": "true"})
     deadline_s = time.monotonic() + 60
     while ask(cluster.url(node, "/keys?limit=1")) is None:
@@ -109,7 +108,7 @@ def _add(cluster: LocalCluster, node: int) -> None:
 
 
 def _cost_us(pid: int, load: Load, seconds: float, idle: float) -> float:
-    """The leader's processor time for each read or event, beyond what it takes anyway."""
+    """Return the leader's CPU microseconds per read or event, excluding its idle use."""
     before_s, began_s = processor_s(pid), time.monotonic()
     served = asyncio.run(load(seconds))
     took_s = time.monotonic() - began_s
@@ -117,7 +116,7 @@ def _cost_us(pid: int, load: Load, seconds: float, idle: float) -> float:
 
 
 def _idle(pid: int, seconds: float) -> float:
-    """Share of a core that the leader takes when nobody asks for anything."""
+    """Return the fraction of a core that the idle leader uses."""
     before_s = processor_s(pid)
     Event().wait(seconds)
     return (processor_s(pid) - before_s) / seconds

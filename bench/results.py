@@ -1,4 +1,4 @@
-"""What a run of the comparison found, as it is kept in JSON, and the statistics over its rounds."""
+"""The JSON model of benchmark results, and statistics over their rounds."""
 
 from collections.abc import Sequence
 from itertools import pairwise
@@ -12,11 +12,11 @@ Measure = Literal["per second", "p50 ms", "p99 ms", "longest ms", "s", "ms", "Mi
 
 
 class Row(Struct, frozen=True):
-    """One measure of one load: each contender's value in every round, in the order of rounds."""
+    """One metric of one workload, with each system's values in round order."""
 
     load: str
     at: str
-    """What distinguishes it from other rows of the load: ``64 connections``."""
+    """The variant of the workload, such as ``64 connections``."""
     measure: Measure
     values: dict[str, list[float]]
 
@@ -30,7 +30,7 @@ class Machine(Struct, frozen=True):
 
 
 class Results(Struct, frozen=True):
-    """A whole run; ``commit`` ends in ``+`` if the tree differed from it."""
+    """The results of a benchmark run. ``commit`` ends in ``+`` if the tree was modified."""
 
     began: str
     commit: str
@@ -41,7 +41,7 @@ class Results(Struct, frozen=True):
     machine: Machine
     rows: list[Row]
     failures: list[str] = field(default_factory=list)
-    """What could not be measured, and why."""
+    """The steps that failed, with their reasons."""
 
     def row(self, load: str, at: str, measure: str) -> Row | None:
         return next(
@@ -51,7 +51,7 @@ class Results(Struct, frozen=True):
 
 
 class Ratio(Struct, frozen=True):
-    """Of two contenders, with the spread over rounds."""
+    """The median ratio between two systems, and its range over the rounds."""
 
     median: float
     low: float
@@ -59,9 +59,9 @@ class Ratio(Struct, frozen=True):
 
 
 def ratio(ours: Sequence[float], theirs: Sequence[float]) -> Ratio | None:
-    """Round by round where both were measured in the same rounds, else of the medians.
+    """Compare two series round by round, or by their medians if their lengths differ.
 
-    None if they did something in no time at all or did nothing.
+    Return None if either is empty or ``theirs`` contains a zero.
     """
     if not ours or not theirs or 0 in theirs:
         return None
@@ -73,14 +73,14 @@ def ratio(ours: Sequence[float], theirs: Sequence[float]) -> Ratio | None:
 
 
 def share(values: Sequence[float], part: float) -> float:
-    """The smallest value that at least ``part`` of all do not exceed."""
+    """Return the nearest-rank quantile of ``values``, for ``part`` between 0 and 1."""
     assert values, "there is something to rank"
     ordered = sorted(values)
     return ordered[min(len(ordered) - 1, max(0, -int(-part * len(ordered) // 1) - 1))]
 
 
 def longest_gap(at_s: Sequence[float], begin_s: float, end_s: float) -> float:
-    """The longest time between two neighbours of these moments, from begin to end."""
+    """Return the longest interval between ``begin_s`` and ``end_s`` without a timestamp."""
     inside = sorted(moment for moment in at_s if begin_s <= moment <= end_s)
     moments = [begin_s, *inside, end_s]
     return max(after - before for before, after in pairwise(moments))

@@ -1,4 +1,4 @@
-"""What TLS and users cost: both systems with them, and kvorum without, in turn."""
+"""The cost of TLS and authentication: both systems with them, and kvorum without."""
 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
@@ -19,14 +19,14 @@ from bench.users import closed
 
 _CONNECTIONS = 64
 _BESIDE = 200
-"""Added to the ports of the cluster without TLS."""
+"""The port offset of the cluster without TLS."""
 _STEADY_S = 8
-"""The least time of a run: each shakes 64 hands first, which takes some tenths of a second."""
+"""The minimum run time, which amortizes the few tenths of a second spent on 64 handshakes."""
 
 
 @dataclass(frozen=True)
 class Secured:
-    """A load of ``LOADS``. Users send a token, and have a role for these keys."""
+    """A benchmark step that runs a workload over TLS, as a user with a token and a role."""
 
     load: str
     keys: Keys
@@ -52,7 +52,7 @@ class Secured:
             found = self._measure(stage, systems, leaders)
             for name, system in systems.items():
                 if system.cluster.leader() != leaders[name]:
-                    raise DisturbedError(f"{name}: another node leads than when the run began")
+                    raise DisturbedError(f"{name}: the leader changed during the run")
                 writes = writes_between(before[name], check_replicas(system, self.keys))
                 requests = sum(each.run.requests for each in found[name])
                 cut_off = len(found[name]) * (_CONNECTIONS + 1)
@@ -78,7 +78,7 @@ class Secured:
         return found
 
     def _turn(self, stage: Stage, system: System, leader: int, token: str) -> Callable[[], Timed]:
-        """With a ``token`` by TLS."""
+        """Return a function that runs the workload once. With a ``token``, it uses TLS."""
         file = stage.scratch / f"{system.name}{token and '-secured'}.requests"
         requests = LOADS[self.load].requests(system.dialect, self.keys)
         if token:
@@ -116,7 +116,7 @@ def _secret_url(stage: Stage, system: System, node: int) -> str:
 
 
 def _timed(system: System, leader: int, file: Path, url: str, seconds: int) -> Timed:
-    """Strangers are not told who leads, so that is looked at before and after all runs."""
+    """Run wrk without rechecking the leader, which would require authentication."""
     before_s = system.processor_s(leader)
     run: Run = wrk(file, url, _CONNECTIONS, seconds)
     took_s = system.processor_s(leader) - before_s

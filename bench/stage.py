@@ -1,4 +1,4 @@
-"""Both systems, up and warm, with the same data: where the steps of a comparison take place."""
+"""The environment of benchmark steps: warmed-up kvorum and etcd clusters with the same data."""
 
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,34 +23,35 @@ WARM_UP_CONNECTIONS = 64
 
 
 class Effort(Struct, frozen=True):
-    """How long to measure: ``rounds`` in turn, of ``seconds`` for each contender."""
+    """The length of a measurement: ``rounds`` alternating runs of ``seconds`` per system."""
 
     rounds: int
     seconds: int
     trials: int
-    """Of what is tried one by one, such as killing the leader."""
+    """The repetitions of one-off events, such as killing the leader."""
 
 
 class Scene(Struct, frozen=True):
-    """What is started anew for a row of steps.
+    """The configuration of a fresh pair of clusters that a sequence of steps shares.
 
-    Several, since etcd keeps all versions of all values until it is compacted, 2 GiB by default.
+    There are several scenes because etcd keeps every version until it is compacted, and its default
+    quota is 2 GiB.
     """
 
     name: str = "loads"
     nodes: int = 3
     speaks_tls: bool = False
-    """Between the nodes, and with clients who want it."""
+    """Whether peers use TLS and clients can use it."""
 
     @property
     def start_s(self) -> float:
-        """About, with the warm-up."""
+        """The estimated start-up time, including the warm-up."""
         return 8.0 + 2 * self.nodes
 
 
 @dataclass
 class Stage:
-    """``keys`` that are in both systems are remembered, so that they are written once."""
+    """A running pair of clusters. ``filled`` tracks the data sets already written to both."""
 
     kvorum: Kvorum
     etcd: Etcd
@@ -61,7 +62,7 @@ class Stage:
 
     @property
     def systems(self) -> Mapping[str, System]:
-        """In the order of their turns."""
+        """The systems by name, in the order in which they are measured."""
         return {ETCD: self.etcd, KVORUM: self.kvorum}
 
     def fill(self, keys: Keys) -> None:
@@ -72,7 +73,7 @@ class Stage:
         self.filled.add(keys)
 
     def request_files(self, load: str, keys: Keys) -> Mapping[str, Path]:
-        """What the generator is to send, for each system."""
+        """Write the load generator's request file for each system, and return the paths."""
         files = {}
         for name, system in self.systems.items():
             files[name] = self.scratch / f"{name}.requests"
@@ -88,11 +89,11 @@ class Stage:
 
 
 class Step(Protocol):
-    """One measurement, or one row of them in turn."""
+    """A step of the benchmark, which makes one or more measurements."""
 
     @property
     def group(self) -> str:
-        """What ``ONLY`` chooses by."""
+        """The name by which ``ONLY`` selects this step."""
 
     @property
     def title(self) -> str: ...
@@ -101,14 +102,14 @@ class Step(Protocol):
     def scene(self) -> Scene: ...
 
     def takes_s(self, effort: Effort) -> float:
-        """About; for telling when all will be done."""
+        """Estimate the step's duration for the progress output."""
 
     def run(self, stage: Stage) -> Sequence[Row]: ...
 
 
 @contextmanager
 def open_stage(scene: Scene, program: Path, effort: Effort, progress: Progress) -> Iterator[Stage]:
-    """Fresh clusters; gone at the end, with all their data."""
+    """Start and warm up both clusters. On exit, kill them and delete their data."""
     with (
         tempfile.TemporaryDirectory(prefix="bench-") as scratch,
         certificate() if scene.speaks_tls else nullcontext() as files,

@@ -1,4 +1,4 @@
-"""kvorum and etcd as a measurement sees them: processes, where to send requests, what is stored."""
+"""A common interface to running kvorum and etcd clusters: processes, URLs and stored data."""
 
 import http.client
 import json
@@ -20,24 +20,24 @@ KVORUM, ETCD, ETCD_GRPC = "kvorum", "etcd", "etcd gRPC"
 HOST = "127.0.0.1"
 _PAGE = 10_000
 _TIMEOUT_S = 60.0
-_LOOK_S = 0.25
-_AT_REST = 0.16
-"""Of a core, for all nodes together; while nobody asks them they take less."""
+_POLL_S = 0.25
+_IDLE_CPU_MAX = 0.16
+"""The nodes count as idle when together they use at most this fraction of a core."""
 
 
 class Record(Struct, frozen=True):
-    """A key as it is stored; ``version`` counts its writes."""
+    """A stored value. ``version`` counts the writes to its key."""
 
     value: str
     version: int
 
 
 class System:
-    """A running cluster of one make."""
+    """A running kvorum or etcd cluster."""
 
     name: str
     health: str
-    """Answers 200 when the node serves."""
+    """The path that returns 200 when a node is ready."""
 
     def __init__(self, cluster: Cluster, dialect: Dialect) -> None:
         self.cluster = cluster
@@ -47,15 +47,15 @@ class System:
         return int(self.cluster.url(node).rpartition(":")[2])
 
     def url(self, node: int) -> str:
-        """With the address in numbers, so that no generator looks a name up."""
+        """Return a node's URL with a numeric address, so that generators do no name lookups."""
         return f"http://{HOST}:{self.port(node)}"
 
     def grpc_url(self, node: int) -> str:
-        """Where the node serves etcd's API over gRPC."""
+        """Return the URL at which a node serves etcd's gRPC API."""
         raise NotImplementedError
 
     def through(self, which: str) -> int:
-        """The node that takes the requests: the ``leader``, or the ``follower`` beside it."""
+        """Return the node to send requests to. ``which`` is ``leader`` or ``follower``."""
         leader = self.cluster.leader()
         return leader if which == "leader" else leader % len(self.cluster.nodes) + 1
 
@@ -63,35 +63,35 @@ class System:
         return resident_mib(self.cluster.pid(node))
 
     def processor_s(self, node: int) -> float:
-        """That the node's process has taken so far."""
+        """Return the CPU seconds that a node's process has used."""
         return processor_s(self.cluster.pid(node))
 
     def rest(self) -> None:
-        """Returns when its nodes have tidied up after a run, which would cost the next one."""
+        """Wait until the nodes are idle, so that background work does not affect the next run."""
         used_s = self._processors_s()
         while True:
-            Event().wait(_LOOK_S)
+            Event().wait(_POLL_S)
             before_s, used_s = used_s, self._processors_s()
-            if used_s - before_s <= _AT_REST * _LOOK_S:
+            if used_s - before_s <= _IDLE_CPU_MAX * _POLL_S:
                 return
 
     def _processors_s(self) -> float:
         return sum(map(self.processor_s, self.cluster.nodes))
 
     def send(self, node: int, requests: Iterable[bytes]) -> None:
-        """One after the other on one connection; each must be answered 200."""
+        """Send requests sequentially on one connection. Each must return 200."""
         connection = http.client.HTTPConnection(HOST, self.port(node), timeout=_TIMEOUT_S)
         for request in requests:
             answer(connection, request)
         connection.close()
 
     def fill(self, keys: Keys) -> None:
-        """Write all of them, in batches of at most a MiB."""
+        """Write all keys in batches of at most 1 MiB."""
         size = max(1, min(128, 2**20 // (2 * keys.value_bytes)))
         self.send(self.cluster.leader(), each_batch(self.dialect, keys, size))
 
     def await_healthy(self, node: int, *, within_s: float = 120.0) -> float:
-        """Seconds until the node says that it serves."""
+        """Wait until a node is ready, and return the seconds waited."""
         began_s = time.monotonic()
         while time.monotonic() - began_s < within_s:
             if self._is_healthy(node):
@@ -110,19 +110,19 @@ class System:
             connection.close()
 
     def records(self, node: int, prefix: str) -> dict[str, Record]:
-        """All keys below a prefix, read linearizably through that node."""
+        """Read all keys under a prefix linearizably through a node."""
         raise NotImplementedError
 
 
 def answer(connection: http.client.HTTPConnection, request: bytes) -> Any:
-    """Of a request in bytes: its JSON. Raises ``RuntimeError`` if it is not 200."""
+    """Send an encoded request and return the JSON response. Raises ``RuntimeError`` unless 200."""
     head, _, body = request.partition(b"\r\n\r\n")
     method, path, _ = head.decode().split("\r\n")[0].split(" ")
     connection.request(method, path, body or None, {"Content-Type": "application/json"})
     response = connection.getresponse()
     text = response.read()
     if response.status != 200:
-        raise RuntimeError(f"{method} {path} was answered {response.status}: {text.decode()}")
+        raise RuntimeError(f"{method} {path} returned {response.status}: {text.decode()}")
     return json.loads(text)
 
 
@@ -154,7 +154,7 @@ class Kvorum(System):
         connection.close()
 
     def metric(self, node: int, name: str) -> float:
-        """The first sample of that name on a node's ``/metrics``."""
+        """Return the first sample of a metric from a node's ``/metrics``."""
         connection = http.client.HTTPConnection(HOST, self.port(node), timeout=_TIMEOUT_S)
         connection.request("GET", "/metrics")
         lines = connection.getresponse().read().decode().splitlines()

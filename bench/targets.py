@@ -1,4 +1,4 @@
-"""What was set as the aim, and whether a run met it."""
+"""The performance targets, and their evaluation against benchmark results."""
 
 from collections.abc import Callable, Iterator, Sequence
 from statistics import median
@@ -9,7 +9,7 @@ from bench.results import Ratio, Results, Row, ratio
 from bench.systems import ETCD, ETCD_GRPC, KVORUM
 
 ONE_K, BEFORE, DURING = "kvorum, 1 k keys", "before", "during"
-"""Contenders that are kvorum itself, in other circumstances."""
+"""The names of result series that measure kvorum under other conditions."""
 
 MILLION = "1 M keys"
 SNAPSHOT = "put beside a snapshot"
@@ -29,7 +29,7 @@ Statistic = Callable[[Sequence[float]], float]
 
 
 class Target(Struct, frozen=True):
-    """A bound for a row's value, or for its ratio to another contender's."""
+    """A limit on a result, or on its ratio to another system's result."""
 
     title: str
     load: str
@@ -37,7 +37,7 @@ class Target(Struct, frozen=True):
     measure: str
     limit: float
     against: str = ""
-    """The contender of the ratio; empty: the value itself is bounded."""
+    """The baseline of the ratio. If empty, the limit applies to the value itself."""
     of: str = KVORUM
     is_least: bool = False
     statistic: Statistic = median
@@ -56,7 +56,7 @@ class Target(Struct, frozen=True):
 
 
 class Verdict(Struct, frozen=True):
-    """``value`` is None for what a run did not measure."""
+    """The result for one target. ``value`` is None if the run did not measure it."""
 
     target: Target
     value: float | None
@@ -93,7 +93,7 @@ def _etcd_calls() -> Iterator[Target]:
 
 
 def _secured() -> Iterator[Target]:
-    """Against etcd with the same, and against kvorum with neither."""
+    """Yield the TLS targets, relative to secured etcd and to unsecured kvorum."""
     for load, title, least in (("put", "put", 0.75), ("get", "linearizable get", 0.6)):
         for rival, suffix, limit in ((ETCD, "rate", 1.0), (PLAIN, "rate against plain", least)):
             name = f"{title}, {SECURED_AT}: {suffix}"
@@ -144,7 +144,7 @@ TARGETS = (
 
 
 def judge(results: Results) -> list[Verdict]:
-    """One verdict for each target, in their order."""
+    """Return a verdict for each target, in order."""
     return [_judge_one(target, results) for target in TARGETS]
 
 

@@ -1,4 +1,4 @@
-"""Closed loops: so many connections, each with one request after the other, in turn on both."""
+"""Closed-loop throughput benchmarks with one request in flight per connection."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -19,12 +19,12 @@ from bench.stage import Effort, Scene, Stage
 from bench.systems import ETCD, ETCD_GRPC, System
 
 CHECK_S = 2.0
-"""Reading everything back, before and after."""
+"""The estimated time to check the data before and after a step."""
 
 
 @dataclass(frozen=True)
 class Timed:
-    """A run, and what it took of the leader's processor per request."""
+    """A generator run and the leader's CPU time per request."""
 
     run: Run
     processor_us: float
@@ -32,7 +32,7 @@ class Timed:
 
 @dataclass(frozen=True)
 class Throughput:
-    """A load of ``LOADS`` from wrk; ``native`` adds etcd's gRPC with as many calls in flight."""
+    """A benchmark step that runs a workload with wrk. ``native`` also measures etcd over gRPC."""
 
     group: str
     load: str
@@ -69,7 +69,8 @@ class Throughput:
                 load,
                 writes,
                 sum(run.requests for run in runs),
-                len(runs) * (self.connections + 1),  # wrk makes one request to try the script
+                # wrk generates one extra request to validate the script.
+                len(runs) * (self.connections + 1),
             )
         return self._rows(load, found, stage)
 
@@ -126,18 +127,18 @@ def _known(pick: Callable[[Timed], float | None], runs: Sequence[Timed]) -> list
 
 
 def _same_store(name: str, found: Mapping[str, list[Timed]]) -> Sequence[list[Timed]]:
-    """The contenders that write into the same store."""
+    """Return the runs that wrote to the named system, over any protocol."""
     names = (ETCD, ETCD_GRPC) if name == ETCD else (name,)
     return [found[each] for each in names if each in found]
 
 
 def timed(system: System, run: Callable[[], Run]) -> Timed:
-    """Run it, and look what the leader's processor did meanwhile."""
+    """Call ``run`` and measure the leader's CPU time per request."""
     leader = system.cluster.leader()
     before_s = system.processor_s(leader)
     ran = run()
     if system.cluster.leader() != leader:
-        raise DisturbedError(f"{system.name}: another node leads than when the run began")
+        raise DisturbedError(f"{system.name}: the leader changed during the run")
     took_s = system.processor_s(leader) - before_s
     system.rest()
     return Timed(ran, 1e6 * took_s / max(1, ran.requests))

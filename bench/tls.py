@@ -1,8 +1,8 @@
-"""What happens when all clients come back at once by TLS.
+"""Measure a reconnect storm of TLS clients.
 
     python -m bench.tls storm [--clients 20000]
 
-Rates with TLS are a part of ``make bench``.
+``make bench`` measures throughput with TLS.
 """
 
 import argparse
@@ -24,17 +24,17 @@ from kvorum.tls.connection import dial
 
 PUTS_PER_S = 50
 AT_ONCE = 2048
-"""Connections that a client machine has under way, and the node's queue of the kernel holds."""
+"""The number of concurrent connection attempts, which fits the node's listen backlog."""
 
 
 class Client(asyncio.Protocol):
-    """Asks once when it is connected, and stays."""
+    """A client that sends one request and then keeps its connection open."""
 
     def __init__(self) -> None:
         self.has_answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        assert isinstance(transport, asyncio.Transport), "that of TLS"
+        assert isinstance(transport, asyncio.Transport), "the TLS transport is an asyncio.Transport"
         transport.write(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
 
     def data_received(self, _: bytes) -> None:
@@ -43,11 +43,11 @@ class Client(asyncio.Protocol):
 
     def connection_lost(self, _: Exception | None) -> None:
         if not self.has_answer.done():
-            self.has_answer.set_exception(ConnectionResetError("closed without an answer"))
+            self.has_answer.set_exception(ConnectionResetError("closed without a response"))
 
 
 async def _come_back(port: int, context: ssl.SSLContext, places: asyncio.Semaphore) -> int:
-    """How often one client had to try."""
+    """Connect until a request succeeds, and return the number of attempts."""
     tries = 0
     while True:
         tries += 1
@@ -61,13 +61,13 @@ async def _come_back(port: int, context: ssl.SSLContext, places: asyncio.Semapho
 
 
 async def _write(port: int, ends: asyncio.Event) -> float:
-    """The longest time between two answered writes, in seconds."""
+    """Write until ``ends`` is set. Return the longest gap between responses in seconds."""
     connection = await Connection.open(port)
     longest_s, last_s = 0.0, time.monotonic()
     while not ends.is_set():
         done = await connection.send(KvorumDialect().put("pause", "1"))
         if done.status != 200:
-            raise RuntimeError(f"a write was answered {done.status}")
+            raise RuntimeError(f"a write returned {done.status}")
         now_s = time.monotonic()
         longest_s, last_s = max(longest_s, now_s - last_s), now_s
         await asyncio.sleep(1 / PUTS_PER_S)
@@ -96,17 +96,18 @@ async def _storm(cluster: LocalCluster, context: ssl.SSLContext, clients: int) -
 def _term(cluster: LocalCluster, node: int) -> int:
     found = ask(cluster.url(node, "/cluster/info"))
     if found is None:
-        raise RuntimeError("the leader does not answer")
+        raise RuntimeError("the leader is not responding")
     return int(found["info"]["currentTerm"])
 
 
 def measure_storm(arguments: argparse.Namespace) -> None:
     with (
         certificate() as files,
-        local_cluster(3, {**settings(files), "ETCD_ADDRESS": ""}) as cluster,  # all files for REST
+        # Leave all file descriptors to REST.
+        local_cluster(3, {**settings(files), "ETCD_ADDRESS": ""}) as cluster,
     ):
         context = ssl.create_default_context(cafile=files.authority)
-        context.set_ecdh_curve("prime256v1")  # each Python has it; a machine may prefer slower ones
+        context.set_ecdh_curve("prime256v1")  # Always available; the default curve may be slower.
         uvloop.run(_storm(cluster, context, arguments.clients))
 
 

@@ -1,7 +1,7 @@
-"""Three nodes, a collector, and the traces of a write and a read through a follower, as trees.
+"""Print the traces of a write and a read on a three-node cluster as trees.
 
-``python -m bench.trace_of_a_write [--through leader]``. Each line has the span's begin and its
-length in milliseconds, its node and its attributes.
+Run ``python -m bench.trace_of_a_write [--through leader]``. Requests go through a follower by
+default. Each line has a span's start and duration in milliseconds, its node and its attributes.
 """
 
 import argparse
@@ -23,7 +23,7 @@ _BORING = ("url.scheme", "server.address", "server.port", "network.protocol.vers
 
 
 def tree(spans: Sequence[Received]) -> Iterator[str]:
-    """One line for each span, children below their parents, in the order of their begins."""
+    """Yield one line per span, with children below their parents in order of start time."""
     began_ns = min(span.start_ns for span in spans)
     known = {span.span_id for span in spans}
 
@@ -49,7 +49,7 @@ def _line(span: Received, began_ns: int, depth: int) -> str:
 
 
 def request(cluster: LocalCluster, node: int, method: str, trace_id: str = "") -> None:
-    """One write or read of a key; of that trace, if it is given."""
+    """Write or read a key, as part of the trace ``trace_id`` if one is given."""
     body = json.dumps({"value": "x" * 256}).encode() if method == "PUT" else None
     headers = {"Content-Type": "application/json"} if body else {}
     if trace_id:
@@ -75,7 +75,7 @@ def main() -> None:
             node = leader if through == "leader" else leader % 3 + 1
             of_a_read = OF_A_READ if node == leader else (*OF_A_READ, "kvorum.confirm")
             for method, expected in (("PUT", OF_A_WRITE), ("GET", of_a_read)):
-                for _ in range(20):  # warm
+                for _ in range(20):  # Warm up.
                     request(cluster, node, method)
                 trace_id = secrets.token_hex(16)
                 request(cluster, node, method, trace_id)

@@ -1,9 +1,9 @@
-"""What tracing costs: puts per second without it, with 1 % and with all requests traced.
+"""Measure put throughput with tracing disabled and with 1 % and 100 % sampling.
 
-``python -m bench.tracing [SECONDS] [ROUNDS]`` (needs Debian's ``wrk``). One cluster of three
-nodes after the other, in turn, so that whatever else the machine does hits all alike; the
-collector is a process of its own and throws everything away. Prints medians and ratios, and
-the processor time that the leader took per put, which other load on the machine hardly changes.
+Run ``python -m bench.tracing [SECONDS] [ROUNDS]``, which needs Debian's ``wrk``. The three
+configurations alternate on three-node clusters, so that background load affects them equally. A
+separate collector process discards the spans. Prints medians, ratios and the leader's CPU time per
+put, which is less sensitive to background load.
 """
 
 import subprocess
@@ -29,14 +29,14 @@ def settings_of(ratio: str, endpoint: str) -> dict[str, str]:
 
 
 def requests_file() -> Path:
-    """Puts of 1,000 keys in turn, 256-byte values."""
+    """Write a wrk request file with puts of 256-byte values to 1,000 keys."""
     with tempfile.NamedTemporaryFile(prefix="kvorum-bench-", delete=False) as file:
         file.write(frames(LOADS["put"].requests(KvorumDialect(), Keys("bench/"))))
         return Path(file.name)
 
 
 def measure(settings: dict[str, str], puts: Path, seconds: int) -> list[tuple[float, float]]:
-    """Puts per second, and µs of the leader's processor per put, by number of connections."""
+    """Return the put rate and the leader's CPU µs per put for each connection count."""
     with local_cluster(3, settings) as cluster:
         leader = cluster.leader()
         url, pid = cluster.url(leader), cluster.pid(leader)
@@ -45,7 +45,7 @@ def measure(settings: dict[str, str], puts: Path, seconds: int) -> list[tuple[fl
         for connections in CONNECTIONS:
             before_s = processor_s(pid)
             run = wrk(puts, url, connections, seconds)
-            assert not run.refused, f"{run.refused} answers were not 200"
+            assert not run.refused, f"{run.refused} responses were not 200"
             assert not run.broken, f"{run.broken} connections broke"
             found.append((run.per_s, (processor_s(pid) - before_s) / run.requests * 1e6))
         return found

@@ -1,10 +1,9 @@
-"""Processor time of a server for one small unary call: kvorum.http2 beside grpc.aio.
+"""Compare the server CPU time per small unary call of kvorum.http2 and grpc.aio.
 
     python -m bench.unary_calls [--seconds 3] [--rounds 3]
 
-Both echo 100 bytes, on uvloop, each in a process of its own, and get the same calls of h2load in
-turn. Beside the loads with the same headers each time there is one like clients in Go: each call
-names another deadline.
+Each server runs in its own process on uvloop and echoes 100 bytes. h2load sends the same calls to
+both, alternating between them.
 """
 
 import argparse
@@ -77,7 +76,7 @@ def _run(serve: Serve, port: Connection) -> None:
 
 @contextmanager
 def _running(serve: Serve) -> Iterator[int]:
-    """Its port."""
+    """Run a server in a subprocess and yield its port."""
     here, there = multiprocessing.Pipe()
     process = multiprocessing.get_context("spawn").Process(target=_run, args=(serve, there))
     process.start()
@@ -95,7 +94,7 @@ def _spent_s(port: int) -> float:
 
 
 def _load(port: int, body: Path, connections: int, streams: int, seconds: int) -> int:
-    """How many calls were answered: all, or the figure would be of something else."""
+    """Run h2load and return the number of calls. Raises ``RuntimeError`` if any failed."""
     options = [f"-D{seconds}", f"-c{connections}", f"-m{streams}", "-t1", "-d", str(body)]
     headers = ["-H", "content-type: application/grpc", "-H", "te: trailers"]
     command = ["h2load", *options, *headers, f"http://127.0.0.1:{port}{ECHO}"]

@@ -1,6 +1,6 @@
-"""Closing a cluster to all but its users, and opening it again.
+"""Temporary authentication for benchmarks.
 
-Both systems serve the same calls: etcd's Auth, as JSON.
+kvorum and etcd are both configured through the JSON gateway of etcd's Auth API.
 """
 
 import json
@@ -17,9 +17,9 @@ _USER = "bench"
 
 @contextmanager
 def closed(url: str, prefix: str) -> Iterator[str]:
-    """Within the body only users are served: the token of one who may do everything at ``prefix``.
+    """Enable authentication in a context, and yield a token with read-write access to ``prefix``.
 
-    ``url`` is where a node serves etcd's API.
+    ``url`` is the address of a node's etcd API.
     """
 
     def ask(path: str, body: Mapping[str, Any], token: str = "") -> dict[str, Any]:
@@ -34,7 +34,7 @@ def closed(url: str, prefix: str) -> Iterator[str]:
     def sign_in(name: str) -> str:
         return str(ask("authenticate", {"name": name, "password": _PASSWORD})["token"])
 
-    if "root" not in ask("user/list", {}).get("users", ()):  # else it was closed before
+    if "root" not in ask("user/list", {}).get("users", ()):  # Skip if already set up.
         for name in ("root", _USER):
             ask("role/add", {"name": name})
             ask("user/add", {"name": name, "password": _PASSWORD})

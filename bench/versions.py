@@ -1,10 +1,10 @@
-"""The same loads on kvorum as it is here and on another one: a checkout, or a wheel.
+"""Compare this checkout of kvorum with another checkout or a wheel.
 
     python -m bench.versions ../kvorum-before
     python -m bench.versions dist/kvorum-0.4.0-cp311-cp311-linux_x86_64.whl --loads put:64,get:64
 
-Both run three nodes all the time and take turns, so that other work of the machine meets both. A
-ratio is that of two runs that follow on one another: the other one's rate to the one here.
+Both run three nodes throughout, and the measurements alternate so that background load affects them
+equally. Each ratio is the other version's rate divided by this one's in adjacent runs.
 """
 
 import argparse
@@ -25,11 +25,11 @@ from bench.systems import Kvorum
 HERE = Path(__file__).resolve().parent.parent
 LOADS_BY_DEFAULT = "put:1,put:16,put:64,put:256,get:64,range:64,txn:64,batch:64"
 PORTS = 1000
-"""Between those of the clusters."""
+"""The port offset between the two clusters."""
 
 
 class Found(Struct, frozen=True):
-    """Of one run; processor time in µs for each request."""
+    """The result of one run. CPU times are in µs per request."""
 
     per_s: float
     p50_ms: float
@@ -38,7 +38,7 @@ class Found(Struct, frozen=True):
 
 
 def package_of(program: Path, scratch: Path) -> Path:
-    """Where its packages are."""
+    """Return the import root of a checkout or wheel, unpacking a wheel into ``scratch``."""
     if program.is_dir():
         return program / "service"
     with zipfile.ZipFile(program) as wheel:
@@ -65,7 +65,7 @@ def compare(
     connections: int,
     effort: tuple[int, int],
 ) -> None:
-    """Prints a line for each of the two, and the ratio."""
+    """Run a workload on both versions, and print their results and the ratio."""
     rounds, seconds = effort
     files = {}
     for name, system in systems.items():
@@ -97,9 +97,11 @@ def main() -> None:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("other", type=Path, help="a checkout, or a wheel")
-    parser.add_argument("--loads", default=LOADS_BY_DEFAULT, help="each with its connections")
+    parser.add_argument(
+        "--loads", default=LOADS_BY_DEFAULT, help="comma-separated LOAD:CONNECTIONS"
+    )
     parser.add_argument("--rounds", type=int, default=4)
-    parser.add_argument("--seconds", type=int, default=2, help="of each run")
+    parser.add_argument("--seconds", type=int, default=2, help="duration of each run")
     options = parser.parse_args()
     with ExitStack() as stack:
         scratch = Path(stack.enter_context(TemporaryDirectory()))

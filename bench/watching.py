@@ -1,8 +1,8 @@
-"""From a put to the event that tells a watcher of it.
+"""Measure the latency from a put to its watch event.
 
-Puts begin when they are due, whatever became of those before, and carry their number as their
-value; the time of one that found no free connection runs from when it was due. Watchers spread
-evenly over the keys. Every event has to arrive exactly once.
+Puts start on a fixed schedule without waiting for earlier ones, and their values carry a sequence
+number. Latency counts from the scheduled time, even if no connection was free. Watchers are spread
+evenly over the keys. Every event must arrive exactly once.
 """
 
 import asyncio
@@ -26,18 +26,18 @@ from bench.systems import HOST, System
 
 WATCHERS = 1000
 CONNECTIONS = 64
-"""That write."""
+"""The number of connections that send puts."""
 VALUE_BYTES = 256
 SETTLE_S = 10.0
-"""For what is still on its way when the last put was sent."""
+"""How long to wait for outstanding events after the last put."""
 PACE_S = 0.001
 _TOGETHER = 100
-"""Watches that are opened at a time."""
+"""The number of watches that are opened concurrently."""
 _MARK = b'"value":"'
 
 
 class Events:
-    """Finds the numbers in a stream, however it is cut into pieces."""
+    """An incremental parser that extracts sequence numbers from a watch stream."""
 
     def __init__(self, dialect: Dialect) -> None:
         self._dialect = dialect
@@ -57,7 +57,7 @@ class Events:
 
 
 class Arrivals:
-    """Which puts were heard of, and when, by all watchers together."""
+    """The sequence numbers and arrival times of the events of all watchers."""
 
     def __init__(self, expected: int) -> None:
         self._expected = expected
@@ -70,13 +70,13 @@ class Arrivals:
             self.complete.set()
 
     async def settle(self) -> None:
-        """Wait for what is on its way; what has not come by then is missing."""
+        """Wait up to ``SETTLE_S`` for the outstanding events."""
         with suppress(TimeoutError):
             await asyncio.wait_for(self.complete.wait(), SETTLE_S)
 
 
 class Watcher(asyncio.Protocol):
-    """One stream."""
+    """A connection that watches one key and records its events."""
 
     def __init__(self, dialect: Dialect, key: str, arrivals: Arrivals) -> None:
         self._dialect = dialect
@@ -106,11 +106,11 @@ class Watcher(asyncio.Protocol):
 
 
 Send = Callable[[int], Awaitable[None]]
-"""Puts the key whose turn it is; returns when that was answered, raises if not well."""
+"""A function that sends the put with a sequence number and raises unless it succeeds."""
 
 
 class Puts:
-    """Put ``number`` is due ``number / per_s`` seconds after the begin, and goes round the keys."""
+    """A put schedule in which put ``number`` is due ``number / per_s`` seconds after the start."""
 
     def __init__(self, per_s: float) -> None:
         self._per_s = per_s
@@ -119,7 +119,7 @@ class Puts:
         self.due_s: list[float] = []
 
     async def run(self, senders: Sequence[Send], count: int) -> None:
-        """Each of ``senders`` sends one after the other. Returns when all are answered."""
+        """Send ``count`` puts, one at a time per sender, and wait for all responses."""
         self._free = list(senders)
         began_s = time.monotonic()
         async with asyncio.TaskGroup() as sending:
@@ -133,7 +133,7 @@ class Puts:
                 await asyncio.sleep(PACE_S)
 
     async def _send(self, send: Send) -> None:
-        """What is waiting, one after the other, then ``send`` is free again."""
+        """Send the queued puts sequentially, then mark the sender as free."""
         while self._waiting:
             await send(self._waiting.popleft())
         self._free.append(send)
@@ -144,13 +144,13 @@ def _sender(connection: Connection, dialect: Dialect, keys: Sequence[str]) -> Se
         value = number_value(number, VALUE_BYTES)
         done = await connection.send(dialect.put(keys[number % len(keys)], value))
         if done.status != 200:
-            raise RuntimeError(f"a put was answered {done.status}")
+            raise RuntimeError(f"a put returned {done.status}")
 
     return send
 
 
 class Delivery(Struct, frozen=True):
-    """Of one run: times from when a put was due to the arrival of each of its events."""
+    """The latencies of one run, from a put's scheduled time to the arrival of each event."""
 
     p50_ms: float
     p99_ms: float
@@ -161,7 +161,7 @@ Deliver = Callable[[System, int, float, float], Coroutine[None, None, Delivery]]
 
 
 async def deliver(system: System, keys: int, per_s: float, seconds: float) -> Delivery:
-    """``WATCHERS`` on the leader, puts through the leader. Raises ``WrongDataError``."""
+    """Measure watch latency with watchers and puts on the leader. Raises ``WrongDataError``."""
     names = [f"watched/{number:05}" for number in range(keys)]
     port = system.port(system.cluster.leader())
     count, puts = int(per_s * seconds), Puts(per_s)
@@ -187,12 +187,15 @@ async def delivered(
     count: int,
     run: Callable[[Arrivals], Awaitable[None]],
 ) -> Delivery:
-    """What ``run`` tells of the arrivals of so many puts. Raises ``WrongDataError``."""
+    """Call ``run`` and compute its latencies.
+
+    Raises ``WrongDataError`` unless events match puts.
+    """
     each = Counter(number % keys for number in range(WATCHERS))
     expected = Counter({number: each[number % keys] for number in range(count)})
     arrivals = Arrivals(expected.total())
     gc.collect()
-    gc.freeze()  # the collector's pauses here are no delay of the node's
+    gc.freeze()  # Keep this process's GC pauses out of the measurement.
     await run(arrivals)
     gc.unfreeze()
     arrived = Counter(number for number, _ in arrivals.log)
@@ -225,7 +228,7 @@ async def _open(
 
 @dataclass(frozen=True)
 class Watching:
-    """``WATCHERS`` spread over so many keys, and puts of these keys at a fixed pace."""
+    """A benchmark step with ``WATCHERS`` watchers on ``keys`` keys and puts at a fixed rate."""
 
     group: str
     keys: int

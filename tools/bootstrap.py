@@ -1,14 +1,14 @@
-"""Make `.venv` fit the locks; do nothing if it does already.
+"""Create or update `.venv` from the lock files. Do nothing if it is up to date.
 
-Without an argument it gets what a node runs with (requirements-runtime.lock), with ``all`` also
-what tests and linters need (requirements.lock): that is added to what is there, and nodes that
-run from it go on. Only a change of the locks makes it anew.
+Without arguments, install the runtime dependencies (requirements-runtime.lock). With ``all``, add
+the test and lint dependencies (requirements.lock) in place, so running nodes are not disturbed. The
+environment is recreated if the locks, the project metadata or its location change.
 
-Runs on a machine that has only python3, so it uses the standard library alone, and
-syntax old enough that an outdated Python can still read the message about its age.
-Safe to start several times at once: the others wait for the first one. An environment that
-another Python made stays, since nodes may be running from it; only who names a Python
-(``PYTHON=…``) gets that one.
+The script must work on a machine that has only python3. It uses only the standard library, and
+syntax that lets an outdated Python get as far as the version error.
+
+Concurrent runs wait for the first one. An environment created by another Python is kept, because
+nodes may be running from it, unless ``PYTHON=…`` selects an interpreter explicitly.
 """
 
 from __future__ import annotations
@@ -31,16 +31,16 @@ VENV = ROOT / ".venv"
 RUNTIME = "requirements-runtime.lock"
 ALL = "requirements.lock"
 STAMP = VENV / "kvorum-lock.sha256"
-"""There once everything is."""
+"""Written once all development dependencies are installed."""
 RUNTIME_STAMP = VENV / "kvorum-runtime-lock.sha256"
 PYTHON_MIN = (3, 11)
 ATTEMPTS = 3
-TELL_EVERY_S = 3.0
-NEEDED = "300 MB (1.5 GB with all that tests need)"
+PROGRESS_INTERVAL_S = 3.0
+NEEDED = "300 MB (1.5 GB with the test dependencies)"
 SHOWN_LINES = 25
-"""Of a command that failed."""
+"""The number of output lines shown when a command fails."""
 
-# How pip says that it did not reach the index, or not to the end. That may pass.
+# pip output that indicates a network failure, which may be transient.
 UNREACHED = re.compile(
     r"Retrying \(|HTTP error 5\d\d|timed out|IncompleteRead|incomplete-download|ProtocolError"
     r"|[Cc]onnection ?(error|broken|reset|aborted)"
@@ -51,35 +51,35 @@ ERRNO = re.compile(r"\[Errno (\d+)\] [^:\n]*(?:: '([^'\n]+)')?")
 
 
 class SetupError(Exception):
-    """The environment cannot be made; the message says what to do."""
+    """The environment cannot be created. The message says what to do."""
 
 
 class CommandError(Exception):
-    """A command failed; the text is what it printed."""
+    """A command failed. The message is its output."""
 
 
 def say(text: str) -> None:
     print(f"setup: {text}", file=sys.stderr, flush=True)
 
 
-# --- what is there ---------------------------------------------------------------------------
+# --- State of the environment ---
 
 
 def fingerprint(lock: str = ALL) -> str:
-    """Of the lock, the project and the place, and of the Python in a line of its own."""
+    """Return two lines: a hash of the lock, project metadata and path, and the Python version."""
     digest = hashlib.sha256((ROOT / lock).read_bytes())
     project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
-    digest.update(project.partition("\n[tool.")[0].encode())  # its version and its commands
+    digest.update(project.partition("\n[tool.")[0].encode())  # Version and entry points.
     digest.update(str(ROOT).encode())
     return f"{digest.hexdigest()}\n{sys.version}\n"
 
 
 def is_current(stamp: Path, lock: str) -> bool:
-    """Whether the environment has what the lock names, and its Python is still there."""
+    """Return whether the environment matches the lock and its interpreter still exists."""
     if not stamp.is_file() or not (VENV / "bin" / "python").exists():
         return False
     found = stamp.read_text()
-    if os.environ.get("PYTHON", "python3") != "python3":  # somebody wants this very one
+    if os.environ.get("PYTHON", "python3") != "python3":  # An explicit interpreter must match.
         return found == fingerprint(lock)
     return found.partition("\n")[0] == fingerprint(lock).partition("\n")[0]
 
@@ -89,39 +89,39 @@ def has_all() -> bool:
 
 
 def has_runtime() -> bool:
-    """Everything has it too."""
+    """Return whether the runtime dependencies are installed, alone or as part of the full set."""
     return has_all() or is_current(RUNTIME_STAMP, RUNTIME)
 
 
-# --- commands --------------------------------------------------------------------------------
+# --- Commands ---
 
 
 class Progress:
-    """Tells now and then how far pip is, by the lines that it prints for each package."""
+    """A callback that reads pip's output and periodically prints its progress."""
 
     def __init__(self, lock: str) -> None:
         self._total = len(re.findall(r"^[\w.-]+==", (ROOT / lock).read_text(), re.MULTILINE))
         self._seen = 0
-        self._told_s = time.monotonic()
+        self._printed_s = time.monotonic()
 
     def __call__(self, line: str) -> None:
         if line.startswith(("Collecting ", "Processing ", "Requirement already", "Ignoring ")):
             self._seen += 1
-            self._now_and_then(f"fetching packages, {self._seen} of {self._total}")
+            self._print_throttled(f"fetching packages, {self._seen} of {self._total}")
         elif line.startswith("Installing collected packages"):
             say(f"unpacking {line.count(',') + 1} packages")
         elif "Retrying (" in line:
-            self._now_and_then("the package index does not answer; pip asks again")
+            self._print_throttled("the package index is not responding; pip is retrying")
 
-    def _now_and_then(self, text: str) -> None:
+    def _print_throttled(self, text: str) -> None:
         now_s = time.monotonic()
-        if now_s - self._told_s >= TELL_EVERY_S:
-            self._told_s = now_s
+        if now_s - self._printed_s >= PROGRESS_INTERVAL_S:
+            self._printed_s = now_s
             say(text)
 
 
 def run(*command: str, progress: Progress | None = None) -> None:
-    """Silent but for ``progress``; CommandError if it fails."""
+    """Run a command, passing its output only to ``progress``. Raises CommandError on failure."""
     printed = []
     with subprocess.Popen(
         command,
@@ -131,7 +131,7 @@ def run(*command: str, progress: Progress | None = None) -> None:
         encoding="utf-8",
         errors="replace",
     ) as process:
-        assert process.stdout is not None, "it was asked for"
+        assert process.stdout is not None, "stdout is a pipe"
         for line in process.stdout:
             printed.append(line)
             if progress is not None:
@@ -140,60 +140,60 @@ def run(*command: str, progress: Progress | None = None) -> None:
         raise CommandError("".join(printed))
 
 
-def refused_by_the_disk(number: int | None, path: str | None) -> str:
-    """What to do about an error of the file system; "" if it is another one."""
+def disk_error_message(number: int | None, path: str | None) -> str:
+    """Return a message for a full or unwritable disk, or "" for any other error."""
     if number in (errno.ENOSPC, errno.EDQUOT):
         room = " and ".join(
             f"{shutil.disk_usage(place).free >> 20} MB in {place}"
             for place in sorted({str(ROOT), tempfile.gettempdir()})
         )
-        return f"the disk is full: there are {room} left, and {NEEDED} are needed"
+        return f"the disk is full. Free: {room}. Required: {NEEDED}"
     if number in (errno.EROFS, errno.EACCES, errno.EPERM):
         return f"{path or ROOT} cannot be written to: {os.strerror(number)}"
     return ""
 
 
-def may_pass(printed: str) -> bool:
-    """Whether the same may succeed a moment later."""
+def is_transient(printed: str) -> bool:
+    """Return whether pip's output indicates a transient failure."""
     return WRONG_HASH not in printed and UNREACHED.search(printed) is not None
 
 
 def what_to_do(printed: str) -> str:
     if NO_VERSION not in printed:
-        return "the packages could not be installed; the reason stands above"
+        return "the packages could not be installed; see the error above"
     return (
-        "the index has no such package for Python {}.{} on this machine. Name another Python: "
+        "a locked package is unavailable for Python {}.{} on this platform. Try another Python: "
         "make PYTHON=python3.13 …; or install without the lock: docs/getting-started/install.md"
     ).format(*sys.version_info)
 
 
 def persist(*command: str, progress: Progress | None = None) -> None:
-    """Run it, again if only the network failed; SetupError says why it cannot be."""
+    """Run a command, retrying network failures. Raises SetupError if it cannot succeed."""
     for attempt in range(1, ATTEMPTS + 1):
         try:
             return run(*command, progress=progress)
         except CommandError as error:
             printed = str(error)
         errors = ERRNO.findall(printed)
-        refused = refused_by_the_disk(int(errors[-1][0]), errors[-1][1]) if errors else ""
+        refused = disk_error_message(int(errors[-1][0]), errors[-1][1]) if errors else ""
         if refused:
             raise SetupError(refused)
         print(*printed.splitlines()[-SHOWN_LINES:], sep="\n", file=sys.stderr)
-        if not may_pass(printed):
+        if not is_transient(printed):
             raise SetupError(what_to_do(printed))
         say(f"attempt {attempt} of {ATTEMPTS}: the package index could not be reached")
-    raise SetupError("the packages could not be fetched: look at the network, then start again")
+    raise SetupError("the packages could not be fetched: check the network and try again")
 
 
-# --- making it -------------------------------------------------------------------------------
+# --- Installation ---
 
 
 def require_python() -> None:
-    if sys.version_info < PYTHON_MIN:  # the message is for those
+    if sys.version_info < PYTHON_MIN:  # This script can run on older versions.
         have = ".".join(str(part) for part in sys.version_info[:3])
         raise SetupError(
             f"Python 3.11 or newer is needed, but {sys.executable} is {have}. "
-            "Name another one: make PYTHON=python3.12 …, or PYTHON=python3.12 ./run1.sh"
+            "Select another one: make PYTHON=python3.12 …, or PYTHON=python3.12 ./run1.sh"
         )
 
 
@@ -202,13 +202,13 @@ def has_module(name: str) -> bool:
 
 
 def create_venv() -> None:
-    """Make an empty environment; Debian and Ubuntu keep ensurepip in the package python3-venv."""
+    """Create an empty environment. Debian and Ubuntu ship ensurepip separately in python3-venv."""
     if not has_module("ensurepip") and not has_module("pip"):
         raise SetupError(
-            "this Python can make no virtual environment: it has neither ensurepip nor pip. "
+            "this Python cannot create a virtual environment: it has neither ensurepip nor pip. "
             "On Debian or Ubuntu install them with: apt-get install python3-venv"
         )
-    # Not by a link: that may lie in the environment itself, or lead to another Python next year.
+    # Resolve symlinks, which may be inside the old environment or later point to another Python.
     python = os.path.realpath(sys.executable)
     shutil.rmtree(VENV, ignore_errors=True)
     bare = () if has_module("ensurepip") else ("--without-pip",)
@@ -216,7 +216,7 @@ def create_venv() -> None:
 
 
 def pip_install(*options: str, progress: Progress | None = None) -> None:
-    """Into the environment. The locks are complete: nothing is resolved, nothing built by pip."""
+    """Install into the environment without resolving dependencies, since the locks are complete."""
     python = str(VENV / "bin" / "python")
     pip = [python, "-m", "pip"]
     if not any(VENV.glob("lib/python3*/site-packages/pip")):
@@ -226,21 +226,21 @@ def pip_install(*options: str, progress: Progress | None = None) -> None:
 
 
 def install_lock(lock: str) -> None:
-    """Bytecode is made on all cores, where pip uses one."""
+    """Install a lock file, then compile bytecode on all cores, because pip would use only one."""
     locked = ("--no-compile", "--only-binary", ":all:", "--require-hashes", "--requirement")
     pip_install(*locked, lock, progress=Progress(lock))
-    say("compiling them")
-    # Some packages have files that are no Python of today: those fail, and nobody imports them.
+    say("compiling bytecode")
+    # Ignore failures: some packages ship files with outdated syntax that are never imported.
     compiler = (str(VENV / "bin" / "python"), "-m", "compileall", "-qq", "-j", "0")
     subprocess.run([*compiler, str(VENV / "lib")], check=False, cwd=ROOT)
 
 
 def install_project() -> None:
-    """Editable, built by the setuptools of the lock."""
+    """Install kvorum in editable mode, using the locked version of setuptools."""
     with tempfile.TemporaryDirectory() as scratch:
         build = Path(scratch) / "build.lock"
         found = re.search(r"^setuptools==(.*\\\n)*.*\n", (ROOT / ALL).read_text(), re.MULTILINE)
-        assert found is not None, f"{ALL} has setuptools, by the extra dev"
+        assert found is not None, f"{ALL} pins setuptools through the dev extra"
         build.write_text(found[0])
         pip_install("--no-compile", "--only-binary", ":all:", "--require-hashes", "-r", str(build))
     pip_install("--no-build-isolation", "--editable", ".")
@@ -255,14 +255,14 @@ def make_runtime() -> None:
 
 
 def add_the_rest() -> None:
-    say("adding what tests and linters need (once, another minute or two)")
+    say("installing the test and lint dependencies (once, another minute or two)")
     install_lock(ALL)
     made_by = RUNTIME_STAMP.read_text().partition("\n")[2]
     STAMP.write_text(f"{fingerprint().partition(chr(10))[0]}\n{made_by}")
 
 
 def ensure(*, everything: bool) -> None:
-    """SetupError, or OSError of the file system."""
+    """Bring the environment up to date. Raises SetupError or OSError."""
     is_ready = has_all if everything else has_runtime
     if is_ready():
         return
@@ -271,9 +271,9 @@ def ensure(*, everything: bool) -> None:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            say(f"waiting for another start, which is making {VENV.name}")
+            say(f"waiting for another process to finish creating {VENV.name}")
             fcntl.flock(lock, fcntl.LOCK_EX)
-        if is_ready():  # another one has made it meanwhile
+        if is_ready():  # Another process created it while we waited.
             return
         if not has_runtime():
             make_runtime()
@@ -289,14 +289,14 @@ def main() -> int:
         say(str(error))
         return 1
     except OSError as error:
-        say(refused_by_the_disk(error.errno, error.filename) or str(error))
+        say(disk_error_message(error.errno, error.filename) or str(error))
         return 1
     except KeyboardInterrupt:
-        say("interrupted; the next start begins again")
+        say("interrupted; run the command again to restart the setup")
         return 130
     return 0
 
 
 if __name__ == "__main__":
-    os.environ.pop("PYTHONPATH", None)  # must not leak packages into the new environment
+    os.environ.pop("PYTHONPATH", None)  # It must not leak packages into the new environment.
     sys.exit(main())

@@ -1,7 +1,7 @@
-"""Build the console: from ``console/`` to the files that a node serves under ``/console/``.
+"""Build ``console/`` into the files that a node serves under ``/console/``.
 
-They are committed, so that neither a release nor a running node needs Node.js. Runs after
-``tools/ensure_programs.py``, which brings Node.js and its packages.
+The output is committed, so that releases and running nodes do not need Node.js. Run
+``tools/ensure_programs.py`` first to install Node.js and the npm packages.
 """
 
 import argparse
@@ -23,11 +23,11 @@ BUNDLED = ("preact", "@preact/signals", "@preact/signals-core")
 LICENCES = "LICENSES.txt"
 
 SIZE_MAX = 60_000
-"""Bytes, gzipped: all that a browser loads."""
+"""The limit on the total gzipped size of the files that a browser loads, in bytes."""
 
 
 def build(target: Path) -> None:
-    """The same bytes each time; raises ``CalledProcessError`` when a program complains."""
+    """Build the console reproducibly. Raises ``CalledProcessError`` if tsc or esbuild fails."""
     esbuild = [str(PROGRAMS / "esbuild"), "--bundle", "--minify", "--log-level=warning"]
     script = [
         *("src/main.tsx", "--format=iife", "--target=es2022", "--jsx=automatic"),
@@ -44,14 +44,14 @@ def build(target: Path) -> None:
 
 
 def runbooks() -> str:
-    """What to do about each finding, for a network without a way out."""
+    """Return the runbooks as JSON, so that the console can show them without internet access."""
     pages = sorted(RUNBOOKS.glob("*.md"))
     texts = {page.stem: page.read_text(encoding="utf-8") for page in pages if page.stem != "README"}
     return json.dumps(texts, ensure_ascii=False, indent=0) + "\n"
 
 
 def licences() -> str:
-    """Those of what is in ``console.js``, as they ask."""
+    """Return the licence texts that the packages bundled in ``console.js`` require."""
     parts = ["console.js contains these packages:\n"]
     for name in BUNDLED:
         text = (SOURCE / "node_modules" / name / "LICENSE").read_text(encoding="utf-8")
@@ -77,10 +77,10 @@ def main(arguments: list[str]) -> int:
         try:
             build(built)
         except subprocess.CalledProcessError as error:
-            print(f"the console is not built: {Path(error.cmd[0]).name} failed", file=sys.stderr)
+            print(f"cannot build the console: {Path(error.cmd[0]).name} failed", file=sys.stderr)
             return 1
         if (total := size(built)) > SIZE_MAX:
-            print(f"the console has {total} bytes gzipped, of {SIZE_MAX}", file=sys.stderr)
+            print(f"the console is {total} bytes gzipped; the limit is {SIZE_MAX}", file=sys.stderr)
             return 1
         if is_check:
             if BUILT.is_dir() and contents(BUILT) == contents(built):

@@ -21,9 +21,9 @@ from tools.pinned_programs import HELM, UnavailableError, fetch
 
 ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
-SYSTEM_DIRECTORIES = ("/usr/sbin", "/sbin")  # not on everybody's PATH, but `ip` may be there
+SYSTEM_DIRECTORIES = ("/usr/sbin", "/sbin")  # `ip` may be here, which is not always on the PATH.
 
-# program: the Debian package that has it
+# Maps each program to its Debian package.
 PROGRAMS = {
     "chromedriver": "chromium-driver",
     "chromium": "chromium",
@@ -40,17 +40,17 @@ PROGRAMS = {
 
 CONSOLE = ROOT / "console"
 
-# Each Python has a pip that is too old for it, and that it never came with.
+# Each Python version has its own oldest usable pip.
 OLDEST_PIPS = {
     11: ("pip==23.0", "b5f88adff801f5ef052bcdef3daa31b55eb67b0fccd6d0106c206fa248e0463c"),
     12: ("pip==23.2", "78e5353a9dda374b462f2054f83a7b63f3f065c98236a68361845c1b0ee7e35f"),
     15: ("pip==25.3", "9655943313a94722b7774661c21049070f6bbb0a1516bf02f7c8d5d9201514cd"),
 }
-"""From which minor release of Python 3 on."""
+"""The pinned pip and its SHA-256, keyed by the first Python 3 minor version that uses it."""
 
 
 class MissingError(Exception):
-    """Something is not there and cannot be brought; the message says what to do."""
+    """A required program is missing and cannot be installed. The message says what to do."""
 
 
 def say(text: str) -> None:
@@ -58,7 +58,7 @@ def say(text: str) -> None:
 
 
 def is_there(program: str) -> bool:
-    """On the PATH; a whole path may also be a library's."""
+    """Return whether a program is on the PATH, or whether an absolute path exists."""
     if Path(program).is_absolute():
         return Path(program).exists()
     path = os.pathsep.join([os.environ.get("PATH", os.defpath), *SYSTEM_DIRECTORIES])
@@ -70,7 +70,7 @@ def missing_packages(wanted: Mapping[str, str]) -> list[str]:
 
 
 def ensure_packages(wanted: Mapping[str, str]) -> None:
-    """``wanted``: programs, and the Debian packages that have them."""
+    """Install the missing programs. ``wanted`` maps each program to its Debian package."""
     missing = missing_packages(wanted)
     if not missing:
         return
@@ -87,7 +87,7 @@ def ensure_packages(wanted: Mapping[str, str]) -> None:
     subprocess.run([*apt, "update"], check=True, env=environ)
     subprocess.run(install, check=True, env=environ)
     if "prometheus" in missing and Path("/run/systemd/system").is_dir():
-        # Tests start their own; the package's would stay on port 9090 of this machine.
+        # Tests start their own Prometheus. The packaged service would keep running on port 9090.
         subprocess.run(["systemctl", "disable", "--now", "--quiet", "prometheus"], check=True)
 
 
@@ -105,7 +105,7 @@ def ensure_helm() -> None:
 
 
 def link_helm_of_the_path(helm: Path, why: str) -> None:
-    """Where none can be fetched, the machine's own helm has to do."""
+    """Fall back to the helm on the PATH when the pinned one cannot be downloaded."""
     if os.access(helm, os.X_OK):
         return
     found = shutil.which("helm")
@@ -114,12 +114,12 @@ def link_helm_of_the_path(helm: Path, why: str) -> None:
             f"{why}. Install helm 3.14 or newer so that it is on the PATH "
             "(https://helm.sh/docs/intro/install)"
         )
-    helm.unlink(missing_ok=True)  # a link to what was removed
+    helm.unlink(missing_ok=True)  # It may be a dangling symlink.
     helm.symlink_to(found)
 
 
 def ensure_oldest_pip() -> Path:
-    """Where its wheel is."""
+    """Download the oldest supported pip if necessary, and return the path of its wheel."""
     [library] = (VENV / "lib").glob("python3.*")
     minor = int(library.name.removeprefix("python3."))
     pinned, sha256 = OLDEST_PIPS[max(first for first in OLDEST_PIPS if first <= minor)]
@@ -135,7 +135,7 @@ def ensure_console_packages() -> None:
     stamp = CONSOLE / "node_modules" / "kvorum-lock.json"
     if stamp.is_file() and stamp.read_bytes() == lock:
         return
-    say("fetching what builds the console (once, 50 MB)")
+    say("installing the console's npm packages (once, 50 MB)")
     try:
         subprocess.run(["npm", "ci", "--loglevel=error"], cwd=CONSOLE, check=True)
     except subprocess.CalledProcessError as error:
@@ -144,22 +144,20 @@ def ensure_console_packages() -> None:
 
 
 def pip() -> list[str]:
-    """Of the environment; of this Python where the environment was made without one."""
+    """Return the pip command of the environment, or of this interpreter if it has none."""
     for python in (VENV / "bin" / "python", Path(sys.executable)):
         if not python.exists():
             continue
         asked = subprocess.run([python, "-c", "import pip"], capture_output=True, check=False)
         if asked.returncode == 0:
             return [str(python), "-m", "pip"]
-    raise MissingError(
-        "no pip to fetch another with. On Debian or Ubuntu: apt-get install python3-pip"
-    )
+    raise MissingError("pip is not installed. On Debian or Ubuntu: apt-get install python3-pip")
 
 
 def downloaded_wheel(scratch: Path, wheel: str, sha256: str) -> Path:
-    """The file, in ``scratch``. Pip refuses one with another checksum or that does not run here.
+    """Download the pinned requirement ``wheel`` into ``scratch`` and return the file's path.
 
-    ``wheel`` is pinned, as in requirements.txt.
+    pip rejects a wheel that has a different checksum or is for another platform.
     """
     wanted = scratch / "requirements.txt"
     wanted.write_text(f"{wheel} --hash=sha256:{sha256}\n")

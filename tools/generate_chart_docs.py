@@ -1,7 +1,7 @@
-"""Writes what follows from the chart's values: the README's table, ``config`` in the schema.
+"""Generate the chart README's values table and the ``config`` section of the values schema.
 
-The table comes from the comments in values.yaml that begin with ``# --``, and the settings in
-values.schema.json from the service, so that neither can go stale. With --check, only compares.
+The table comes from the ``# --`` comments in values.yaml, and the schema from the service's
+settings model. With --check, nothing is written and outdated files are reported.
 
 Usage: python -m tools.generate_chart_docs [--check]
 """
@@ -29,7 +29,10 @@ OWNED = (
     "DATA_DIR",
     "READ_REPLICA",
 )
-"""The schema lets them pass, so that the chart can say why it sets them itself."""
+"""Variables that the chart sets.
+
+The schema accepts them so that the chart can explain the error.
+"""
 
 _KEY = re.compile(r"(?P<indent> *)(?P<key>[A-Za-z0-9_]+):(?: |$)")
 _COMMENT = re.compile(r" *# (?P<first>-- )?(?P<text>.*)")
@@ -38,14 +41,14 @@ Path_ = tuple[str, ...]
 
 
 class Value(NamedTuple):
-    """One documented value: where it is, and what it is for."""
+    """The path and description of a documented chart value."""
 
     path: Path_
     meaning: str
 
 
 def documented(text: str) -> Iterator[Value]:
-    """The values of a values.yaml that a ``# --`` comment stands over, in their order."""
+    """Yield the values in values.yaml that are preceded by a ``# --`` comment, in order."""
     indents: list[tuple[int, str]] = []
     words: list[str] = []
     for line in text.splitlines():
@@ -61,7 +64,7 @@ def documented(text: str) -> Iterator[Value]:
 
 
 def default(values: Mapping[str, object], path: Path_) -> object:
-    """What values.yaml has at this place."""
+    """Return the default of the value at ``path``."""
     found: object = values
     for key in path:
         assert isinstance(found, Mapping), f"{'.'.join(path)} is not in the values"
@@ -70,7 +73,7 @@ def default(values: Mapping[str, object], path: Path_) -> object:
 
 
 def table(text: str) -> str:
-    """The documented values as Markdown."""
+    """Render the documented values as a Markdown table."""
     values = yaml.safe_load(text)
     rows = ["| value | default | meaning |", "|---|---|---|"]
     for path, meaning in documented(text):
@@ -80,7 +83,7 @@ def table(text: str) -> str:
 
 
 def readme(former: str, values: str) -> str:
-    """The README with a new table between its two marks."""
+    """Return the README with the table between its two markers replaced."""
     before, begin, rest = former.partition(BEGIN)
     _, end, after = rest.partition(END)
     assert begin, f"{BEGIN} is not in the README"
@@ -89,14 +92,14 @@ def readme(former: str, values: str) -> str:
 
 
 def schema(former: str) -> str:
-    """The values' schema with the service's present settings."""
+    """Return the values schema with ``config`` updated from the service's settings."""
     document = json.loads(former)
     document["properties"]["config"]["properties"] = settings_schema()
     return json.dumps(document, indent=2, ensure_ascii=False) + "\n"
 
 
 def settings_schema() -> dict[str, object]:
-    """Each variable with what it may be: in YAML a number may also be written as a string."""
+    """Return the JSON Schema of each variable. Numbers may also be written as strings."""
     return {
         name: {"description": field["description"]} | ({} if name in OWNED else _kind(field))
         for name, field in Settings.model_json_schema()["properties"].items()
@@ -121,7 +124,7 @@ def _kind(field: Mapping[str, object]) -> dict[str, object]:
 
 
 def render() -> dict[Path, str]:
-    """The same in every run."""
+    """Return the contents of each generated file. The output is deterministic."""
     table, kinds = CHART / "README.md", CHART / "values.schema.json"
     values = (CHART / "values.yaml").read_text(encoding="utf-8")
     return {

@@ -1,4 +1,4 @@
-"""Writes the Grafana dashboards of the chart; with --check, only compares.
+"""Generate the chart's Grafana dashboards. With --check, only report outdated files.
 
 Usage: python -m tools.generate_dashboards [--check]
 """

@@ -15,7 +15,7 @@ from tools.generated_files import ROOT, bring_up_to_date
 DOCUMENT = ROOT / "docs" / "reference" / "metrics.md"
 
 SERIES_MAX = 700
-"""Of one node among five whose clients read, write and watch; a test counts them."""
+"""The series limit per node in a five-node cluster under load, which a test enforces."""
 
 _INTRODUCTION = f"""\
 # Metrics
@@ -43,7 +43,7 @@ Written by `make generate` from the code; do not edit.
 
 
 def render() -> str:
-    """The whole document, the same in every run."""
+    """Return the metrics reference as Markdown. The output is deterministic."""
     metrics = ServiceMetrics(CollectorRegistry(), version="")
     return "\n".join(
         [_INTRODUCTION, *(line for topic in metrics.topics for line in _section(topic))]

@@ -1,4 +1,4 @@
-"""Writes api/swagger.json and api/swagger.yaml; with --check, only compares.
+"""Generate api/swagger.json and api/swagger.yaml. With --check, only report outdated files.
 
 Usage: python -m tools.generate_openapi [--check]
 """
@@ -14,7 +14,7 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 
 def render() -> dict[Path, str]:
-    """The same in every run."""
+    """Return the contents of each generated file. The output is deterministic."""
     document = openapi_document()
     return {
         ROOT / "api" / "swagger.json": json.dumps(document, indent=2, ensure_ascii=False) + "\n",
@@ -25,9 +25,9 @@ def render() -> dict[Path, str]:
 
 
 class _PlainDumper(yaml.SafeDumper):
-    """Writes shared parts in full: anchors and aliases hinder readers and some tools."""
+    """A YAML dumper without anchors and aliases, which confuse readers and some tools."""
 
-    def ignore_aliases(self, data: object) -> bool:  # noqa: ARG002 - PyYAML calls it so
+    def ignore_aliases(self, data: object) -> bool:  # noqa: ARG002 - PyYAML's signature
         return True
 
 

@@ -24,7 +24,7 @@ STUBS = ("_pb2_grpc.py", "_pb2_grpc.pyi")
 
 
 class Package(NamedTuple):
-    """Where the code of some ``protos`` goes, and with which endings."""
+    """A generated Python package, its source ``protos`` and the suffixes of its files."""
 
     name: str
     protos: tuple[str, ...]
@@ -50,7 +50,7 @@ class GenerationError(Exception):
 
 
 def plugin(name: str) -> str:
-    """``--plugin`` for a protoc plugin installed beside this interpreter, or on PATH."""
+    """Return the ``--plugin`` option for a protoc plugin beside this interpreter or on the PATH."""
     path = shutil.which(name, path=str(Path(sys.executable).parent)) or shutil.which(name)
     if path is None:
         raise GenerationError(f"{name} not found: pip install mypy-protobuf")
@@ -58,7 +58,7 @@ def plugin(name: str) -> str:
 
 
 def qualify(text: str, package: Package) -> str:
-    """protoc imports its siblings as top-level modules; ours live in a package."""
+    """Rewrite protoc's top-level imports of sibling modules as imports from ``package``."""
     modules = "|".join(f"{Path(proto).stem}_pb2" for proto in package.protos)
     return re.sub(
         rf"^import ({modules})\b", rf"from {package.name} import \1", text, flags=re.MULTILINE
@@ -66,7 +66,7 @@ def qualify(text: str, package: Package) -> str:
 
 
 def generated(package: Package, target: Path) -> dict[Path, str]:
-    """The package's modules, as protoc writes them to ``target``."""
+    """Run protoc in the scratch directory ``target``. Return the contents by final path."""
     outputs = [f"--python_out={target}", f"--mypy_out=quiet:{target}"]
     if package.endings != MESSAGES:
         outputs += [f"--grpc_python_out={target}", f"--mypy_grpc_out=quiet:{target}"]

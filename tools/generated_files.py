@@ -1,4 +1,4 @@
-"""Files that follow from the code: written anew, or with ``--check`` only compared."""
+"""Shared code of the generators, which write files or verify them with ``--check``."""
 
 import argparse
 import os
@@ -10,7 +10,7 @@ ROOT = Path(__file__).resolve().parent.parent
 
 
 def outdated(texts: Mapping[Path, str]) -> list[Path]:
-    """Those that are missing, or say something else."""
+    """Return the paths of the files that are missing or have different contents."""
     return [
         path
         for path, text in texts.items()
@@ -19,8 +19,8 @@ def outdated(texts: Mapping[Path, str]) -> list[Path]:
 
 
 def bring_up_to_date(texts: Mapping[Path, str], arguments: Sequence[str]) -> int:
-    """The whole of a generator's ``main``: its exit code."""
-    parser = argparse.ArgumentParser(description="Write the files that follow from the code.")
+    """Write the outdated files, or report them with ``--check``. Return the exit code."""
+    parser = argparse.ArgumentParser(description="Update generated files.")
     parser.add_argument("--check", action="store_true", help="write nothing, fail on drift")
     is_check = parser.parse_args(arguments).check
     stale = outdated(texts)

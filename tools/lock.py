@@ -1,8 +1,8 @@
-"""Resolve the locks from pyproject.toml, with hashes, for every platform.
+"""Generate cross-platform lock files with hashes from pyproject.toml.
 
-``requirements.lock`` has every extra, for developers and CI; ``requirements-runtime.lock`` what
-a node needs, for the image, at the same versions. Neither names an index or a local path:
-whoever installs them uses their own.
+``requirements.lock`` has every extra, for developers and CI. ``requirements-runtime.lock`` has the
+runtime dependencies at the same versions, for the image. Neither names an index or a local path, so
+they work with any package index.
 """
 
 import re
@@ -28,12 +28,17 @@ LOCKS = {
 
 
 def resolve(name: str, what: str, options: tuple[str, ...]) -> bool:
-    """Write one lock; false if it would name a place."""
+    """Write one lock file. Return False without writing if it would contain a URL."""
     command = [sys.executable, *COMPILE, *options]
     done = subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True)
-    strangers = [line for line in done.stdout.splitlines() if "://" in line]
-    if strangers:
-        print(f"refused: {name} would name a place:", *strangers, sep="\n  ", file=sys.stderr)
+    urls = [line for line in done.stdout.splitlines() if "://" in line]
+    if urls:
+        print(
+            f"{name} was not written, because it would contain URLs:",
+            *urls,
+            sep="\n  ",
+            file=sys.stderr,
+        )
         return False
     header = f"# {what}, pinned with hashes, for every platform: regenerate with `make lock`.\n"
     (ROOT / name).write_text(header + done.stdout)

@@ -1,7 +1,7 @@
-"""Programs out of packages of Debian and conda-forge, without installing these.
+"""Extraction of pinned programs from Debian and conda-forge packages, without installing them.
 
-A package is downloaded once and checked by its SHA-256. Its programs need nothing else of
-it. Runs with the standard library, and ``zstd`` for what conda-forge has.
+Each package is downloaded once and verified by its SHA-256. The programs need no other files from
+it. This module needs only the standard library, plus ``zstd`` for conda-forge packages.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ from typing import IO, NamedTuple
 CONDA_FORGE = "https://conda.anaconda.org/conda-forge/linux-64"
 DEBIAN = "http://deb.debian.org/debian"
 DEBIAN_ARCHIVE = "https://snapshot.debian.org/archive/debian/20250901T000000Z"
-"""Keeps what a later point release replaces."""
+"""Keeps package versions that later point releases remove from the main archive."""
 
 ATTEMPTS = 4
 PAUSE_S = 5.0
-"""Between them: servers are down for a moment at times."""
+"""The delay between download attempts, which covers short server outages."""
 TIMEOUT_S = 60.0
 
 
 class Package(NamedTuple):
-    """``programs`` are their paths in it; ``urls`` all lead to the same file."""
+    """A pinned package. ``programs`` are paths inside it, and ``urls`` are mirrors of one file."""
 
     name: str
     version: str
@@ -82,7 +82,7 @@ COREDNS = Package(
 
 
 def _of_debian(name: str, program: str, sha256: str) -> Package:
-    """Of etcd."""
+    """Describe one of Debian's etcd packages."""
     file = f"pool/main/e/etcd/{name}_3.5.16-4_amd64.deb"
     urls = (f"{DEBIAN}/{file}", f"{DEBIAN_ARCHIVE}/{file}")
     return Package(program, "3.5.16", (f"./usr/bin/{program}",), urls, sha256)
@@ -97,11 +97,11 @@ ETCDCTL = _of_debian(
 
 
 class UnavailableError(Exception):
-    """The program cannot be had this way; the message says why."""
+    """A program cannot be downloaded or extracted. The message says why."""
 
 
 def fetch(package: Package, directory: Path) -> None:
-    """Put its programs there, in place of those of the same names."""
+    """Download a package and extract its programs into ``directory``, replacing old ones."""
     if (sys.platform, platform.machine()) != ("linux", "x86_64"):
         raise UnavailableError(f"{package.name} is fetched for Linux on x86-64 only")
     print(f"fetching {package.name} {package.version} (once)", file=sys.stderr, flush=True)
@@ -134,18 +134,18 @@ def _download(package: Package, file: Path) -> None:
             failures.append(failure)
         if not left:
             raise UnavailableError("; ".join(failures))
-        print(f"{failures[0]}; again in {PAUSE_S:.0f} s", file=sys.stderr, flush=True)
+        print(f"{failures[0]}; retrying in {PAUSE_S:.0f} s", file=sys.stderr, flush=True)
         Event().wait(PAUSE_S)
 
 
 def _try(url: str, sha256: str, file: Path) -> str:
-    """Why it is not there now; "" if it is."""
+    """Download and verify one URL. Return an error message, or "" on success."""
     try:
         with (
-            urllib.request.urlopen(url, timeout=TIMEOUT_S) as answer,  # noqa: S310 - those above
+            urllib.request.urlopen(url, timeout=TIMEOUT_S) as response,  # noqa: S310 - pinned URLs
             file.open("wb") as to,
         ):
-            shutil.copyfileobj(answer, to)
+            shutil.copyfileobj(response, to)
     except OSError as error:
         return f"{url}: {error}"
     found = hashlib.sha256(file.read_bytes()).hexdigest()
@@ -154,7 +154,7 @@ def _try(url: str, sha256: str, file: Path) -> str:
 
 @contextmanager
 def _contents(file: Path) -> Iterator[tarfile.TarFile]:
-    """The files in the package, one after the other."""
+    """Open the package's payload as a streaming tar archive."""
     if file.suffix == ".bz2":
         with tarfile.open(file, mode="r|bz2") as tar:
             yield tar
@@ -177,7 +177,7 @@ def _contents(file: Path) -> Iterator[tarfile.TarFile]:
 
 
 def _find_member(archive: IO[bytes], name: bytes) -> None:
-    """As ar(5) has it: 60 bytes about each file, which begins at an even place."""
+    """Seek to a member of an ar(5) archive. Members have 60-byte headers at even offsets."""
     archive.seek(len(b"!<arch>\n"))
     while header := archive.read(60):
         if header[:16].rstrip(b" /") == name:

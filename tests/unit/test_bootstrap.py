@@ -104,7 +104,7 @@ def test_who_comes_while_another_makes_it_says_so_and_waits(
     with ThreadPoolExecutor() as pool, (bootstrap.ROOT / ".venv.lock").open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
         second = pool.submit(bootstrap.ensure, everything=False)
-        assert "waiting for another start" in told.get(timeout=30)
+        assert "waiting for another process" in told.get(timeout=30)
         assert steps == []
     second.result(timeout=30)
     assert steps == ["new", bootstrap.RUNTIME, "project"]
@@ -234,8 +234,8 @@ def test_what_cannot_pass_is_tried_once(
     lock = lock[:-5] + "0000\n" if damage == "another hash" else lock.replace("1.0", "1.1")
     (bootstrap.ROOT / bootstrap.ALL).write_text(lock)
     reason, advice = {
-        "another hash": ("DO NOT MATCH", "the reason stands above"),
-        "not there": ("No matching distribution", "Name another Python"),
+        "another hash": ("DO NOT MATCH", "see the error above"),
+        "not there": ("No matching distribution", "Try another Python"),
     }[damage]
     with pytest.raises(bootstrap.SetupError, match=advice):
         bootstrap.install_lock(bootstrap.ALL)
@@ -252,7 +252,7 @@ def test_what_cannot_pass_is_tried_once(
             "network",
         ),
         ("ReadTimeoutError: Read timed out.", 3, "network"),
-        ("Retrying (…\nTHESE PACKAGES DO NOT MATCH THE HASHES", 1, "reason stands above"),
+        ("Retrying (…\nTHESE PACKAGES DO NOT MATCH THE HASHES", 1, "see the error above"),
         ("ERROR: … OSError: [Errno 28] No space left on device", 1, "disk is full"),
         ("Error: [Errno 30] Read-only file system: '/srv/x'", 1, "/srv/x cannot be written to"),
     ],
