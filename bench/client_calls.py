@@ -23,19 +23,19 @@ def tell(what: str, began_s: float, used_s: float) -> None:
 def measure(what: str, call: Callable[[], object]) -> None:
     for _ in range(WARM_UP):
         call()
-    began_s, used_s = time.perf_counter(), time.process_time()
+    start_s, used_s = time.perf_counter(), time.process_time()
     for _ in range(CALLS):
         call()
-    tell(what, began_s, used_s)
+    tell(what, start_s, used_s)
 
 
 async def measure_async(what: str, call: Callable[[], Awaitable[object]]) -> None:
     for _ in range(WARM_UP):
         await call()
-    began_s, used_s = time.perf_counter(), time.process_time()
+    start_s, used_s = time.perf_counter(), time.process_time()
     for _ in range(CALLS):
         await call()
-    tell(what, began_s, used_s)
+    tell(what, start_s, used_s)
 
 
 async def in_a_loop(url: str) -> None:

@@ -35,7 +35,7 @@ class Connection(asyncio.Protocol):
         self.is_open = False
         self._transport: Transport | None = None
         self._parser = httptools.HttpResponseParser(self)
-        self._answer: asyncio.Future[int] | None = None
+        self._response: asyncio.Future[int] | None = None
 
     @classmethod
     async def open(cls, port: int) -> "Connection":
@@ -45,17 +45,17 @@ class Connection(asyncio.Protocol):
 
     async def send(self, request: bytes) -> Done:
         """Send a request and wait for the complete response."""
-        assert self._answer is None, "one request at a time"
+        assert self._response is None, "one request at a time"
         assert self._transport is not None, "it was opened"
         sent_s = time.monotonic()
         if not self.is_open:
             return Done(sent_s, sent_s, 0)
-        self._answer = asyncio.get_running_loop().create_future()
+        self._response = asyncio.get_running_loop().create_future()
         self._transport.write(request)
         try:
-            status = await self._answer
+            status = await self._response
         finally:
-            self._answer = None
+            self._response = None
         return Done(sent_s, time.monotonic(), status)
 
     def close(self) -> None:
@@ -80,8 +80,8 @@ class Connection(asyncio.Protocol):
         self._end(0)
 
     def _end(self, status: int) -> None:
-        if self._answer is not None and not self._answer.done():
-            self._answer.set_result(status)
+        if self._response is not None and not self._response.done():
+            self._response.set_result(status)
 
 
 async def send_all(port: int, requests: Iterable[bytes], connections: int) -> list[Done]:

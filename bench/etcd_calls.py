@@ -103,8 +103,8 @@ class EtcdCalls:
     def _rows(self, stage: Stage, found: Mapping[str, Sequence[Timed]]) -> Sequence[Row]:
         rates = {name: [each.run.per_s for each in runs] for name, runs in found.items()}
         costs = {name: [each.processor_us for each in runs] for name, runs in found.items()}
-        told = (f"{name} {median(values):,.0f}/s" for name, values in rates.items())
-        stage.progress.found(", ".join(told))
+        summary = (f"{name} {median(values):,.0f}/s" for name, values in rates.items())
+        stage.progress.found(", ".join(summary))
         return [
             Row(self.load, self.at, "per second", rates),
             Row(self.load, self.at, "µs", costs),

@@ -52,11 +52,11 @@ class Writer:
         self.sent += 1
         node = self.nodes[self.sent % len(self.nodes)]
         number = self.sent % KEYS.count
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         try:
             connection = self._idle(node) or await Connection.open(self.system.port(node))
         except OSError:
-            self.done.append(Done(began_s, time.monotonic(), 0))
+            self.done.append(Done(start_s, time.monotonic(), 0))
             return
         try:
             async with asyncio.timeout(GIVE_UP_S):
@@ -64,7 +64,7 @@ class Writer:
                 self.done.append(await connection.send(request))
         except TimeoutError:
             connection.close()
-            self.done.append(Done(began_s, time.monotonic(), 0))
+            self.done.append(Done(start_s, time.monotonic(), 0))
         if connection.is_open:
             self._free.setdefault(node, []).append(connection)
 
@@ -93,9 +93,9 @@ class Writer:
         while time.monotonic() < since_s + TRIAL_MAX_S:
             await asyncio.sleep(0.05)
             now_s = time.monotonic()
-            begin_s = max(since_s, now_s - QUIET_S)
+            start_s = max(since_s, now_s - QUIET_S)
             is_long_enough = now_s - since_s >= QUIET_S
-            if is_long_enough and longest_gap(self.acknowledged_s(), begin_s, now_s) < 0.1:
+            if is_long_enough and longest_gap(self.acknowledged_s(), start_s, now_s) < 0.1:
                 return
         raise TimeoutError(f"writes were not acknowledged again within {TRIAL_MAX_S} s")
 
@@ -105,13 +105,13 @@ async def pause_of(writer: Writer, disturb: Callable[[], Awaitable[None]]) -> fl
     async with asyncio.TaskGroup() as tasks:
         running = tasks.create_task(writer.run())
         await asyncio.sleep(BEFORE_S)
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         await disturb()
         await writer.await_quiet(time.monotonic())
         ended_s = time.monotonic()
         running.cancel()
     writer.close()
-    return longest_gap(writer.acknowledged_s(), began_s - 0.02, ended_s)
+    return longest_gap(writer.acknowledged_s(), start_s - 0.02, ended_s)
 
 
 async def end_leader(writer: Writer, how: signal.Signals) -> float:
@@ -181,14 +181,16 @@ class Failover:
         stage.fill(KEYS)
         pauses: dict[str, list[float]] = {name: [] for name in stage.systems}
         for trial in range(1, self.trials(stage.effort) + 1):
-            told = []
+            summary = []
             for name, system in stage.systems.items():
                 before = check_replicas(system, KEYS)
                 writer = Writer(system, system.cluster.nodes)
                 pauses[name].append(uvloop.run(self._try(writer)))
                 check_acknowledged(name, writer, before)
-                told.append(f"{name} {1000 * pauses[name][-1]:.0f} ms ({writer.failed()} failed)")
-            stage.progress.found(f"trial {trial}: {', '.join(told)}")
+                summary.append(
+                    f"{name} {1000 * pauses[name][-1]:.0f} ms ({writer.failed()} failed)"
+                )
+            stage.progress.found(f"trial {trial}: {', '.join(summary)}")
         return [Row("pause of writes", self.at, "s", pauses)]
 
     async def _try(self, writer: Writer) -> float:

@@ -45,9 +45,9 @@ async def _open(client: Client, key: bytes) -> ClientCall:
     call = client.stream("/etcdserverpb.Watch/Watch")
     asked = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key))
     await call.send(asked.SerializeToString())
-    answer = pb.WatchResponse.FromString(await call.receive() or b"")
-    if not answer.created:
-        raise RuntimeError(f"no watch: {answer}")
+    response = pb.WatchResponse.FromString(await call.receive() or b"")
+    if not response.created:
+        raise RuntimeError(f"no watch: {response}")
     return call
 
 

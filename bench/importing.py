@@ -25,9 +25,9 @@ def write(file: Path, keys: Keys) -> None:
 
 def timed(cluster: LocalCluster, *words: str) -> float:
     environ = {**os.environ, "KVORUM_ENDPOINT": ",".join(map(cluster.url, cluster.nodes))}
-    began_s = time.monotonic()
+    start_s = time.monotonic()
     subprocess.run([sys.executable, "-m", "kvorum.cli.main", *words], env=environ, check=True)
-    return time.monotonic() - began_s
+    return time.monotonic() - start_s
 
 
 def main() -> None:

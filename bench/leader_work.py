@@ -91,8 +91,8 @@ class _Followers:
     def send(self, messages: Sequence[Message]) -> None:
         encode_batch(messages)
         assert self.leader is not None, "nothing is sent before the member runs"
-        answers = [answer for each in messages if (answer := _answer(each)) is not None]
-        asyncio.get_running_loop().call_soon(self.leader.deliver, answers)
+        responses = [response for each in messages if (response := _response(each)) is not None]
+        asyncio.get_running_loop().call_soon(self.leader.deliver, responses)
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
         """Do nothing, because the membership is fixed."""
@@ -104,7 +104,7 @@ class _Followers:
         return ""
 
 
-def _answer(message: Message) -> Message | None:
+def _response(message: Message) -> Message | None:
     to, sender, term = message.sender, message.to, message.term
     if isinstance(message, RequestVote):
         return VoteResponse(to=to, sender=sender, term=term, granted=True, pre=message.pre)
@@ -186,11 +186,11 @@ async def measure(connections: int, puts: int, rounds: int) -> list[float]:
             await asyncio.sleep(OPTIONS.tick_s)
         for _ in range(rounds):
             load = _Puts(direct, puts)
-            began_s = time.process_time()
+            start_s = time.process_time()
             for _ in range(connections):
                 _Client(load).send()
             await load.done
-            found.append((time.process_time() - began_s) / puts * 1e6)
+            found.append((time.process_time() - start_s) / puts * 1e6)
         running.cancel()
     return found
 

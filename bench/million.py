@@ -91,11 +91,11 @@ class Million:
     def _import(self, stage: Stage) -> Row:
         rates = {}
         for name, system in stage.systems.items():
-            began_s = time.monotonic()
+            start_s = time.monotonic()
             requests = each_batch(system.dialect, self.keys)
             port = system.port(system.cluster.leader())
             uvloop.run(send_all(port, requests, IMPORTERS))
-            rates[name] = [self.keys.count / (time.monotonic() - began_s)]
+            rates[name] = [self.keys.count / (time.monotonic() - start_s)]
             stage.progress.found(f"import: {name} {rates[name][0]:,.0f} keys/s")
         at = f"{MILLION}, batches of {BATCH}, {IMPORTERS} connections"
         return Row("import", at, "per second", rates)
@@ -105,8 +105,8 @@ class Million:
             name: [system.resident_mib(system.cluster.leader())]
             for name, system in stage.systems.items()
         }
-        told = ", ".join(f"{name} {values[0]:,.0f} MiB" for name, values in found.items())
-        stage.progress.found(f"resident memory of the leader: {told}")
+        summary = ", ".join(f"{name} {values[0]:,.0f} MiB" for name, values in found.items())
+        stage.progress.found(f"resident memory of the leader: {summary}")
         return Row(RESIDENT, MILLION, "MiB", found)
 
     def _rates(self, stage: Stage, load: str, written: Mapping[str, Written]) -> Sequence[Row]:
@@ -130,8 +130,8 @@ class Million:
                     runs[name].append(ran)
                     if name in written and load == "put":
                         written[name].add(ran.requests, CONNECTIONS)
-        told = ", ".join(f"{name} {each[-1].per_s:,.0f}/s" for name, each in runs.items())
-        stage.progress.found(f"{load}, {CONNECTIONS} connections: {told}")
+        summary = ", ".join(f"{name} {each[-1].per_s:,.0f}/s" for name, each in runs.items())
+        stage.progress.found(f"{load}, {CONNECTIONS} connections: {summary}")
         return _rows_of(load, f"{CONNECTIONS} connections, {MILLION}", runs)
 
     def _restarts(self, stage: Stage) -> Row:
@@ -143,8 +143,8 @@ class Million:
                 system.cluster.stop(node, signal.SIGKILL)
                 system.cluster.start(node)
                 took[name].append(system.await_healthy(node))
-        told = ", ".join(f"{name} {max(each):.1f} s" for name, each in took.items())
-        stage.progress.found(f"time to serve again, worst of {RESTARTS}: {told}")
+        summary = ", ".join(f"{name} {max(each):.1f} s" for name, each in took.items())
+        stage.progress.found(f"time to serve again, worst of {RESTARTS}: {summary}")
         return Row(SERVING, SERVING_AT, "s", took)
 
     def _snapshots(self, stage: Stage, written: Written) -> Sequence[Row]:
@@ -163,13 +163,13 @@ class Million:
         during: list[Run] = []
         for _ in range(stage.effort.rounds):
             before.append(together([second() for _ in range(BEFORE_S)]))
-            began_s = time.monotonic()
+            start_s = time.monotonic()
             with ThreadPoolExecutor(1) as pool:
                 running = pool.submit(take_snapshot, port)
                 during.append(together(until_done(running, second)))
             stage.progress.found(
-                f"snapshot in {time.monotonic() - began_s:.0f} s: "
-                f"before {_told(before[-1])}; during {_told(during[-1])}"
+                f"snapshot in {time.monotonic() - start_s:.0f} s: "
+                f"before {_summary(before[-1])}; during {_summary(during[-1])}"
             )
         return _rows_of(SNAPSHOT, SNAPSHOT_AT, {BEFORE: before, DURING: during})
 
@@ -197,7 +197,7 @@ def together(runs: Sequence[Run]) -> Run:
     )
 
 
-def _told(run: Run) -> str:
+def _summary(run: Run) -> str:
     return f"{run.per_s:,.0f}/s, p99 {run.p99_ms:.0f} ms, longest {run.longest_ms:.0f} ms"
 
 

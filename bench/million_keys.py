@@ -117,8 +117,8 @@ def serve(directory: Path, log: Path) -> "subprocess.Popen[bytes]":
 
 def get(path: str) -> str | None:
     try:
-        with urllib.request.urlopen(f"http://{REST}{path}", timeout=60) as answer:
-            text: str = answer.read().decode()
+        with urllib.request.urlopen(f"http://{REST}{path}", timeout=60) as response:
+            text: str = response.read().decode()
             return text
     except OSError:
         return None
@@ -131,10 +131,10 @@ def metric(name: str) -> float:
 
 def until_ready() -> float:
     """Wait until the node is ready, and return the seconds waited."""
-    began_s = time.monotonic()
+    start_s = time.monotonic()
     while get("/readyz") is None:
         Event().wait(0.02)
-    return time.monotonic() - began_s
+    return time.monotonic() - start_s
 
 
 def until_snapshot() -> tuple[float, float]:
@@ -161,7 +161,7 @@ class Writers:
             self._number += 1
             key = BATCH + self._number * 7919 % self._keys
             body = self._body
-            began_s = time.monotonic()
+            start_s = time.monotonic()
             writer.write(
                 b"PUT /key/key-%d HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
                 b"Content-Length: %d\r\n\r\n%b" % (key, len(body), body)
@@ -170,7 +170,7 @@ class Writers:
             assert head.startswith(b"HTTP/1.1 200"), head
             length = int(head.lower().split(b"content-length:")[1].split()[0])
             await reader.readexactly(length)
-            self.done.append((began_s, time.monotonic() - began_s))
+            self.done.append((start_s, time.monotonic() - start_s))
 
     def between(self, begin_s: float, end_s: float) -> str:
         took_ms = [1000 * s for at_s, s in self.done if begin_s <= at_s < end_s]
@@ -195,8 +195,8 @@ def probing(probed: Path) -> Iterator[Path]:
 
 def slowest(probed: Path, begin_s: float, end_s: float) -> str:
     *lines, _ = probed.read_text().splitlines()  # The last line may be incomplete.
-    answers = [tuple(map(float, line.split())) for line in lines]
-    took_ms = sorted(1000 * took_s for at_s, took_s in answers if begin_s <= at_s < end_s)
+    responses = [tuple(map(float, line.split())) for line in lines]
+    took_ms = sorted(1000 * took_s for at_s, took_s in responses if begin_s <= at_s < end_s)
     longest = ", ".join(f"{each:.1f}" for each in took_ms[-5:])
     return f"{len(took_ms)} responses, the slowest took {longest} ms"
 
@@ -204,14 +204,14 @@ def slowest(probed: Path, begin_s: float, end_s: float) -> str:
 async def load(keys: int, value: bytes, probed: Path) -> None:
     """Write until a snapshot is taken. Print the performance before, during and after it."""
     writers = Writers(keys, value)
-    began_s = time.monotonic()
+    start_s = time.monotonic()
     async with asyncio.TaskGroup() as tasks:
         running = [tasks.create_task(writers.run()) for _ in range(CONNECTIONS)]
         begin_s, ended_s = await asyncio.to_thread(until_snapshot)
         await asyncio.sleep(5)
         for task in running:
             task.cancel()
-    print(f"before        {writers.between(began_s, begin_s)}")
+    print(f"before        {writers.between(start_s, begin_s)}")
     print(f"snapshot      {writers.between(begin_s, ended_s)}  ({ended_s - begin_s:.1f} s)")
     print(f"after         {writers.between(ended_s, ended_s + 5)}")
     print(f"/livez beside the snapshot: {slowest(probed, begin_s, ended_s)}")

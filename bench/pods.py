@@ -52,8 +52,8 @@ async def ready(cluster: Cluster) -> float:
     await cluster.settled(within_s=120.0)
     behind_s = time.clock_gettime(time.CLOCK_BOOTTIME) - time.monotonic()
     pods = list(cluster.stateful_set.pods.values())
-    began = [node_start_s(pod.container.pid) for pod in pods if pod.container is not None]
-    return max(pod.ready_since_s for pod in pods) + behind_s - min(began)
+    started = [node_start_s(pod.container.pid) for pod in pods if pod.container is not None]
+    return max(pod.ready_since_s for pod in pods) + behind_s - min(started)
 
 
 async def fill(cluster: Cluster) -> None:
@@ -63,8 +63,8 @@ async def fill(cluster: Cluster) -> None:
                 {"put": {"key": f"key-{number:07}", "value": VALUE}}
                 for number in range(first, first + OPERATIONS)
             ]
-            answer = await client.ask(0, "POST", "/txn", {"then": puts})
-            assert answer.status == 200, answer.text
+            response = await client.ask(0, "POST", "/txn", {"then": puts})
+            assert response.status == 200, response.text
 
 
 async def restarted(cluster: Cluster, manifests: list[Manifest], *, orderly: bool) -> float:

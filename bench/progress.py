@@ -11,7 +11,7 @@ class Progress:
         self._steps = steps
         self._left_s = total_s
         self._number = 0
-        self._began_s = time.monotonic()
+        self._start_s = time.monotonic()
 
     def scene(self, text: str) -> None:
         self._say(f"--- {text}")
@@ -28,7 +28,7 @@ class Progress:
         self._left_s = max(0.0, self._left_s - took_s)
 
     def end(self) -> None:
-        self._say(f"done in {minutes(time.monotonic() - self._began_s)}")
+        self._say(f"done in {minutes(time.monotonic() - self._start_s)}")
 
     def _say(self, text: str) -> None:
         print(text, file=sys.stderr, flush=True)

@@ -31,10 +31,10 @@ Load = Callable[[float], Coroutine[None, None, int]]
 
 
 async def _paced(send: Callable[[int], Awaitable[None]], per_s: float, seconds: float) -> int:
-    began_s = time.monotonic()
+    start_s = time.monotonic()
     count = int(per_s * seconds)
     for number in range(count):
-        await asyncio.sleep(began_s + number / per_s - time.monotonic())
+        await asyncio.sleep(start_s + number / per_s - time.monotonic())
         await send(number)
     return count
 
@@ -109,9 +109,9 @@ def _add(cluster: LocalCluster, node: int) -> None:
 
 def _cost_us(pid: int, load: Load, seconds: float, idle: float) -> float:
     """Return the leader's CPU microseconds per read or event, excluding its idle use."""
-    before_s, began_s = processor_s(pid), time.monotonic()
+    before_s, start_s = processor_s(pid), time.monotonic()
     served = asyncio.run(load(seconds))
-    took_s = time.monotonic() - began_s
+    took_s = time.monotonic() - start_s
     return (processor_s(pid) - before_s - idle * took_s) / served * 1e6
 
 

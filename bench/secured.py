@@ -91,8 +91,8 @@ class Secured:
 
     def _rows(self, stage: Stage, found: Mapping[str, Sequence[Timed]]) -> Sequence[Row]:
         rates = {name: [each.run.per_s for each in runs] for name, runs in found.items()}
-        told = (f"{name} {median(values):,.0f}/s" for name, values in rates.items())
-        stage.progress.found(", ".join(told))
+        summary = (f"{name} {median(values):,.0f}/s" for name, values in rates.items())
+        stage.progress.found(", ".join(summary))
         picked: Mapping[Measure, Callable[[Timed], float]] = {
             "p50 ms": lambda each: each.run.p50_ms or 0.0,
             "p99 ms": lambda each: each.run.p99_ms or 0.0,

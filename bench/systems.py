@@ -92,10 +92,10 @@ class System:
 
     def await_healthy(self, node: int, *, within_s: float = 120.0) -> float:
         """Wait until a node is ready, and return the seconds waited."""
-        began_s = time.monotonic()
-        while time.monotonic() - began_s < within_s:
+        start_s = time.monotonic()
+        while time.monotonic() - start_s < within_s:
             if self._is_healthy(node):
-                return time.monotonic() - began_s
+                return time.monotonic() - start_s
             Event().wait(0.01)
         raise TimeoutError(f"{self.name}: node {node} does not serve after {within_s} s")
 

@@ -117,8 +117,8 @@ class Throughput:
         rows = [Row(self.load, self.at, "per second", rates)]
         for measure, pick in picked.items():
             values = {name: _known(pick, runs) for name, runs in found.items()}
-            told = {name: known for name, known in values.items() if known}
-            rows.append(Row(self.load, self.at, measure, told))
+            summary = {name: known for name, known in values.items() if known}
+            rows.append(Row(self.load, self.at, measure, summary))
         return rows
 
 

@@ -31,19 +31,19 @@ class Client(asyncio.Protocol):
     """A client that sends one request and then keeps its connection open."""
 
     def __init__(self) -> None:
-        self.has_answer: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self.has_response: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         assert isinstance(transport, asyncio.Transport), "the TLS transport is an asyncio.Transport"
         transport.write(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
 
     def data_received(self, _: bytes) -> None:
-        if not self.has_answer.done():
-            self.has_answer.set_result(None)
+        if not self.has_response.done():
+            self.has_response.set_result(None)
 
     def connection_lost(self, _: Exception | None) -> None:
-        if not self.has_answer.done():
-            self.has_answer.set_exception(ConnectionResetError("closed without a response"))
+        if not self.has_response.done():
+            self.has_response.set_exception(ConnectionResetError("closed without a response"))
 
 
 async def _come_back(port: int, context: ssl.SSLContext, places: asyncio.Semaphore) -> int:
@@ -54,7 +54,7 @@ async def _come_back(port: int, context: ssl.SSLContext, places: asyncio.Semapho
         try:
             async with places:
                 client = await dial(Client, HOST, port, context=context, name=HOST)
-                await client.has_answer
+                await client.has_response
         except OSError:
             continue
         return tries
@@ -81,9 +81,9 @@ async def _storm(cluster: LocalCluster, context: ssl.SSLContext, clients: int) -
     term = _term(cluster, leader)
     ends, places = asyncio.Event(), asyncio.Semaphore(AT_ONCE)
     writing = asyncio.create_task(_write(port, ends))
-    began_s = time.monotonic()
+    start_s = time.monotonic()
     tries = await asyncio.gather(*(_come_back(port, context, places) for _ in range(clients)))
-    took_s = time.monotonic() - began_s
+    took_s = time.monotonic() - start_s
     ends.set()
     longest_s = await writing
     elections = _term(cluster, leader) - term

@@ -40,12 +40,12 @@ def tree(spans: Sequence[Received]) -> Iterator[str]:
 def _line(span: Received, began_ns: int, depth: int) -> str:
     begin_ms, length_ms = (span.start_ns - began_ns) / 1e6, (span.end_ns - span.start_ns) / 1e6
     name = "  " * depth + span.name + " (failed)" * span.failed
-    told = " ".join(
+    summary = " ".join(
         f"{name.removeprefix('kvorum.')}={value}"
         for name, value in span.attributes.items()
         if name not in _BORING
     )
-    return f"{begin_ms:8.2f} {length_ms:8.2f}  {name:<26} {span.node:<7} {told}".rstrip()
+    return f"{begin_ms:8.2f} {length_ms:8.2f}  {name:<26} {span.node:<7} {summary}".rstrip()
 
 
 def request(cluster: LocalCluster, node: int, method: str, trace_id: str = "") -> None:
@@ -57,8 +57,8 @@ def request(cluster: LocalCluster, node: int, method: str, trace_id: str = "") -
     made = urllib.request.Request(
         cluster.url(node, "/key/greeting"), data=body, headers=headers, method=method
     )
-    with urllib.request.urlopen(made, timeout=10) as answer:
-        answer.read()
+    with urllib.request.urlopen(made, timeout=10) as response:
+        response.read()
 
 
 def main() -> None:

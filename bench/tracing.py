@@ -72,13 +72,13 @@ def main() -> None:
     for at, connections in enumerate(CONNECTIONS):
         print(f"{connections} connections: traced, puts/s, ratio; µs of processor per put, ratio")
         for name in RATIOS:
-            told = []
+            summary = []
             for which in (0, 1):
                 off = [each[at][which] for each in measured["off"]]
                 these = [each[at][which] for each in measured[name]]
                 middle = median(one / other for one, other in zip(these, off, strict=True))
-                told.append(f"{median(these):7.0f}  {middle:5.2f}")
-            print(f"{name:>8}  {'    '.join(told)}")
+                summary.append(f"{median(these):7.0f}  {middle:5.2f}")
+            print(f"{name:>8}  {'    '.join(summary)}")
 
 
 if __name__ == "__main__":

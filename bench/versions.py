@@ -51,8 +51,8 @@ def run(system: Kvorum, requests: Path, connections: int, seconds: int) -> Found
     before = {node: system.processor_s(node) for node in system.cluster.nodes}
     ran = wrk(requests, system.url(leader), connections, seconds)
     took_us = {
-        node: (system.processor_s(node) - began_s) / ran.requests * 1e6
-        for node, began_s in before.items()
+        node: (system.processor_s(node) - start_s) / ran.requests * 1e6
+        for node, start_s in before.items()
     }
     leader_us = took_us.pop(leader)
     return Found(ran.per_s, ran.p50_ms or 0.0, leader_us, median(took_us.values()))

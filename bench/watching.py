@@ -49,9 +49,9 @@ class Events:
         place = data.find(_MARK)
         size = self._dialect.number_bytes
         while place >= 0 and place + len(_MARK) + size <= len(data):
-            begin = place + len(_MARK)
-            found.append(self._dialect.number_of(data[begin : begin + size]))
-            place = data.find(_MARK, begin)
+            start = place + len(_MARK)
+            found.append(self._dialect.number_of(data[start : start + size]))
+            place = data.find(_MARK, start)
         self._rest = data[place:] if place >= 0 else data[-len(_MARK) + 1 :]
         return found
 
@@ -121,12 +121,12 @@ class Puts:
     async def run(self, senders: Sequence[Send], count: int) -> None:
         """Send ``count`` puts, one at a time per sender, and wait for all responses."""
         self._free = list(senders)
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         async with asyncio.TaskGroup() as sending:
             while len(self.due_s) < count:
-                due = min(count, int((time.monotonic() - began_s) * self._per_s) + 1)
+                due = min(count, int((time.monotonic() - start_s) * self._per_s) + 1)
                 for number in range(len(self.due_s), due):
-                    self.due_s.append(began_s + number / self._per_s)
+                    self.due_s.append(start_s + number / self._per_s)
                     self._waiting.append(number)
                 while self._waiting and self._free:
                     sending.create_task(self._send(self._free.pop()))

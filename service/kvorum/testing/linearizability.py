@@ -103,19 +103,19 @@ def register(state: Hashable, operation: Operation) -> Hashable:
     kind, args, result = operation.kind, operation.args, operation.result
     match kind:
         case Kind.GET:
-            after, answer = state, Answer.MISSING if state is None else state
+            after, response = state, Answer.MISSING if state is None else state
         case Kind.PUT:
-            after, answer = args[0], Answer.OK
+            after, response = args[0], Answer.OK
         case Kind.CAS:
-            after, answer = _compare_and_set(state, *args)
+            after, response = _compare_and_set(state, *args)
         case Kind.DELETE:
-            after, answer = None, Answer.MISSING if state is None else Answer.OK
+            after, response = None, Answer.MISSING if state is None else Answer.OK
         case _:
             assert_never(kind)
     if operation.is_open:
         if after == state:
             raise Impossible
-    elif answer != result:
+    elif response != result:
         raise Impossible
     return after
 
@@ -279,8 +279,8 @@ class _Search:
 
     def _violation(self, operation: Operation, bit: int) -> Violation:
         states = dict.fromkeys(state for (state, _), _ in self._configurations)
-        answered = {**self._changing, **self._reading}
-        others = [other for number, other in answered.items() if number != bit]
+        completed = {**self._changing, **self._reading}
+        others = [other for number, other in completed.items() if number != bit]
         others += [other for alike in self._open.values() for _, other in alike]
         return Violation(
             operation.key,
@@ -319,9 +319,9 @@ def _events(operations: Sequence[Operation]) -> Iterator[tuple[Operation, int, b
     free: list[int] = []
     bits: dict[int, int] = {}
     open_bits = 0
-    for _, is_answer, number in sorted(moments):
+    for _, is_response, number in sorted(moments):
         operation = operations[number]
-        if is_answer:
+        if is_response:
             bit = bits.pop(number)
             yield operation, bit, False
             free.append(bit)

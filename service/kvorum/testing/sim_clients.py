@@ -98,32 +98,32 @@ class Line:
         process = machine.node
         if process is None:
             raise Unreachable(f"{machine.name} is not up")
-        answer: Future[T] = self._loop.create_future()
-        process.when_gone(lambda: self._later(_fail, answer, _lost()))
-        process.gate.call_soon(self._serve, process, ask, answer)
+        response: Future[T] = self._loop.create_future()
+        process.when_gone(lambda: self._later(_fail, response, _lost()))
+        process.gate.call_soon(self._serve, process, ask, response)
         try:
             async with asyncio.timeout(self._options.patience_s):
-                return await answer
+                return await response
         except TimeoutError:
             raise _lost() from None
 
-    def _serve(self, process: Process, ask: Ask[T], answer: "Future[T]") -> None:
+    def _serve(self, process: Process, ask: Ask[T], response: "Future[T]") -> None:
         """Handle a request inside the node's process."""
         try:
             result = ask(process.service)
         except KvorumError as error:
-            self._later(_fail, answer, error)
+            self._later(_fail, response, error)
             return
-        result.add_done_callback(lambda done: self._pass_on(done, answer))
+        result.add_done_callback(lambda done: self._pass_on(done, response))
 
-    def _pass_on(self, done: "Future[T]", answer: "Future[T]") -> None:
+    def _pass_on(self, done: "Future[T]", response: "Future[T]") -> None:
         if done.cancelled():
             return
         error = done.exception()
         if error is None:
-            self._later(_succeed, answer, done.result())
+            self._later(_succeed, response, done.result())
         else:
-            self._later(_fail, answer, error)
+            self._later(_fail, response, error)
 
     def _later(self, do: Callable[..., None], *args: object) -> None:
         self._loop.call_later(self._delay_s(), do, *args, context=self._context)
@@ -136,14 +136,14 @@ def _lost() -> ConnectionLost:
     return ConnectionLost("no response", request_id="")
 
 
-def _succeed(answer: "Future[T]", value: T) -> None:
-    if not answer.done():
-        answer.set_result(value)
+def _succeed(response: "Future[T]", value: T) -> None:
+    if not response.done():
+        response.set_result(value)
 
 
-def _fail(answer: "Future[T]", error: BaseException) -> None:
-    if not answer.done():
-        answer.set_exception(error)
+def _fail(response: "Future[T]", error: BaseException) -> None:
+    if not response.done():
+        response.set_exception(error)
 
 
 class Actor:
@@ -261,10 +261,12 @@ class Client(Actor):
         outcome, unsure = await self._send_with_retries(ask, kind, key, args)
         if outcome is not None:
             end = self._loop.time()
-            answer = ANSWERS[outcome.status]
-            operation = Operation(self.name, key, kind, args, answer, start, end, outcome.revision)
+            response = ANSWERS[outcome.status]
+            operation = Operation(
+                self.name, key, kind, args, response, start, end, outcome.revision
+            )
             self._history.add_write(request_id, operation)
-            if answer is Answer.OK and args:
+            if response is Answer.OK and args:
                 self._last_seen[key] = args[-1]
             if self._random.random() < self._options.probe:
                 await self._get(key, self._some_leader())
@@ -300,14 +302,14 @@ class Client(Actor):
         if self._random.random() >= self._options.both:
             return await self._line.call(machine, ask)
         other = self._random.choice(self._machines)
-        answers = await asyncio.gather(
+        responses = await asyncio.gather(
             self._line.call(machine, ask), self._line.call(other, ask), return_exceptions=True
         )
-        outcomes = [answer for answer in answers if isinstance(answer, Outcome)]
+        outcomes = [response for response in responses if isinstance(response, Outcome)]
         if outcomes:
             assert all(outcome == outcomes[0] for outcome in outcomes), "one outcome per id"
             return outcomes[0]
-        errors = [answer for answer in answers if isinstance(answer, BaseException)]
+        errors = [response for response in responses if isinstance(response, BaseException)]
         raise next((e for e in errors if not isinstance(e, Rejected)), errors[0])
 
     def _args(self, kind: Kind, key: str) -> tuple[bytes, ...]:

@@ -46,7 +46,7 @@ class Contender(Actor):
         super().__init__(name, machines, line, random)
         self.operations: list[Operation] = []
         """Used only to check the real-time order of revisions."""
-        self._told = told
+        self._responses = told
         self._wants = wants
         self._leads = leads
         self._trace = trace
@@ -133,9 +133,9 @@ class Contender(Actor):
         put = PutOp(b"guarded/" + stem, b"%d" % token)
         outcome = await self._try(lambda service: service.write(request_id, (stands,), (put,)))
         if outcome is not None:
-            self._told.writes.append(Write(request_id, outcome.status, outcome.revision))
+            self._responses.writes.append(Write(request_id, outcome.status, outcome.revision))
             if outcome.status is Status.SUCCESS:
-                self._told.guarded.append(Guarded(stem, claim.lease, token, outcome.revision))
+                self._responses.guarded.append(Guarded(stem, claim.lease, token, outcome.revision))
 
     async def _proclaim(self, claim: QueueEntry) -> None:
         """Publish a value as the leader. This must fail for a candidate that is still waiting."""
@@ -150,7 +150,7 @@ class Contender(Actor):
         claim = await self._ask(ask)
         if claim is None:
             return None
-        self._told.claimed.append(
+        self._responses.claimed.append(
             Claimed(self._stem(), claim.lease, claim.token, claim.position, claim.revision)
         )
         end, revision = self._loop.time(), claim.revision

@@ -49,7 +49,7 @@ class Coordinator(Actor):
         self.operations: list[Operation] = []
         """Used only to check the real-time order of revisions."""
         self._options = options
-        self._told = told
+        self._responses = told
         self._trace = trace
         self._revision = 0  # The highest revision seen.
         self._seen: dict[bytes, Item] = {}
@@ -97,7 +97,7 @@ class Coordinator(Actor):
         before = outcome.revision - 1 if outcome.changed else outcome.revision
         for page in result.results or ():
             if isinstance(page, RangePage):
-                self._told.reads.append(RangeRead(EVERYTHING, before, _items(page)))
+                self._responses.reads.append(RangeRead(EVERYTHING, before, _items(page)))
 
     def _compare(self, key: bytes) -> Compare:
         relation = self._random.choice(tuple(Relation))
@@ -142,7 +142,7 @@ class Coordinator(Actor):
             assert last is not None, "a partial page has a last key"
             span = KeyRange(span.start, last) if reverse else KeyRange(last + b"\0", span.end)
         items.sort()
-        self._told.reads.append(RangeRead(EVERYTHING, revision, items))
+        self._responses.reads.append(RangeRead(EVERYTHING, revision, items))
         self._seen = {item[0]: item for item in items}
 
     async def _page(
@@ -225,7 +225,7 @@ class Coordinator(Actor):
             claimed = await self._line.call(machine, acquire)
         except (Rejected, OutcomeUnknown, InvalidRequest):
             return
-        self._told.claimed.append(claimed)
+        self._responses.claimed.append(claimed)
         if claimed.position:
             return
         await asyncio.sleep(self._random.random() * 2)
@@ -252,22 +252,22 @@ class Coordinator(Actor):
         unsure, start = False, self._loop.time()
         for _ in range(self._options.attempts_max):
             try:
-                answer = await self._call(ask)
+                response = await self._call(ask)
             except InvalidRequest:
                 return None  # Applied, but the revision that it read has been compacted.
             except (Rejected, OutcomeUnknown) as error:
                 unsure = unsure or isinstance(error, OutcomeUnknown)
                 await asyncio.sleep(self._random.random() * 0.3)
                 continue
-            outcome = outcome_of(answer)
-            self._told.writes.append(Write(request_id, outcome.status, outcome.revision))
+            outcome = outcome_of(response)
+            self._responses.writes.append(Write(request_id, outcome.status, outcome.revision))
             made = Answer.OK if outcome.changed else Answer.MISSING
             self._note(Kind.PUT, made, start, outcome.revision)
             if self._trace.is_on:
                 self._trace.tell(self.name, request_id, outcome.status.name, outcome.revision)
-            return answer
+            return response
         if not unsure:
-            self._told.refused.append(request_id)
+            self._responses.refused.append(request_id)
         return None
 
     def _note(self, kind: Kind, made: Answer, start: float, revision: int) -> None:

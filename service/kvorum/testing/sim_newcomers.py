@@ -26,7 +26,7 @@ class Newcomer(Actor):
         self, name: str, machines: Sequence[Machine], line: Line, told: Told, random: Random
     ) -> None:
         super().__init__(name, machines, line, random)
-        self._told = told
+        self._responses = told
 
     async def run(self) -> None:
         """Acquire the lock repeatedly until ``stopping`` is set, then let the leases expire."""
@@ -59,7 +59,7 @@ class Newcomer(Actor):
                     await self._look(_STEM + lease_id_for(request_id).encode())
                     return
             else:
-                self._told.claimed.append(
+                self._responses.claimed.append(
                     Claimed(_STEM, claim.lease, claim.token, claim.position, claim.revision)
                 )
                 await self._leave(claim)
@@ -76,7 +76,7 @@ class Newcomer(Actor):
             read = await self._call(ask)
         except KvorumError:
             return
-        self._told.absent.append(Absent(key, read.revision))
+        self._responses.absent.append(Absent(key, read.revision))
 
     async def _leave(self, claim: QueueEntry) -> None:
         await asyncio.sleep(self._random.random())

@@ -100,11 +100,11 @@ class Slowness:
 def slow_faults(faults: Faults) -> Mapping[str, Action]:
     """Return the kinds of slowness as faults that end after a while."""
 
-    def fault(begin: Callable[[], Action]) -> Action:
-        return lambda: faults.later(begin())
+    def fault(start: Callable[[], Action]) -> Action:
+        return lambda: faults.later(start())
 
     kinds = Slowness(faults.cluster, faults.random).kinds()
-    return {name: fault(begin) for name, begin in kinds.items()}
+    return {name: fault(start) for name, start in kinds.items()}
 
 
 async def check_slow_cluster_serves(cluster: SimulatedCluster, random: Random) -> None:
@@ -112,8 +112,8 @@ async def check_slow_cluster_serves(cluster: SimulatedCluster, random: Random) -
 
     Raises ``InvariantBroken``. On return, all nodes run at their usual speed.
     """
-    name, begin = random.choice(list(Slowness(cluster, random).kinds().items()))
-    restore = begin()
+    name, start = random.choice(list(Slowness(cluster, random).kinds().items()))
+    restore = start()
     await _require_service(cluster, f"with {name}")
     leader = cluster.leader
     if leader is not None:

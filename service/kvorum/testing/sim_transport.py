@@ -175,8 +175,8 @@ class SimulatedTransport:
         link.again_s = link.reply_s + _REPLY_TIMEOUT_S
         link.attempt += 1
         hello = self._handshake.hello(link.peer, link.address)
-        answer = partial(self._call, hello, link, link.attempt)
-        self._network.dial(self.address, link.address, answer)
+        connect = partial(self._call, hello, link, link.attempt)
+        self._network.dial(self.address, link.address, connect)
 
     def _call(self, hello: Hello, link: Link, attempt: int, callee: "SimulatedTransport") -> None:
         callee.gate.call_soon(callee.answer, hello, self, link, attempt)

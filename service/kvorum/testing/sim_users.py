@@ -164,7 +164,7 @@ class Guest(_Caller):
         super().__init__(name, machines, line, random)
         self._warden = warden
         self._visits = visits
-        self._told = told
+        self._responses = told
 
     async def run(self) -> None:
         """Make random requests until ``stopping`` is set."""
@@ -178,15 +178,15 @@ class Guest(_Caller):
         start_s, caller = self._loop.time(), Caller(self._warden.token)
         kind = self._random.choice((_put, _put, _get, _watch))
         try:
-            told = await self._ask(partial(kind, caller, request_id, key))
+            result = await self._ask(partial(kind, caller, request_id, key))
         except (InvalidRequest, Rejected, OutcomeUnknown):
             self._visits.refusals += 1
             return
-        if isinstance(told, Outcome):
-            write = Write(f"{_PREFIX}{request_id}", told.status, told.revision)
-            self._told.writes.append(write)
-        if isinstance(told, list):
-            self._visits.watched += told
+        if isinstance(result, Outcome):
+            write = Write(f"{_PREFIX}{request_id}", result.status, result.revision)
+            self._responses.writes.append(write)
+        if isinstance(result, list):
+            self._visits.watched += result
         else:
             visit = Visit(request_id, start_s, self._loop.time())
             self._visits.successes.append(visit)
@@ -215,13 +215,13 @@ async def _watch(
 ) -> list[tuple[int, bytes]]:
     """Watch briefly, or until access is revoked. Return the revisions and keys received."""
     watch = (await auth.service_for(caller)).watch(_KEYS)
-    told: list[tuple[int, bytes]] = []
+    result: list[tuple[int, bytes]] = []
     try:
         for _ in range(_POLLS):
             for change in await watch.next(_POLL_S):
-                told += [(change.revision, event.key) for event in change.events]
+                result += [(change.revision, event.key) for event in change.events]
     except WatchEnded:
         pass
     finally:
         watch.close()
-    return told
+    return result

@@ -162,7 +162,7 @@ def check_seen(
     span, is_wanted = wanted.keys, {True: wanted.puts, False: wanted.deletes}
     expected = []
     for revision, made in enumerate(oracle.store.events, 1):
-        missed = any(begin <= revision < end for begin, end in gaps)
+        missed = any(start <= revision < end for start, end in gaps)
         keys = () if missed else in_range(made, span)
         new = [(key, made[key]) for key in keys if is_wanted[made[key] is not None]]
         if new:

@@ -22,7 +22,7 @@ class Trace:
 
     def __init__(self, clock: Clock, write: WriteLine | None = None) -> None:
         self._clock = clock
-        self._begin_s = clock.monotonic_s()
+        self._start_s = clock.monotonic_s()
         self._write = write
         self.is_on = write is not None
         self.faults: Counter[str] = Counter()
@@ -30,7 +30,7 @@ class Trace:
     def tell(self, who: str, what: str, *facts: object) -> None:
         """Write a trace line. Hot paths should check ``is_on`` before building the arguments."""
         if self.is_on and self._write is not None:
-            now_s = self._clock.monotonic_s() - self._begin_s
+            now_s = self._clock.monotonic_s() - self._start_s
             line = f"{now_s:11.6f} {who:<8} {what} {' '.join(map(str, facts))}".rstrip()
             self._write(line if len(line) <= _LINE_MAX else line[:_LINE_MAX] + "…")
 

@@ -49,8 +49,8 @@ def measure(options: WorldOptions, tell: Callable[[str], None]) -> Iterator[Row]
 # --- Idle groups ---
 
 
-def _rest(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
-    tell("idle groups")
+def _rest(world: World, progress: Callable[[str], None]) -> Iterator[Row]:
+    progress("idle groups")
     part, groups = "idle, messages per second and range", len(world.witness.owners)
     messages, frames = _rates(world)
     yield Row(part, "each group sends its own heartbeats", f"{messages / groups:.1f}")
@@ -73,8 +73,8 @@ def _rates(world: World) -> tuple[float, float]:
 # --- Splits and merges ---
 
 
-def _hot_spot(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
-    tell("a hot spot")
+def _hot_spot(world: World, progress: Callable[[str], None]) -> Iterator[Row]:
+    progress("a hot spot")
     before = world.witness.splits
     world.crowd.load = Load(HOT_WRITES_PER_S, Span(0, HOT_KEYS), size_kib=64)
     world.run(5.0)
@@ -84,8 +84,8 @@ def _hot_spot(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
     yield Row(part, "until no range has too much", f"{took_s:.1f} s")
 
 
-def _deletes(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
-    tell("deletes")
+def _deletes(world: World, progress: Callable[[str], None]) -> Iterator[Row]:
+    progress("deletes")
     before = world.witness.merges
     world.crowd.load = Load(HOT_WRITES_PER_S, Span(0, HOT_KEYS), deletes=1.0)
     world.run(5.0)
@@ -100,8 +100,8 @@ def _deletes(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
 # --- Node loss and growth ---
 
 
-def _loss(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
-    tell("a node is lost")
+def _loss(world: World, progress: Callable[[str], None]) -> Iterator[Row]:
+    progress("a node is lost")
     world.crowd.load = Load(float(len(world.witness.owners)), world.everything, size_kib=0)
     world.run(2.0)
     world.crowd.longest_turns = 0
@@ -121,8 +121,8 @@ def _loss(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
     yield Row("a node is lost", "longest write", f"{world.crowd.longest_turns / 100:.2f} s")
 
 
-def _growth(world: World, tell: Callable[[str], None]) -> Iterator[Row]:
-    tell("a node joins")
+def _growth(world: World, progress: Callable[[str], None]) -> Iterator[Row]:
+    progress("a node joins")
     name = world.join()
     world.let_rest(True)
     world.run(1.0)

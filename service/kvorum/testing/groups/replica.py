@@ -171,11 +171,11 @@ class Replica:
         return [*ready.messages, *map(self._chunk, ready.chunks_wanted)]
 
     def _on_receipt(self, receipt: Receipt) -> None:
-        answer = self._asked.pop(receipt.ticket)
+        callback = self._asked.pop(receipt.ticket)
         if receipt.entry is None:
-            answer(None)
+            callback(None)
         else:
-            self._pending[receipt.entry.index] = receipt.entry.term, answer
+            self._pending[receipt.entry.index] = receipt.entry.term, callback
 
     def _apply(self, entry: Entry) -> None:
         assert self.machine is not None, "a replica has a state before it applies entries"
@@ -189,9 +189,9 @@ class Replica:
             self.recent.append(entry.data)
         if applied.born is not None:
             self.births.append((applied.born, membership))
-        term, answer = self._pending.pop(entry.index, (None, None))
-        if answer is not None:
-            answer(applied.outcome if term == entry.term else None)
+        term, callback = self._pending.pop(entry.index, (None, None))
+        if callback is not None:
+            callback(applied.outcome if term == entry.term else None)
 
     # --- Snapshots ---
 
@@ -229,5 +229,5 @@ class Replica:
             self.machine = load(self.group, chunk.data)
             self._keep(chunk.snapshot, chunk.data)
             pending, self._pending = self._pending, {}
-            for _, answer in pending.values():
-                answer(None)
+            for _, callback in pending.values():
+                callback(None)

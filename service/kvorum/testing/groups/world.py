@@ -152,13 +152,13 @@ class World:
 
         The condition is checked once per placement round. Raises :class:`Violation` on timeout.
         """
-        began_s = self.now_s
+        start_s = self.now_s
         while not holds():
-            if self.now_s - began_s > limit_s:
+            if self.now_s - start_s > limit_s:
                 raise Violation(f"timed out after {limit_s:g} s waiting until {what}")
             for _ in range(LOOK_TURNS):
                 self.turn()
-        return self.now_s - began_s
+        return self.now_s - start_s
 
     # --- Status ---
 
