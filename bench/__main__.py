@@ -71,7 +71,7 @@ def measure(steps: Sequence[Step], effort: Effort, etcd: Path) -> Iterator[Found
 
 
 def attempt(step: Step, stage: Stage) -> Found:
-    """A step that fails does not end a run of half an hour, only makes it a failed one."""
+    """Run a step, repeating it if disturbed. Record a failure so that the run can continue."""
     for _ in range(DISTURBED_MAX):
         try:
             return Found(step.run(stage))

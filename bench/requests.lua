@@ -1,5 +1,5 @@
 -- wrk script: sends the requests of a file in turn. The file holds each as its length in bytes, a
--- line break and the bytes. Answers above 399 are counted by wrk itself, which costs no Lua.
+-- line break and the bytes. Statuses above 399 are counted by wrk itself, which costs no Lua.
 -- Prints one line
 --   RESULT <requests> <µs> <p50 µs> <p99 µs> <longest µs> <bytes read> <above 399> <broken>
 local requests, count, last = {}, 0, 0

@@ -111,7 +111,7 @@ def _is_rate(row: Row) -> bool:
 
 
 def name_of(row: Row) -> str:
-    """The load in words, and what distinguishes this row of it."""
+    """Return a row's label: the title of its workload and its variant."""
     load = LOADS.get(row.load)
     return f"{load.title if load else row.load}, {row.at}"
 
@@ -220,7 +220,7 @@ def _tables(results: Results, write: Callable[[Line, Sequence[Line]], str]) -> I
 
 
 def describe(results: Results) -> str:
-    """What was measured, when and where."""
+    """Describe the date, commit, versions and machine of a run."""
     machine = results.machine
     form = "the quick form (`QUICK=1`), " if results.is_quick else ""
     versions = ", ".join(f"{name} {version}" for name, version in results.versions.items())
@@ -233,7 +233,7 @@ def describe(results: Results) -> str:
 
 
 def replace_figures(document: str, results: Results) -> str:
-    """The document with new figures between the markers. Raises ``ValueError`` without them."""
+    """Replace the results between the document's markers. Raises ``ValueError`` without them."""
     before, begin, rest = document.partition(BEGIN)
     _, end, after = rest.partition(END)
     if not begin or not end:
