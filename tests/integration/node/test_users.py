@@ -147,10 +147,10 @@ async def test_whose_password_has_to_wait_is_no_stranger_while_users_are_optiona
     """A write that is repeated would be applied again: request ids belong to their user."""
     caller = Caller(b"Basic " + b64encode(b"ann:secret"), address="10.0.0.9")
     async with bench_of(1, Mode.OPTIONAL) as bench:
-        places = bench.cluster[bench.leader].member.auth._sign_in._places
+        slots = bench.cluster[bench.leader].member.auth._verifier._slots
         with ExitStack() as crowd:
             for number in range(UNTRUSTED_MAX):
-                crowd.enter_context(places.taken(f"{number}", is_trusted=False))
+                crowd.enter_context(slots.hold(f"{number}", is_trusted=False))
             with pytest.raises(PasswordsWait):
                 await bench.service(caller)
         assert await bench.put(caller, b"k") is Status.SUCCESS, "that it is wrong is tolerated"
@@ -321,7 +321,7 @@ async def test_whoever_finds_a_certificate_does_not_keep_its_user() -> None:
 async def test_whoever_comes_without_a_tokens_end_makes_tokens_that_last() -> None:
     async with bench_of(1) as bench:
         auth = bench.cluster[bench.leader].member.auth
-        auth._sign_in.check_password = _known_user(bench)  # type: ignore[method-assign]
+        auth._verifier.check_password = _known_user(bench)  # type: ignore[method-assign]
         login = Caller((await auth.login("ann", "secret")).text.encode())
         ann = await bench.service(ANN)
         endless = Caller((await ann.users.create_token("ann", "a", lasts_ms=0)).text.encode())
@@ -371,7 +371,7 @@ async def test_permissions_are_merged_once_for_all_users_who_have_the_same_roles
         assert len(merged) == len(("read", "write"))
         await bench.change(RevokePermission("jobs", JOBS.keys))
         for watch in watches:
-            with pytest.raises(WatchEnded, match="may not"):
+            with pytest.raises(WatchEnded, match="no longer read"):
                 await watch.next(1)
 
 
@@ -379,7 +379,7 @@ async def test_permissions_are_merged_once_for_all_users_who_have_the_same_roles
 async def test_a_login_lasts_while_a_watch_is_open() -> None:
     async with bench_of(1, token_ttl_s=60) as bench:
         auth = bench.cluster[bench.leader].member.auth
-        auth._sign_in.check_password = _known_user(bench)  # type: ignore[method-assign]
+        auth._verifier.check_password = _known_user(bench)  # type: ignore[method-assign]
         watching, idle = await auth.login("ann", "secret"), await auth.login("ann", "secret")
         service = await bench.service(Caller(watching.text.encode()))
         watch = service.watch(prefix_range(b"jobs/"))

@@ -24,7 +24,8 @@ _END_MESSAGES: dict[EndReason, str] = {
         "the client read too slowly; resume from the returned revision, and read faster or watch "
         "fewer keys"
     ),
-    "stopping": "this node stopped serving watches; resume from the returned revision elsewhere",
+    "stopping": "this node stopped serving watches; resume from the returned revision on "
+    "another node",
     "forbidden": "the user may no longer read the watched keys, or must log in again",
     "closed": "this watch was closed",
 }
