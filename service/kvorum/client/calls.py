@@ -23,6 +23,7 @@ from kvorum.client.model import (
     Access,
     BatchResult,
     Claim,
+    ClaimQueue,
     Json,
     KeyValue,
     Leased,
@@ -42,7 +43,6 @@ from kvorum.client.model import (
     UserChange,
     UsersMode,
     UsersModeName,
-    WaitQueue,
     Written,
 )
 from kvorum.client.request import (
@@ -570,14 +570,14 @@ def _taken(error: ClientError) -> Claim:
     raise error
 
 
-def show_queue(kind: Kind, name: str) -> Call[WaitQueue]:
+def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
     """Build a read of the holder and the first waiters."""
 
-    def read(response: Response) -> WaitQueue:
+    def read(response: Response) -> ClaimQueue:
         parsed = decoded(response, _Queue)
         first = parsed.holder or parsed.leader
         holder = structs.replace(first, held=True) if first else None
-        return WaitQueue(name, holder, parsed.queue, parsed.more)
+        return ClaimQueue(name, holder, parsed.queue, parsed.more)
 
     return Call(
         f"{kind.noun}_show", "GET", claim_path(kind, name), read, query=(("limit", "1000"),)

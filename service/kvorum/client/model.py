@@ -236,7 +236,7 @@ class Claim(Struct, frozen=True):
     held: bool = False
 
 
-class WaitQueue(Struct, frozen=True):
+class ClaimQueue(Struct, frozen=True):
     """The holder of a lock or leader of an election (None if there is none), and the waiters.
 
     ``queue`` is in order. ``more`` is true if there are more waiters than it lists.

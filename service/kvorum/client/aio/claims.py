@@ -14,7 +14,7 @@ from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Taken
 from kvorum.client.feeds import LeaderFeed, Pager
 from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock
-from kvorum.client.model import Claim, Json, Observation, WaitQueue
+from kvorum.client.model import Claim, ClaimQueue, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
 
 _log = logging.getLogger("kvorum.client")
@@ -234,7 +234,7 @@ class Locks:
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
-    async def show(self, name: str, *, timeout_s: float | None = None) -> WaitQueue:
+    async def show(self, name: str, *, timeout_s: float | None = None) -> ClaimQueue:
         """Return the current holder and the waiters, in order."""
         return await self._shell.run(calls.show_queue(self._queue_kind, name), timeout_s)
 

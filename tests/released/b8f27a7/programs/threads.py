@@ -26,6 +26,7 @@ from kvorum.client.model import (
     BatchResult,
     Change,
     Claim,
+    ClaimQueue,
     Event,
     KeyValue,
     LeaseInfo,
@@ -37,7 +38,6 @@ from kvorum.client.model import (
     Outcome,
     RangeDeleted,
     TxnResult,
-    WaitQueue,
     Written,
 )
 from kvorum.client.txn import delete, delete_range, get, get_range, key, keys, put
@@ -205,7 +205,7 @@ def use_leases(client: Client) -> None:
 def use_claims(client: Client) -> None:
     with client.lock("jobs/nightly", ttl_s=10) as lock:
         queue = client.locks.show("jobs/nightly")
-        assert isinstance(queue, WaitQueue)
+        assert isinstance(queue, ClaimQueue)
         assert isinstance(queue.holder, Claim)
         assert (queue.holder.token, queue.holder.lease) == (lock.token, lock.lease_id)
         assert lock.is_held
