@@ -10,7 +10,7 @@ else:
     _Class = TypeVar("_Class", bound=type)
 
     def mypyc_attr(**_: bool) -> Callable[[_Class], _Class]:
-        """Return the class as it is."""
+        """Return a class decorator that does nothing, as a run-time stand-in for mypyc's."""
         return lambda cls: cls
 
 

@@ -159,7 +159,7 @@ def check_anonymous_access(members: Collection[str]) -> Iterator[HealthIssue]:
 
 
 def check_stores(stores: Collection[StoreUsage]) -> Iterator[HealthIssue]:
-    """Report on the fullest store. Each node has its own size and may have its own quota."""
+    """Yield a health issue if the fullest member's store has reached or is near its quota."""
     store = max(stores, key=lambda each: (each.is_full, each.share), default=StoreUsage())
     used = f"{size_text(store.size_bytes)} of {size_text(store.quota_bytes)}"
     if store.is_full and store.share <= _FULL_MIN:

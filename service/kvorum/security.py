@@ -117,7 +117,7 @@ class Grants(Struct, frozen=True, weakref=True):
     roles: tuple[tuple[Permission, ...], ...] = ()
 
     def to(self, access: Access) -> MergedRanges:
-        """Return the ranges for ``Access.READ`` or ``Access.WRITE``."""
+        """Return the key ranges that the roles may read or write, as selected by ``access``."""
         return self.read if access is _READ else self.write
 
 

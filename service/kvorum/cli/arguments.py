@@ -146,7 +146,7 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
 
 
 def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: ArgumentParser) -> None:
-    """Fill in the endpoints and credentials that no option sets from the environment."""
+    """Read endpoints and credentials from the environment where no option has set them."""
     is_named = arguments.endpoint is not None
     if not is_named:
         is_plural = not environ.get("KVORUM_ENDPOINT") and environ.get("KVORUM_ENDPOINTS")

@@ -340,7 +340,7 @@ def _warn_of_end(made: NewToken, asked_s: float, console: Console) -> None:
 def _done(
     result: object, arguments: Namespace, console: Console, text: str, *, raw: str | None = None
 ) -> int:
-    """Print a result in the selected format and return 0. ``raw`` defaults to ``text``."""
+    """Print a command's result in the format that ``-o`` selects, and return exit code 0."""
     console.print_result(
         arguments.output, json=json_block(result), raw=text if raw is None else raw, text=text
     )
@@ -372,7 +372,10 @@ def _password(arguments: Namespace, console: Console, user: str) -> str:
 
 
 def _new_password(arguments: Namespace, console: Console, advice: str = "") -> str:
-    """Prompt twice for a new password, or read it from stdin. ``advice`` extends the error."""
+    """Prompt twice for a new password, or read it from stdin if that is not a terminal.
+
+    ``advice`` is appended to the error message if stdin has no password.
+    """
     if not console.stdin.isatty():
         return _line(console, advice)
     password = prompt_password(f"New password for {arguments.name}: ")

@@ -162,7 +162,10 @@ def _keep(
 
 
 def _record(client: Client, began: datetime, report: Report) -> None:
-    """Record the backup in RECORD_KEY with its start time. Later writes may be missing from it."""
+    """Write a finished backup's start time, revision, size and name to the key RECORD_KEY.
+
+    The backup metrics read this key. Writes after the start time may be missing from the backup.
+    """
     record: Json = {
         "time": int(began.timestamp()),
         "revision": report.revision,
@@ -179,7 +182,7 @@ def _record(client: Client, began: datetime, report: Report) -> None:
 def _remove_surplus(
     target: Target, names: Names, keep: int, earlier: Collection[str], report: Report
 ) -> None:
-    """Delete old backups beyond ``keep``, considering only those in ``earlier``.
+    """Delete the oldest backups in ``earlier``, so that ``keep`` backups remain.
 
     ``earlier`` was listed before this backup started. Otherwise two concurrent runs with --keep 1
     could delete each other's backups.

@@ -42,7 +42,7 @@ class Names(Struct, frozen=True):
 
     @property
     def beginning(self) -> str:
-        """The prefix of all names in the series. Unrelated files may have it too."""
+        """The prefix of all backup file names in this series. Other files may have it too."""
         return f"{self.prefix}-"
 
     def surplus(self, names: Iterable[str], newest: str, keep: int) -> list[str]:
@@ -57,7 +57,9 @@ class Names(Struct, frozen=True):
         return [name for _, _, name in ours[: max(0, len(ours) - keep)]]
 
     def fall(self, names: Iterable[str], newest: str) -> tuple[str, str] | None:
-        """Return the last two consecutive backups whose revision drops, or None.
+        """Return the last two consecutive backups of which the later has a lower revision.
+
+        Return None if there are none.
 
         The revisions of one cluster only increase, even across a restore.
         """
@@ -66,7 +68,7 @@ class Names(Struct, frozen=True):
         return (made[last - 1][2], made[last][2]) if last >= 0 else None
 
     def count(self, names: Iterable[str]) -> int:
-        """Count the names that belong to this series."""
+        """Count the file names that are finished backups of this series."""
         return sum(self._made(name) is not None for name in names)
 
     def abandoned(self, names: Iterable[str], now: datetime) -> list[str]:
@@ -80,7 +82,7 @@ class Names(Struct, frozen=True):
         ]
 
     def _in_order(self, names: Iterable[str], newest: str) -> list[_Made]:
-        """Sort the series by time, with ``newest`` last regardless of the timestamps.
+        """Parse backup file names and sort them by time, but always with ``newest`` last.
 
         Backups dated after ``newest`` come from a wrong clock, and are treated as the oldest.
         """
@@ -91,7 +93,7 @@ class Names(Struct, frozen=True):
         )
 
     def _made(self, name: str) -> _Made | None:
-        """Parse a name to a sortable (time, revision, name), or None if it is not in the series."""
+        """Parse a backup file name into (time, revision, name). Return None for other files."""
         found = self._matched(_SHAPE, name)
         time = _time(found[1]) if found else None
         return (time, int(found[2]), name) if found and time else None

@@ -29,7 +29,7 @@ class S3Target:
         self._reads_back = reads_back
 
     def check_usable(self, names: Names, *, needs_names: bool) -> None:
-        """Check access by listing the bucket. A denial is ignored unless names are needed."""
+        """Check that the bucket can be listed. Ignore AccessDenied unless ``needs_names``."""
         try:
             self._bucket.names(names.beginning)
         except ObjectStoreError as error:
@@ -129,13 +129,13 @@ class _Upload:
         return part
 
     def interrupt(self, number: int, _frame: FrameType | None) -> None:
-        """Record a signal for the next read. A second signal is raised immediately."""
+        """Handle a signal by making the upload's next read fail. Raise at once on a second one."""
         if self._interrupted is not None:
             raise self._interrupted
         self._interrupted = Interrupted(number)
 
     def check(self) -> None:
-        """Raise the recorded signal, if there is one."""
+        """Raise ``Interrupted`` if a signal has arrived during the upload."""
         if self._interrupted is not None:
             raise self._interrupted
 

@@ -46,7 +46,10 @@ class VerifyingStream:
     def __init__(
         self, name: str, parts: Iterator[bytes], size_bytes: int, on_progress: Progress
     ) -> None:
-        """Start loading. ``name`` is for messages, and ``size_bytes`` is the announced size."""
+        """Create a stream over the downloaded backup ``parts``, and read the backup's revision.
+
+        ``name`` appears in error messages, and ``size_bytes`` is the size that the node announced.
+        """
         self._on_progress = on_progress
         self._passed = bytearray()  # downloaded, but not yet returned by read()
         self._download = Download(self._keep(parts), size_bytes)
@@ -122,7 +125,7 @@ class Target(Protocol):
         ...
 
     def names(self, names: Names) -> list[str]:
-        """List the names that start with the series' prefix."""
+        """List the files in the target whose names start with the backup prefix of ``names``."""
         ...
 
     def remove(self, name: str) -> None: ...
@@ -158,7 +161,7 @@ class Directory:
     doubt = ""
 
     def __init__(self, fs: FileSystem, path: Path, unfinished: str) -> None:
-        """Create the target. ``unfinished`` is the temporary name of the file being written."""
+        """Create a backup target in ``path``, which writes to the temporary file ``unfinished``."""
         self._fs = fs
         self._path = path
         self._unfinished = path / unfinished

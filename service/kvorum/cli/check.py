@@ -159,7 +159,7 @@ class Latencies(Struct, frozen=True):
         return self.samples_s[max(0, ceil(q * self.count) - 1)]
 
     def fields(self) -> dict[str, object]:
-        """Return the statistics as JSON fields, with times in milliseconds."""
+        """Return the count, rate, failures and latency quantiles (in ms) as JSON fields."""
         named = {"p50Ms": 0.5, "p90Ms": 0.9, "p99Ms": 0.99, "p999Ms": 0.999, "maxMs": 1.0}
         quantiles = {name: round(self.quantile(q) * 1000, 3) for name, q in named.items()}
         payload: dict[str, object] = {"count": self.count, "perSecond": round(self.rate, 1)}
@@ -210,7 +210,7 @@ class Scratch:
         await self.put(0)
 
     async def end(self) -> None:
-        """Revoke the lease, which deletes the keys."""
+        """Delete the benchmark's temporary keys by revoking their lease."""
         if self._lease:
             await self._client.leases.revoke(self._lease)
 
@@ -322,7 +322,7 @@ async def check_cluster(
 
 
 def _sample_error(before: NodeSample, after: NodeSample) -> str:
-    """Return the reason why two samples of an endpoint cannot be compared, or ""."""
+    """Return why a node's metrics from before and after the benchmark cannot be compared, or ""."""
     if error := after.error or before.error:
         return error
     if before.name == after.name and _started_s(before) == _started_s(after):
@@ -350,12 +350,12 @@ async def _steps(scratch: Scratch, plan: Plan, on_step: OnStep) -> Mapping[str, 
 
 
 def puts_by(at_once: int) -> str:
-    """Return the name of a write step, which is also its key in JSON output."""
+    """Return the JSON name of the benchmark step that has ``at_once`` concurrent writers."""
     return "puts, one after the other" if at_once == 1 else f"puts by {at_once} at once"
 
 
 def _label(step: str) -> str:
-    """Return the name of a step for text output."""
+    """Convert the JSON name of a benchmark step to its label in text output."""
     labels = {
         puts_by(1): "puts, 1 writer",
         READS_LINEARIZABLE: "linearizable reads",
@@ -404,7 +404,7 @@ def ratings_of(report: ClusterReport) -> Sequence[Rating]:
 
 
 def round_s(steps: Mapping[str, Latencies]) -> float:
-    """Estimate the quorum round trip as the median linearizable read minus the stale read."""
+    """Estimate the quorum round trip: median linearizable minus median stale read latency."""
     asked, local = steps[READS_LINEARIZABLE].quantile(0.5), steps[READS_STALE].quantile(0.5)
     return max(0.0, asked - local)
 
@@ -617,7 +617,7 @@ def _judgement(ratings: Sequence[Rating], *, is_partial: bool = False) -> list[s
 
 
 def _level(ratings: Sequence[Rating]) -> Level:
-    """Return the overall rating, ignoring endpoints that were not measured."""
+    """Return the worst of the ratings, ignoring endpoints that were not measured."""
     return overall([each for each in ratings if each.subject != NOT_MEASURED])
 
 

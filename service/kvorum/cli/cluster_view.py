@@ -161,7 +161,7 @@ class ClusterSample(Struct, frozen=True):
 
     @property
     def view(self) -> NodeSample | None:
-        """The endpoint with the best view: the leader, or else the highest commit index."""
+        """The sample with the most reliable member list: the leader's, or the most up to date."""
         leader = self.leader
         if leader is not None and leader.members is not None:
             return leader
@@ -231,7 +231,7 @@ def _sample_with_metrics(client: Client, timeout_s: float, router: Router) -> No
 
 
 def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
-    """Convert a status response to samples of that node and of the members that it can reach."""
+    """Convert a `GET /cluster/status` response to one sample per node that it has data on."""
     members = Members(
         cluster_id=status.cluster_id,
         index=0,
@@ -264,7 +264,7 @@ def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
 
 
 def _outsider(status: ClusterStatus, endpoint: str) -> NodeSample:
-    """Return the sample of a node that was removed or has not been added yet."""
+    """Build a status sample for a responding node that is not a member of the cluster."""
     return NodeSample(
         endpoint,
         info={"nodeId": status.node_id, "clusterId": status.cluster_id, "role": "no member"},
@@ -309,7 +309,7 @@ def _process(reported: MemberStatusItem) -> Process:
 
 
 def each_once(nodes: Iterable[NodeSample]) -> Iterator[NodeSample]:
-    """Yield the nodes that were queried directly, then each other member once."""
+    """Yield the samples of directly queried nodes, then one sample for each other member."""
     nodes = list(nodes)
     yield from (node for node in nodes if node.endpoint)
     known = {node.name for node in nodes if node.endpoint}

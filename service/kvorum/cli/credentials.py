@@ -106,7 +106,7 @@ def _names_others(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool:
 
 
 def password_file_of(user: str, arguments: Namespace) -> str | None:
-    """Return KVORUM_PASSWORD_FILE, unless KVORUM_USER assigns it to a different user."""
+    """Return the path in KVORUM_PASSWORD_FILE, or None if KVORUM_USER names another user."""
     return arguments.password_file if arguments.password_owner in (None, "", user) else None
 
 
@@ -204,7 +204,10 @@ class Logins:
 
 
 def _shown_to(endpoint: str) -> str:
-    """Return the entry name for an endpoint's certificate. Older releases ignore such entries."""
+    """Return the key under which the login file stores the client certificate for an endpoint.
+
+    Older releases ignore such keys.
+    """
     return f"{endpoint} --cert"
 
 

@@ -446,7 +446,7 @@ _JSON = "-H 'Content-Type: application/json'"
 
 
 def welcome(children: Sequence[Child], leader: str) -> str:
-    """Return example commands with the cluster's addresses, ready to paste into any shell."""
+    """Return the banner of `kvorum dev`, with example commands for the running cluster."""
     first, other = (children[number % len(children)].plan.url for number in (0, 1))
     every = ",".join(child.plan.url for child in children)
     ca_file = _typed(children[0].plan.ca_file) if first.startswith("https:") else ""
@@ -506,7 +506,7 @@ def _etcd_lines(children: Sequence[Child]) -> list[str]:
 
 
 def _crash_lines(children: Sequence[Child], leader: str) -> list[str]:
-    """Return the lines that show how to kill and restart the leader, if it is a child."""
+    """Return the banner lines that show how to kill and restart the leader, if it runs here."""
     return [
         f"  Crash the leader:  kill -9 {child.pid}\n"
         f"  Restart it:        {child.plan.restart_command}"

@@ -175,7 +175,7 @@ def partial_failure(error: ClientError, done: str, *, hint: str, **fields: objec
 
 
 def _is_revision_known(error: PreconditionFailed) -> bool:
-    """Return whether the error has the key's revision. A replayed result may no longer have it."""
+    """Return whether a failed precondition reports the key's mod revision. A replay may not."""
     return error.problem is None or "modRevision" in error.problem.fields
 
 

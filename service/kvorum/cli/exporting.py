@@ -210,7 +210,7 @@ def _copy_owner_and_mode(new: Path, former: Path) -> None:
 
 
 def _conclude(selection: _Selection, revision: int, arguments: Namespace, console: Console) -> None:
-    """Print the summary. It goes to stderr if the keys were written to stdout."""
+    """Print how many keys were exported and skipped, to stderr if the keys went to stdout."""
     say = console.warn if arguments.file in STANDARD_OUTPUTS else console.say
     if arguments.output == "json":
         payload = {

@@ -58,7 +58,7 @@ class Skipped(Struct):
 
     @property
     def words(self) -> str:
-        """A suffix for the summary line, or "" if no keys were skipped."""
+        """The counts as text, such as ``; 2 skipped (internal)``, or "" if no key was skipped."""
         kinds = {
             "with a lease": self.leased,
             "internal": self.records,
@@ -188,7 +188,10 @@ class Cursor:
         return raw
 
     def parts(self, end: str) -> Iterator[int]:
-        """Yield the line of each comma-separated item up to ``end``. The caller consumes each."""
+        """Step through the items of a JSON array or object, yielding each one's line number.
+
+        ``end`` is the closing bracket. The caller must consume each item.
+        """
         if self.peek() == end:
             self.expect(end)
             return
@@ -290,7 +293,7 @@ class _PartialEntry:
 
     @property
     def is_whole(self) -> bool:
-        """Whether the entry is complete, or so invalid that more lines cannot complete it."""
+        """Whether the buffered JSON entry is complete, or too malformed to ever be completed."""
         return self._depth <= 0
 
     def add(self, number: int, text: str) -> None:
@@ -308,7 +311,7 @@ class _PartialEntry:
             self._depth += sum(map(bare.count, "{[")) - sum(map(bare.count, "}]"))
 
     def is_cut_by(self, text: str) -> bool:
-        """Return whether ``text`` starts a new entry, because no object can continue this one."""
+        """Return whether the line ``text`` starts a new JSON entry while this one is unfinished."""
         if self.is_empty or not text.startswith("{"):
             return False
         return self._texts[-1].rstrip()[-1:] not in (":" if self._depth == 1 else "[,:")

@@ -110,7 +110,10 @@ class Source:
                 raise failed(f"{self.name} cannot be read as {self.form}: {reason}") from error
 
     def note(self, *, nothing_good: bool) -> str:
-        """Return a note on how the format was guessed, or "". Call this after reading."""
+        """Return a hint that the file's format may have been guessed wrongly, or "".
+
+        Call this after reading the file.
+        """
         if self._is_doubtful:
             return (
                 f"{self.name} was read as one entry in the format of `kvorum export`; use "
@@ -203,7 +206,10 @@ class _Rejoined(BufferedIOBase):
         return start + self._rest.read(size)
 
     def read1(self, _size: int = -1, /) -> bytes:
-        """Read up to READ_BYTES. TextIOWrapper asks for only 8 KiB, but accepts more."""
+        """Return the bytes that were read ahead, or else up to READ_BYTES from the stream.
+
+        ``_size`` is ignored: TextIOWrapper asks for only 8 KiB, but accepts more.
+        """
         start, self._start = self._start, b""
         return start or self._rest.read1(READ_BYTES)
 
@@ -480,7 +486,7 @@ class _Import:
         return self._conclude("imported", state.imported, state.failed, state.failures)
 
     def _good(self, importer: Importer) -> Iterator[tuple[int, Entry]]:
-        """Yield the remaining valid entries with their positions, and report invalid ones."""
+        """Yield the valid entries not yet imported, with their positions. Report invalid ones."""
         done = importer.state.done
         for number, entry in enumerate(self._source.entries()):
             if isinstance(entry, Entry) and self._leaves_out(entry):
@@ -493,7 +499,7 @@ class _Import:
                 yield number, entry
 
     def _leaves_out(self, entry: Entry) -> bool:
-        """Return whether an entry is skipped, and count it if so."""
+        """Return whether to skip an entry as leased or internal, and count it if so."""
         self._left_out.leased += entry.had_lease
         self._left_out.records += entry.is_record
         return entry.had_lease or entry.is_record

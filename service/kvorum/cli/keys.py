@@ -432,7 +432,10 @@ def _show_table(items: Iterator[KeyValue], console: Console) -> None:
 
 
 def _measured(rows: list[tuple[str, ...]], before: tuple[int, ...]) -> tuple[int, ...]:
-    """Return the column widths needed for these rows and earlier ones. The last is not padded."""
+    """Return column widths that fit ``rows`` and are at least those in ``before``.
+
+    The last column gets width 0, because it is not padded.
+    """
     now = [max(width_of(printable(cell)) for cell in column) for column in zip(*rows, strict=True)]
     return (*(max(pair) for pair in zip(now[:-1], before[:-1] or now[:-1], strict=True)), 0)
 

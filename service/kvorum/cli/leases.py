@@ -230,7 +230,7 @@ def _as_fields(lease: LeaseInfo) -> dict[str, object]:
 
 
 def _times(lease: LeaseInfo) -> dict[str, object]:
-    """Return the JSON fields that a renewal response provides."""
+    """Return a lease's ID, TTL and remaining time as JSON fields."""
     return {"id": lease.id, "ttlSeconds": lease.ttl_s, "remainingSeconds": lease.remaining_s}
 
 
@@ -272,7 +272,7 @@ def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def _report_holder(client: Client, arguments: Namespace, console: Console) -> None:
-    """Report the current holder on a terminal.
+    """Print which lease holds the requested lock, if it is held and stderr is a terminal.
 
     This also fails early if the cluster is unreachable, where acquiring the lock would wait
     forever.

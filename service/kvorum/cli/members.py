@@ -53,7 +53,10 @@ class Cluster:
     def __init__(
         self, endpoints: Sequence[str], access: Access, timeout_s: float | None = None
     ) -> None:
-        """Create a client. ``timeout_s`` applies per endpoint, and defaults by request type."""
+        """Create a client for membership requests to ``endpoints``.
+
+        ``timeout_s`` applies per endpoint. Its default depends on the type of request.
+        """
         self._endpoints = endpoints
         self._timeout_s = timeout_s
         self._access = access
@@ -194,7 +197,7 @@ def after_adding(member: Member, response: Members) -> str:
 
 
 def _out_of_reach(member: Member, response: Members) -> str:
-    """Return a warning if the new node may be remote while members have loopback addresses."""
+    """Return a warning if a new remote member cannot reach members on loopback, or ""."""
     local = [one.address for one in response.members if _is_local(one.address)]
     if not local or _is_local(member.address):
         return ""
@@ -288,7 +291,10 @@ class ClusterStatus(Struct, rename="camel"):
 
     @property
     def security_warnings(self) -> tuple[str, ...]:
-        """The issues that depend on the nodes' settings, which the CLI cannot see."""
+        """The messages of health issues about unauthenticated peers or anonymous clients.
+
+        They depend on the nodes' settings, which the CLI cannot see.
+        """
         kinds = (Kind.OPEN_PEERS, Kind.ANONYMOUS_ACCESS)
         return tuple(each.text for each in self.findings if each.kind in kinds)
 

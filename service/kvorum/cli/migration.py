@@ -89,7 +89,10 @@ class KvorumStore:
             return await self._client.count(prefix=self._prefix)
 
     async def revision(self) -> int:
-        """Return the current revision, read within the prefix: the user may not read elsewhere."""
+        """Return the cluster's current revision.
+
+        It is read within the prefix, because the user may lack permission for other keys.
+        """
         items = self._client.range(start=self._prefix, end=self._end, limit=1, keys_only=True)
         with _translated():
             async for _ in items:
@@ -99,7 +102,10 @@ class KvorumStore:
     async def page(
         self, after: bytes | None = None, *, revision: int = 0, keys_only: bool = False
     ) -> Page:
-        """Return the next page. After a non-UTF-8 key, continue the listing that returned it."""
+        """Return one page of the keys that follow ``after``, at ``revision`` (0 for the latest).
+
+        A non-UTF-8 key cannot start a range, so after one the previous listing is continued.
+        """
         if after is None or is_text(after):
             self._listing = self._client.range(
                 start=self._prefix if after is None else after.decode() + "\0",
@@ -145,7 +151,7 @@ class KvorumStore:
                     yield [Change(change.revision, entries)]
 
     async def _changed(self, event: Event, revision: int) -> Sequence[Entry]:
-        """Convert a watch event to entries.
+        """Convert a watch event to the puts or deletes to apply to the migration target.
 
         Watches report a non-UTF-8 key in escaped form, which may also be the name of a real key.
         """
@@ -208,7 +214,7 @@ def _translated() -> Iterator[None]:
 
 
 def _behind(prefix: str) -> str | None:
-    """Return the exclusive end of a prefix's range, or None if it is unbounded."""
+    """Return the first key after all keys with this prefix, or None if there is none."""
     stem = prefix.rstrip(_LAST)
     if not stem:
         return None
@@ -221,7 +227,7 @@ def _entry(item: KeyValue) -> Entry:
 
 
 def _shown_bytes(name: bytes) -> bytes:
-    """Decode an escaped key to its bytes. The result is never valid UTF-8."""
+    """Convert the escaped display form of a non-UTF-8 key back to the key's bytes."""
 
     def byte(shown: re.Match[bytes]) -> bytes:
         return bytes.fromhex(shown[1].decode())
@@ -367,7 +373,7 @@ class _Migration:
             self._note(f"following {self._names[0]}, up to revision {revision}")
 
     def _conclude(self) -> None:
-        """Print the summary, unless the copy never started."""
+        """Print the revision reached and the failed keys, unless the migration never started."""
         migrator = self._migrator
         if migrator is None or not (migrator.revision or migrator.keys):
             return

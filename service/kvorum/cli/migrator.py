@@ -69,7 +69,10 @@ async def differences(
 
 
 def joined(changes: Iterable[Change], operations_max: int) -> Iterator[Change]:
-    """Merge whole revisions into changes that fit one write. The last entry for a key wins."""
+    """Merge consecutive source revisions into batches that each fit in one write to the target.
+
+    A revision is never split. The last entry for a key wins.
+    """
     waiting: dict[bytes, Entry] = {}
     revision = size = 0
     for change in changes:
@@ -141,11 +144,11 @@ class Leases:
         return [present.get(entry.key, entry) for entry in entries]
 
     def lacks(self, lease: str) -> bool:
-        """Return whether a lease is not held in the target: it is new, or gone from the source."""
+        """Return whether a source lease has no copy in the target cluster, being new or expired."""
         return bool(lease) and lease not in self._held
 
     def present(self, keys: Sequence[bytes]) -> AsyncIterator[Entry]:
-        """Yield the source's current entries for the keys, granting their leases in the target."""
+        """Reread ``keys`` from the source and yield them, granting their leases in the target."""
         return _at_once(self._present, keys)
 
     async def _present(self, key: bytes) -> Entry:
@@ -166,7 +169,10 @@ class Leases:
         return self.lapsed.is_set() or any(held.ends_s <= now_s for held in self._held.values())
 
     def forget(self) -> None:
-        """Forget all leases, after the target reports an expired one without naming it."""
+        """Clear the record of which leases exist in the target, so that each is checked again.
+
+        This is needed when the target reports an expired lease without naming it.
+        """
         self._held.clear()
 
     async def keep(self) -> None:
@@ -195,7 +201,10 @@ class Leases:
 
 
 async def _at_once(ask: Callable[[T], Awaitable[R]], about: Sequence[T]) -> AsyncIterator[R]:
-    """Run ``ask`` on the items in concurrent groups. Raise an error once its group has finished."""
+    """Call ``ask`` on each item of ``about``, AT_ONCE at a time, and yield the results in order.
+
+    An exception is raised only after the calls that run alongside it have finished.
+    """
     for start in range(0, len(about), AT_ONCE):
         some = about[start : start + AT_ONCE]
         for result in await asyncio.gather(*map(ask, some), return_exceptions=True):
@@ -237,7 +246,7 @@ class Writer:
         self._size = 0
 
     async def begin(self) -> None:
-        """Discard the buffer and read the marker, to resume after an earlier run or an error."""
+        """Discard buffered entries, and read the target's progress marker key to resume."""
         self.clear()
         found = await self._target.get(self._mark)
         self.marked_revision = found.revision if found else 0
@@ -270,7 +279,10 @@ class Writer:
         await self._write_waiting(revision)
 
     async def mark(self) -> Entry:
-        """Read the marker key. Raise :class:`TargetRolledBack` if it predates the last write."""
+        """Return the key that records the migration's progress in the target cluster.
+
+        Raises :class:`TargetRolledBack` if it is missing or older than the last write.
+        """
         found = await self._target.get(self._mark)
         if found is None or found.revision < self.marked_revision:
             raise TargetRolledBack
@@ -371,7 +383,7 @@ class Migrator:
         await _first_of(working, keeping)
 
     async def confirm(self) -> None:
-        """Reset ``revision`` to 0 unless the target verifiably still has all that was written."""
+        """Check that the target still has all migrated keys. If unsure, zero ``revision``."""
         revision, self.revision = self.revision, 0
         if self._leases.may_have_lapsed():
             return
@@ -500,7 +512,10 @@ async def _first_of(*tasks: "asyncio.Task[object]") -> None:
 
 
 async def _present(store: Store, *, keys_only: bool = False) -> AsyncIterator[Entry]:
-    """Yield a store's current entries. Pages may differ in revision: there is no other writer."""
+    """Yield all current entries of a store, page by page.
+
+    Pages may be read at different revisions, so the store must have no other writer.
+    """
     first = await store.page(keys_only=keys_only)
     async for entry in _entries(store, first, keys_only=keys_only):
         yield entry

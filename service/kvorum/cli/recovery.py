@@ -120,7 +120,7 @@ def _restored(
 
 
 def _command(backup: Source, arguments: Namespace, restore_id: RestoreId) -> str:
-    """Return the restore command for the remaining nodes, without their settings."""
+    """Return the `kvorum snapshot restore` command line to run on each of the other nodes."""
     bump = arguments.bump_revision
     options = [] if bump == BUMP else ["--bump-revision", str(bump)]
     options += ["--without-users"] if arguments.without_users else []

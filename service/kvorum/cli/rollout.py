@@ -62,7 +62,10 @@ class LeaderView:
     """
 
     def __init__(self, endpoints: Sequence[str], rest_port: int, access: Access) -> None:
-        """Create a client. Members are contacted with the URL schemes used in ``endpoints``."""
+        """Create a client that finds the leader through ``endpoints`` and queries it directly.
+
+        Members are contacted on ``rest_port``, with the URL schemes used in ``endpoints``.
+        """
         self._cluster = Cluster(endpoints, access)
         self._rest_port = rest_port
         self._schemes = dict.fromkeys(endpoint.partition(":")[0] for endpoint in endpoints)
@@ -239,7 +242,10 @@ class Rollout:
         self._drained: set[str] = set()  # members for which a drain was attempted
 
     def carry_out(self, plan: Plan, *, removes: bool) -> None:
-        """Take the plan's steps until it finishes. Raise CommandFailed if it cannot."""
+        """Make the changes that ``plan`` derives from the member list until it is finished.
+
+        Raises CommandFailed if the plan aborts or a time limit is reached.
+        """
         view = self._read_view()
         self._progress.report("begin", beginning(view))
         for remark in remarks(view, removes=removes):
@@ -270,7 +276,7 @@ class Rollout:
         return self._clock() >= self._steady_s
 
     def _settle(self, seconds: float) -> None:
-        """Postpone all changes for at least this long."""
+        """Postpone the rollout's next membership or leadership change for at least ``seconds``."""
         self._steady_s = max(self._steady_s, self._clock() + seconds)
 
     # --- Polling and waiting -----------------------------------------------------------------
@@ -306,7 +312,11 @@ class Rollout:
         self._hold("waiting", step.why, wait_s, failed(message))
 
     def _hold(self, kind: str, why: str, wait_s: float, failure: CommandFailed) -> None:
-        """Pause and periodically report why. Raise ``failure`` once the time limit is reached."""
+        """Sleep briefly while the rollout is blocked, and periodically print the reason ``why``.
+
+        Raises ``failure`` if the same ``kind`` of problem lasts ``wait_s``, or the rollout times
+        out.
+        """
         now_s = self._clock()
         if self._blocker is None or self._blocker.kind != kind:
             self._blocker = _Blocker(kind, now_s, now_s + _QUIET_S - _REPORT_EVERY_S)
@@ -326,7 +336,7 @@ class Rollout:
     # --- Changes -----------------------------------------------------------------------------
 
     def _do(self, step: Action) -> None:
-        """Take a step. After a failure, the loop retries it if the plan still calls for it."""
+        """Make one membership or leadership change and report it. On failure, pause for a retry."""
         try:
             kind, message, member = self._change(step)
         except CommandFailed as error:
@@ -365,7 +375,10 @@ class Rollout:
                 assert_never(step)
 
     def _drain(self, leaving: Sequence[Replica]) -> bool:
-        """Drain the active members not yet drained. Return True if the caller must now wait."""
+        """Mark the members about to be removed as not ready, so that clients move away.
+
+        Return True if any was newly drained, in which case the caller must wait.
+        """
         if not self._limits.drain_s:
             return False
         new = [
@@ -460,7 +473,7 @@ def _checked(arguments: Namespace) -> Ordinals:
 
 
 def _checked_readers(arguments: Namespace) -> Ordinals | None:
-    """Validate the read replica options and return their pattern, or None if not given."""
+    """Validate --read-replicas and --read-members, and return the address pattern if given."""
     if (arguments.read_members is None) != (arguments.read_replicas is None):
         raise usage_error("--read-replicas and --read-members must be given together")
     if arguments.read_members is None:

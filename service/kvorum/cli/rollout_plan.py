@@ -28,7 +28,7 @@ class Ordinals(Struct, frozen=True):
 
     @classmethod
     def of(cls, pattern: str) -> "Ordinals":
-        """Validate a pattern. Raise ValueError with a message for the user."""
+        """Parse a peer address pattern with ``{}`` for the ordinal. Raise ValueError if invalid."""
         if PLACEHOLDER not in pattern:
             raise ValueError(f"{pattern!r} has no {PLACEHOLDER} placeholder for the node's number")
         if PLACEHOLDER in pattern.partition("[")[2].partition("]")[0]:
@@ -151,7 +151,7 @@ class View(Struct, frozen=True):
 
     @property
     def staying(self) -> Sequence[Replica]:
-        """The members that remain, by ordinal, followed by those outside the StatefulSet."""
+        """The members that the scale-down keeps, by ordinal, then those outside the StatefulSet."""
         stay = [replica for replica in self.nodes if not self.leaves(replica)]
         return sorted(stay, key=lambda s: self.replicas if s.number is None else s.number)
 
@@ -173,7 +173,7 @@ class View(Struct, frozen=True):
 
     @property
     def wanted(self) -> Sequence[Replica]:
-        """The remaining members that belong to the StatefulSet."""
+        """The members that belong to the StatefulSet and are kept by the scale-down."""
         return [replica for replica in self.staying if replica.number is not None]
 
     @property
@@ -267,7 +267,10 @@ def next_after(view: View) -> Step:
 
 
 def next_of_readers(view: View) -> Step:
-    """Return the next step for read replicas. They join by themselves, so this only removes."""
+    """Return the next rollout step for read replicas: remove a surplus one, or finish.
+
+    Read replicas join automatically, so none is added.
+    """
     if view.leaving:
         return RemoveMember(view.leaving[0])
     return Finished(
@@ -276,7 +279,10 @@ def next_of_readers(view: View) -> Step:
 
 
 def _unreadable_format(view: View) -> Abort | None:
-    """Abort if this release cannot read the cluster's format. Hooks run the pods' next image."""
+    """Return an Abort step if this release cannot read the cluster's data format, else None.
+
+    Helm hooks run the image that the pods are about to get, so this checks the new release.
+    """
     if view.format_level <= NEWEST_LEVEL:
         return None
     return Abort(
@@ -287,7 +293,7 @@ def _unreadable_format(view: View) -> Abort | None:
 
 
 def _untouchable(view: View) -> Step | None:
-    """Return a step if no change is possible: no member matches, or a change is in progress."""
+    """Return Wait during a membership change, or Abort if no member matches --members, or None."""
     if any(replica.number is not None for replica in view.nodes):
         return Wait("a membership change is in progress") if view.members.is_joint else None
     there = ", ".join(replica.member.address for replica in view.nodes)
@@ -298,7 +304,10 @@ def _untouchable(view: View) -> Step | None:
 
 
 def _unhealthy(view: View, *, force: bool) -> Step | None:
-    """Return a step unless all remaining voters, or with ``force`` a majority, are healthy."""
+    """Return a step that blocks the rollout if a voter that is to stay is unhealthy, else None.
+
+    With ``force``, a healthy majority is enough. If no voter would stay, the step is Abort.
+    """
     voters = [replica for replica in view.staying if replica.is_voter]
     if not voters:
         return Abort(
@@ -356,7 +365,10 @@ def _runs(replica: Replica) -> bool:
 
 
 def _leading(view: View, *, may_move_lead: bool) -> Step | None:
-    """Return a step that moves leadership to the lowest healthy voter, which restarts last."""
+    """Return a step that makes the healthy voter with the lowest ordinal the leader, if needed.
+
+    Kubernetes restarts that pod last.
+    """
     first = next(
         (replica for replica in view.staying if replica.is_voter and replica.is_healthy), None
     )

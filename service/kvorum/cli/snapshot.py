@@ -247,7 +247,7 @@ def source_of(file: Path | S3Location, environ: Mapping[str, str]) -> Source:
 
 
 class Download:
-    """A forward-only file interface to a download, so that a backup is read without storing it.
+    """A read-only, forward-only file over a download, to read a backup without storing it.
 
     It is its own opener, for any path, and serves a single :class:`SnapshotScan`.
     """
@@ -282,7 +282,7 @@ class Download:
         return bool(part)
 
     def drain(self) -> None:
-        """Read to the end to detect truncation. Raise SnapshotDamaged on a wrong size."""
+        """Read the rest of the download. Raise SnapshotDamaged if its size is not as announced."""
         while self._take():
             pass
         if self._taken_bytes != self._size_bytes:

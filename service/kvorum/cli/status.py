@@ -60,7 +60,7 @@ class Row(Struct, frozen=True):
 
     @property
     def seen(self) -> MemberHealth:
-        """This row in the form that the health rules evaluate."""
+        """The row's name, health, role and lag, as input for the cluster health checks."""
         node, name, why = self.node, self.name, ""
         if node is not None and node.error:
             where = node.endpoint.removeprefix("http://")
@@ -93,7 +93,10 @@ def rows_of(sample: ClusterSample) -> list[Row]:
 
 
 def _with_the_lost(rows: list[Row], left: list[NodeSample]) -> list[Row]:
-    """Match the only member without an endpoint to the only endpoint that does not respond."""
+    """Merge the rows of an inactive member and an unreachable endpoint, if there is one of each.
+
+    They are assumed to be the same node. The endpoint is removed from ``left``.
+    """
     lost = [row for row in rows if row.node is None]
     silent = [node for node in left if node.error]
     if len(lost) != 1 or len(silent) != 1 or lost[0].member is None or lost[0].member.active:
@@ -104,7 +107,10 @@ def _with_the_lost(rows: list[Row], left: list[NodeSample]) -> list[Row]:
 
 
 def _is_one(node: NodeSample, member: Member, sample: ClusterSample) -> bool:
-    """Return whether a sample is of this member. Match by name: their addresses differ."""
+    """Return whether a node's status sample belongs to ``member``, by node name and cluster ID.
+
+    Addresses cannot be compared: a sample has a REST address, and a member has a peer address.
+    """
     view = sample.view
     if view is None or not node.name or node.name != member.name:
         return False
@@ -241,7 +247,7 @@ def store_line(sample: ClusterSample) -> str:
 
 
 def notes(overview: Overview) -> list[str]:
-    """Return informational notes that are not alarms."""
+    """Return the notes shown with the status table, such as a membership change in progress."""
     sample = overview.sample
     if sample.view is None:
         return []

@@ -72,7 +72,10 @@ class _Line:
         return str(json.loads(word)) if word.startswith('"') else word
 
     def options(self, **known: Callable[[str], object]) -> Fields:
-        """Consume leading ``--`` options. Those with the parser ``bool`` take no argument."""
+        """Consume the line's leading ``--name value`` options, and return their parsed values.
+
+        ``known`` maps option names to parsers. An option whose parser is ``bool`` takes no value.
+        """
         found: Fields = {}
         while self.rest.startswith("--"):
             name = self.word("an option").removeprefix("--")
@@ -114,7 +117,10 @@ def _is_json(text: str) -> bool:
 
 
 def _is_json_and_more(text: str) -> bool:
-    """Return whether text follows a JSON value: ``5 and b = 9``, but not ``2026-01-01 10:00``."""
+    """Return whether ``text`` starts with a JSON value followed by whitespace.
+
+    This holds for ``5 and b = 9``, but not for ``2026-01-01 10:00``.
+    """
     with suppress(ValueError, RecursionError):
         _, end = json.JSONDecoder().raw_decode(text)
         json_text(text[:end])  # rejects NaN
@@ -143,7 +149,7 @@ def parse_txn(text: str) -> Fields:
 
 
 def _read(line: _Line, txn: Fields, branch: str) -> str:
-    """Add one statement to the transaction, and return the branch for the next one."""
+    """Parse one line into ``txn``, and return the branch ("then" or "else") for the next line."""
     match line.word("a word"):
         case "if" | "and" if not txn["then"] and branch == "then":
             txn["compare"].append(_compare(line))
@@ -177,7 +183,10 @@ def _compare(line: _Line) -> Fields:
 
 
 def _is_condition(rest: str) -> bool:
-    """Return whether an operator comes next: `if version = 3` compares the key "version"."""
+    """Return whether ``rest`` is "exists" or "missing", or starts with a comparison operator.
+
+    If so, the preceding word is a key: `if version = 3` compares the key "version".
+    """
     return rest in ("exists", "missing") or rest.split(maxsplit=1)[:1] in (
         [op] for op in _OPERATORS
     )

@@ -116,7 +116,7 @@ def _name_of_file(word: str) -> str:
 
 
 def _from_bytes(raw: bytes, arguments: Namespace) -> Value:
-    """Build a value from bytes. It stays binary unless --string, --json or its type is given."""
+    """Convert the bytes of a file or stdin to a value to store: binary unless options say JSON."""
     is_json = arguments.json or arguments.content_type == JSON_TYPE
     if not arguments.string and not is_json:
         return Value(raw, arguments.content_type or BYTES_TYPE)

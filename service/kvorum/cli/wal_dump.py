@@ -343,7 +343,7 @@ def dump(
 
 
 def _found_in(fs: FileSystem, path: Path, first: int, last: int | None) -> Iterator[Line]:
-    """Yield the identity, snapshots and log records in order, followed by the verdict."""
+    """Yield a data directory's dump: identity, snapshots, WAL, and whether a node can start."""
     identity, problem = _identity(fs, path)
     yield directory_line(path, identity, problem)
     snapshots = list(read_snapshots(fs, path / SNAPSHOTS))

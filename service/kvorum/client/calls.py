@@ -213,7 +213,10 @@ def _conditions(if_revision: int | None, if_absent: bool) -> Query:
 
 
 def _read_written(key: str, *, previous: bool = False) -> Callable[[Response], Written]:
-    """Return the parser for a single-key write. ``previous`` is whether that was requested."""
+    """Return a function that parses the response to a single-key write into ``Written``.
+
+    ``previous`` is whether the request asked for the key's previous value.
+    """
 
     def read(response: Response) -> Written:
         parsed = decoded(response, _Written)
@@ -538,7 +541,7 @@ def claim_path(kind: Kind, name: str) -> str:
 def acquire(
     kind: Kind, name: str, lease: str, *, value: Json = None, wait_s: float, queue: bool
 ) -> Call[Claim]:
-    """Build a request that joins the queue and waits up to ``wait_s`` (at most 60) to be first.
+    """Build a request to acquire a lock or leadership, waiting up to ``wait_s`` (at most 60).
 
     Repeating it with the same lease keeps the position. If ``queue`` is false, the call acquires
     immediately or raises ``Taken``.
@@ -602,7 +605,10 @@ def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
 
 
 def release(kind: Kind, name: str, lease: str) -> Call[bool]:
-    """Build a release, which also leaves the queue. Its result is whether there was an entry."""
+    """Build a request that removes ``lease`` as holder or waiter of a lock or election.
+
+    Its result is whether the lease was either.
+    """
 
     def read(response: Response) -> bool:
         return decoded(response, _Released).released
@@ -835,7 +841,7 @@ def revoke_permission(name: str, keys: Mapping[str, str]) -> Call[Role]:
 def named_keys(
     key: str | None, prefix: str | None, start: str | None, end: str | None
 ) -> Mapping[str, str]:
-    """Return the key selector of a permission. All keys must be selected explicitly."""
+    """Return the request fields that select a permission's keys. Reject an empty selection."""
     if key is prefix is start is end is None:
         raise InvalidRequest('specify key, prefix, or start and end; prefix="" selects all keys')
     return selector(key=key, prefix=prefix, start=start, end=end)

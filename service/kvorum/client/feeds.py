@@ -138,9 +138,9 @@ class WatchFeed:
         return None  # Unknown events, from newer nodes, are ignored.
 
     def opened(self, head: Response) -> None:
-        """Record the start revision, so that a reconnect before the first event misses nothing.
+        """Record a new watch's start revision, so that an early reconnect misses no events.
 
-        Older nodes do not send this header.
+        It comes from the ``kvorum-revision`` header, which older nodes do not send.
         """
         revision = head.headers.get("kvorum-revision", "")
         if self.progress is None and revision.isdecimal():
@@ -188,7 +188,7 @@ class LeaderFeed:
         return _stream("election_observe", self._path)
 
     def opened(self, head: Response) -> None:
-        """Do nothing: the first event always reports the current leader."""
+        """Ignore a new stream's headers, because its first event reports the current leader."""
 
     def accept(self, event: str, data: str) -> Observation | None:
         if event == "cancelled":

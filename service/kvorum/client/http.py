@@ -131,7 +131,7 @@ class FileContext(ssl.SSLContext):
 
     @property
     def latest(self) -> ssl.SSLContext:
-        """The context for the current contents of the files."""
+        """The TLS context, reloaded first if the certificate files have changed."""
         if (present := self._versions()) != self._loaded[0]:
             try:
                 self._loaded = present, self._reload()
@@ -339,7 +339,7 @@ def parse_origin(endpoint: str) -> Origin:
 
 
 def order_addresses(found: Sequence[AddrInfo], last: int | None) -> list[AddrInfo]:
-    """Order a host's addresses: the family ``last`` first, then as the system prefers.
+    """Sort a host's IP addresses for dialing: address family ``last`` first, then system order.
 
     Addresses of one family are shuffled, so that a node that accepts connections but cannot serve
     does not hide the others.
@@ -389,7 +389,7 @@ class ResponseReader:
         """Whether another request can be sent on the connection."""
 
     def take(self, data: bytes) -> None:
-        """Parse received bytes.
+        """Feed bytes received from the socket to the HTTP response parser.
 
         Raises ``ConnectionError`` for invalid HTTP, and ``UnexpectedAnswer`` if the response is too
         large.
@@ -458,7 +458,7 @@ class ResponseReader:
 
 
 def is_readable(fd: int) -> bool:
-    """Return whether a socket is readable. If it is idle, that means it was closed."""
+    """Return whether a socket is readable. For an idle connection, that means it was closed."""
     if not hasattr(select, "poll"):  # on Windows
         return bool(select.select([fd], [], [], 0)[0])
     waiting = select.poll()
@@ -523,7 +523,7 @@ def _default_headers(credentials: Query) -> Query:
 
 
 def is_fork_unsafe(transport: "httpx.BaseTransport | httpx.AsyncBaseTransport | None") -> bool:
-    """Return whether the transport may hold connections, which processes must not share."""
+    """Return whether an httpx transport may hold connections, so a forked child cannot use it."""
     if transport is None:
         return False
     import httpx  # noqa: PLC0415  # slow, but already imported by the owner of the transport

@@ -149,7 +149,9 @@ class ClaimPlan:
         self._unsettled: list[str] = []  # IDs of acquire requests that may still be applied.
 
     def acquire(self, value: Json, wait_s: float | None) -> Flow[Claim]:
-        """Poll until the claim is held. ``wait_s`` None waits indefinitely, and 0 does not queue.
+        """Yield the calls that acquire the lock or leadership, and return the held queue entry.
+
+        If ``wait_s`` is None, this waits indefinitely. If it is 0, it does not join the queue.
 
         Raises ``Taken`` after ``wait_s``; the caller must then run :meth:`withdrawal`. If the
         plan's own lease expires during an outage, it is replaced and the queue position is lost.
@@ -175,7 +177,10 @@ class ClaimPlan:
                     raise self._taken(claim)
 
     def withdrawal(self) -> Flow[None]:
-        """Remove whatever the acquisition created. A rejection means that nothing is left."""
+        """Yield the calls that undo an acquisition by removing its queue entry or its own lease.
+
+        If the cluster rejects one, nothing is left to remove.
+        """
         over_s = min(self._left_s(), _WITHDRAW_S) + self._clock()
         for call in self.undo_calls():
             yield CallStep(call, max(over_s - self._clock(), _SPARE_S))
@@ -190,7 +195,7 @@ class ClaimPlan:
         yield self.release
 
     def left_no_trace(self, error: BaseException) -> bool:
-        """Return whether the acquisition failed with ``error`` before it created anything."""
+        """Return whether acquiring the lock failed before any lease or queue entry was created."""
         return self.owns_lease and self.keeper is None and isinstance(error, Unavailable)
 
     def _wait_out(self, error: ClientError, give_up_s: float) -> Flow[None]:
@@ -206,7 +211,7 @@ class ClaimPlan:
             yield Pause(min(self.ttl_s / 20, left_s))
 
     def _left_s(self) -> float:
-        """Return the time left for the whole acquisition, including overtime."""
+        """Return the seconds left to acquire the lock, including a grace period."""
         return self._over_s - self._clock()
 
     def _ready_lease(self) -> Flow[None]:
@@ -260,7 +265,7 @@ class ClaimPlan:
         return claim
 
     def _is_late(self) -> bool:
-        """Return whether the plan's own lease, and so its queue entry, may have expired."""
+        """Return whether the lease granted for this acquisition may have expired."""
         return self.keeper is not None and self.keeper.has_ended(self._clock())
 
     def _taken(self, claim: Claim) -> ClientError:
@@ -338,7 +343,7 @@ class LeaseValidity:
 
     @property
     def poll_s(self) -> float:
-        """The time after which a waiter should check for loss again."""
+        """The seconds to sleep before checking again whether the lease is lost."""
         return _CLOCK_POLL_S if self.is_released else min(self._remaining_s(), _CLOCK_POLL_S)
 
 
@@ -398,7 +403,7 @@ class Holding:
 
     @property
     def lease_id(self) -> str:
-        """The ID of the lease that holds it. Raises ``RuntimeError`` if not held.
+        """The ID of the lease behind the lock or leadership. Raises ``RuntimeError`` if not held.
 
         Attach keys to this lease to have them deleted when it expires or is revoked.
         """
@@ -407,17 +412,20 @@ class Holding:
 
     @property
     def is_held(self) -> bool:
-        """Whether it was acquired and its lease is still valid. False in a forked child."""
+        """Whether the lock or leadership is held with a valid lease. False in a forked child."""
         return self._claim is not None and not self.lost.is_set()
 
     @property
     def has_lost_lease(self) -> bool:
-        """Whether the lease was lost. False in a fork, which may reuse the parent's lease."""
+        """Whether the holder's lease has or may have expired.
+
+        False in a forked child, which may reuse the parent's lease.
+        """
         return self.lost.is_set() and not self.lost.validity.is_inherited
 
     @property
     def is_over(self) -> bool:
-        """Whether the lease was lost or revoked while it was held, before any release."""
+        """Whether the lease expired or was revoked while the lock was still held."""
         is_revoked = self.lost.validity.is_released
         return self._claim is not None and (is_revoked or self.has_lost_lease)
 
@@ -426,7 +434,10 @@ class Holding:
         return self._kind, self.name, lease_id
 
     def waits(self, glances: int) -> None:
-        """Log a warning once a wait for another holder with the same lease has lasted too long."""
+        """Warn that this client is waiting for a lock that it already holds with the same lease.
+
+        ``glances`` is the number of polls so far. The warning is logged once, after a fixed number.
+        """
         if glances == _POLLS_BEFORE_WARNING:
             _log.warning(
                 "waiting for the %s %r, which this client holds under the same lease: "
@@ -441,7 +452,7 @@ class Holding:
         return self._claim
 
     def _plan(self) -> ClaimPlan:
-        """Return a new acquisition plan. Raise ``RuntimeError`` if it is already held."""
+        """Return a new ``ClaimPlan`` to acquire the lock. Raise ``RuntimeError`` if it is held."""
         if self._claim is not None and not self.lost.validity.is_inherited:
             raise RuntimeError(f"the {self._kind.noun} {self.name!r} is held: release it first")
         return ClaimPlan(
@@ -460,7 +471,10 @@ class Places:
         self._lock = RLock()  # Reentrant, because a signal handler may release a lock.
 
     def take(self, place: Hashable, holder: Holding) -> bool:
-        """Try to take the entry. Return True on success, or if the holder's lease is lost."""
+        """Make ``holder`` the local owner of a lock queue entry, unless another holder owns it.
+
+        Return True if ``holder`` can stop waiting: it owns the entry, or its lease is lost.
+        """
         with self._lock:
             owner = self._holders.setdefault(place, holder)
             if owner.is_over:  # Its lease is gone, and a new one reuses the ID.
@@ -468,12 +482,12 @@ class Places:
         return owner is holder or holder.has_lost_lease
 
     def is_displaced(self, place: Hashable, holder: Holding) -> bool:
-        """Return whether another holder owns the entry, so that ``holder`` must not release it."""
+        """Return whether another holder in this client owns the lock queue entry ``place``."""
         with self._lock:
             return self._holders.get(place, holder) is not holder
 
     def leave(self, place: Hashable, holder: Holding, heir: Holding | None = None) -> None:
-        """Give up the entry, and hand it to ``heir`` if there is one."""
+        """End ``holder``'s ownership of a lock queue entry, passing it to ``heir`` if given."""
         with self._lock:
             if self._holders.get(place, holder) is holder:
                 self._holders.pop(place, None)

@@ -139,7 +139,7 @@ def to_text(given: object, what: str) -> str:
 
 
 def without_bytes(given: T, what: str) -> T | str:
-    """Decode bytes, which the JSON encoder would turn into Base64. Return other values as is."""
+    """Convert bytes to str, so that JSON does not encode them as Base64. Keep other values."""
     return to_text(given, what) if isinstance(given, bytes | bytearray) else given
 
 

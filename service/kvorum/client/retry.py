@@ -158,7 +158,7 @@ class Router:
         return [*(endpoint for endpoint in rotation if endpoint not in self._ruled_out), *rotation]
 
     def served(self, endpoint: str) -> None:
-        """Record a final response: reset the endpoint's backoff and keep using it."""
+        """Record that ``endpoint`` served a call: reset its backoff and keep using it."""
         health = self._health[endpoint]
         health.failures, health.backoff_until_s = 0, 0.0
         self.current = endpoint
@@ -439,7 +439,10 @@ class _RetryState(Generic[T]):
         )
 
     def _advice(self) -> str:
-        """Return the hint to retry with the request ID, unless the method does not accept one."""
+        """Return an error message suffix that says to retry with the same request ID.
+
+        Return "" if the public method does not accept a request ID.
+        """
         if not self.call.takes_request_id:
             return ""
         return f": repeat it only with request_id={self.call.request_id!r}"
@@ -471,7 +474,7 @@ def attempts(
     *,
     timeout_s: float | None = None,
 ) -> Steps[T]:
-    """Yield the steps of a call until a response is final, and return the parsed result.
+    """Run a call's retry loop: yield ``Send`` and ``Pause`` steps, and return the parsed result.
 
     Broken connections and 504 responses are retried with the same request ID, within
     :data:`WRITE_RETRY_WINDOW_S`. After a 503 or 429, the endpoint is avoided for its Retry-After.
@@ -572,7 +575,7 @@ def _record_failure(state: _RetryState[Any], endpoint: str, failure: NoResponse)
 
 
 def _unconfirmed(what: str, problem: Problem | None = None) -> OutcomeUnknown:
-    """Return the error for a write that has no request ID and therefore cannot be retried."""
+    """Return the ``OutcomeUnknown`` error for a write that has no request ID to retry with."""
     detail = f"{what.removesuffix('.')}. The change may or may not have been made"
     return OutcomeUnknown(detail, problem=problem)
 

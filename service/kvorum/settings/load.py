@@ -210,7 +210,7 @@ def load_settings(
 
 
 def _missing(values: Mapping[str, str]) -> Iterator[Problem]:
-    """Yield the cluster variables that are required because related ones are set."""
+    """Yield a problem for each cluster variable that is unset although a related one is set."""
     if values.get("OTHER_NODES", "").strip():
         for name in ("SELF_ADDRESS", "SELF_ID"):
             if name not in values:
@@ -225,14 +225,14 @@ def _missing(values: Mapping[str, str]) -> Iterator[Problem]:
 def _named(
     values: dict[str, str], env_file: Path | None, name_in: Callable[[Path], str]
 ) -> dict[str, str]:
-    """Add SELF_ID and DATA_DIR for a node without a configured name."""
+    """Return ``values`` with DATA_DIR defaulted, and SELF_ID derived from it by ``name_in``."""
     data_dir = values.get("DATA_DIR", DATA_DIR)
     directory = Path(data_dir) if env_file is None else env_file.parent / data_dir
     return {"DATA_DIR": data_dir, **values, "SELF_ID": name_in(directory)}
 
 
 def _faults_in(values: Mapping[str, str]) -> dict[str, str]:
-    """Return the problem of each invalid variable, ignoring SELF_ID."""
+    """Map each invalid environment variable, except SELF_ID, to its error message."""
     return {found.variable: found.what for found in problems_in({**values, "SELF_ID": "any"})}
 
 
@@ -249,7 +249,10 @@ def _validate(values: dict[str, str], problems: list[Problem]) -> Settings:
 
 
 def _without_invalid(values: dict[str, str], wrong: set[str]) -> dict[str, str]:
-    """Replace invalid values by defaults or examples, so that the others can still be checked."""
+    """Return ``values`` with the ``wrong`` variables removed or, if required, set to examples.
+
+    This allows the remaining variables to be validated.
+    """
     kept = {name: value for name, value in values.items() if name not in wrong}
     required = (name for name in wrong if FIELDS[name].is_required())
     return kept | {name: str((FIELDS[name].examples or [""])[0]) for name in required}
@@ -335,7 +338,7 @@ def _client_certificates(settings: Settings) -> Conflicts:
 
 
 def _tls(settings: Settings) -> Conflicts:
-    """Yield the TLS files that are missing although a related setting is present."""
+    """Yield a problem for each TLS file variable that is unset although a related one is set."""
     for prefix, needed in (("TLS", ("CERT", "KEY")), ("PEER_TLS", ("CERT", "KEY", "CA"))):
         mode = getattr(settings, f"{prefix}_MODE".lower())
         names = [name for name in _FILES if name.startswith(prefix.lower())]

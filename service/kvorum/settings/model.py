@@ -60,7 +60,7 @@ def _path_or_none(value: object) -> object:
 
 
 def _lower_case(value: object) -> object:
-    """Lower-case an enumerated value, which may be set machine-wide in another spelling."""
+    """Convert a setting's value to lower case if it is a string, so that any case is accepted."""
     return value.lower() if isinstance(value, str) else value
 
 
@@ -479,7 +479,7 @@ class Settings(BaseSettings):
     @field_validator("other_nodes")
     @classmethod
     def _without_self(cls, value: tuple[str, ...], info: ValidationInfo) -> tuple[str, ...]:
-        """Remove this node's own address, so that all nodes can share one list (StatefulSet)."""
+        """Remove this node's own address from OTHER_NODES, so that all nodes can share one list."""
         twice = sorted({address for address in value if value.count(address) > 1})
         if twice:
             raise ValueError(f"{', '.join(twice)} is listed more than once")
@@ -494,7 +494,7 @@ class Settings(BaseSettings):
         dotenv_settings: PydanticBaseSettingsSource,
         file_secret_settings: PydanticBaseSettingsSource,
     ) -> tuple[PydanticBaseSettingsSource, ...]:
-        """Use only explicit values. The caller reads the process environment."""
+        """Make pydantic read settings only from constructor arguments, not from the environment."""
         return (init_settings,)
 
     @property

@@ -26,7 +26,7 @@ FaultsIn = Callable[[Mapping[str, str]], Mapping[str, str]]
 def take_tracing(
     values: MutableMapping[str, str], environ: Mapping[str, str], faults_in: FaultsIn
 ) -> list[str]:
-    """Apply the OpenTelemetry variables to ``values`` in place, and return warnings."""
+    """Apply the OTEL_* variables in ``environ`` to the settings ``values``, and return warnings."""
     given = {
         name: value.strip()
         for name, value in environ.items()

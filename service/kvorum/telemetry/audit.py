@@ -155,7 +155,10 @@ class AuditLog:
         now_s: Callable[[], float] = time.time,
         waiting_bytes_max: int = WAITING_BYTES_MAX,
     ) -> None:
-        """Open ``target``, a path or "-" for standard output. Raise ``OSError`` on failure."""
+        """Open the audit log at ``target`` (a path, or "-" for stdout) and start its writer thread.
+
+        Raises ``OSError`` if the file cannot be opened.
+        """
         self._path = None if target == "-" else Path(target)
         self._fd = sys.stdout.fileno() if self._path is None else _open(self._path)
         self._is_cut = self._path is not None and _ends_within_line(self._path)

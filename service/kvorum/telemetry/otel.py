@@ -296,7 +296,7 @@ class Tracing:
         *,
         random: Random | None = None,
     ) -> None:
-        """Start tracing. The default ``exporter`` sends OTLP over gRPC to ``options.endpoint``."""
+        """Set up an OpenTelemetry tracer. By default it exports to ``options.endpoint`` by OTLP."""
         self._sampler = sampler_of(options)
         self._bound = _bound_of(options)
         self._ids = _Ids(random or Random())  # noqa: S311 - ids, not secrets
@@ -404,7 +404,7 @@ def sampler_of(options: TracingOptions) -> Sampler:
 
 
 def _bound_of(options: TracingOptions) -> int:
-    """Return the bound below which the low bits of a new trace ID mean that it is sampled."""
+    """Return the sampling threshold: a new trace is sampled if its ID's low bits are below it."""
     if options.sampler.endswith("always_on"):
         return _LOW_BITS + 1
     if options.sampler.endswith("always_off"):

@@ -143,11 +143,11 @@ class FrameTraces(Protocol):
     """The propagation of trace contexts alongside Raft messages."""
 
     def outgoing(self, peer: NodeId, messages: Sequence[Message]) -> Sequence[TraceNote]:
-        """Return the notes to send to ``peer`` together with ``messages``."""
+        """Return the trace contexts to send to ``peer`` along with these Raft messages."""
         ...
 
     def incoming(self, peer: NodeId, notes: Sequence[TraceNote]) -> None:
-        """Receive the notes of a frame, immediately before its messages are delivered."""
+        """Accept the trace contexts that ``peer`` sent, just before its messages are delivered."""
         ...
 
 

@@ -107,7 +107,10 @@ class Durable:
             require(holds, "what was acknowledged survives a crash", node, index, term)
 
     def _replaced_in(self, found: "Durable") -> bool:
-        """Return whether a write in flight at the crash may have overwritten our entries."""
+        """Return whether the recovered state ``found`` has a newer term than this durable state.
+
+        If so, a write in flight at the crash may legitimately have overwritten entries.
+        """
         return found.hard_state.term > self.hard_state.term or (
             bool(found.terms) and found.terms[-1] > (self.terms[-1] if self.terms else 0)
         )
@@ -153,7 +156,7 @@ class Invariants:
     """An observer that checks the Raft invariants across all nodes of a simulation."""
 
     def __init__(self, now_s: Callable[[], float] = lambda: 0.0) -> None:
-        """Use the clock ``now_s`` to record in ``born_s`` when each entry is first seen."""
+        """Create a Raft invariant checker. The clock ``now_s`` timestamps each new log entry."""
         self.decided: dict[Index, Decision] = {}
         self.born_s: dict[tuple[Index, Term], float] = {}
         self.leaders: dict[Term, NodeId] = {}
@@ -168,12 +171,15 @@ class Invariants:
         self._now_s = now_s
 
     def started(self, node: Watched) -> None:
-        """Reset what is known about a restarted node, which may have lost its volatile state."""
+        """Start checking a new or restarted node, forgetting its earlier volatile state."""
         self._seen[node.id] = _Seen()
         self._disks[node.id] = node.durable
 
     def disk_lost(self, node: NodeId) -> None:
-        """Record a lost disk. It still counts for quorums, because its acks may be in flight."""
+        """Record that a node lost its disk.
+
+        Its entries still count towards quorums, because its acknowledgements may be in flight.
+        """
         disk = self._disks.pop(node, None)
         if disk is not None:
             self._lost_disks.append((node, disk))
@@ -181,7 +187,7 @@ class Invariants:
     # --- Checks after each step ---
 
     def look(self, node: Watched) -> None:
-        """Check a node after one of its callbacks. Raises :class:`InvariantBroken`."""
+        """Check the Raft invariants on a node's current state. Raises :class:`InvariantBroken`."""
         if self._failure is not None:
             raise self._failure
         state, machine = node.core.state, node.machine
@@ -300,7 +306,10 @@ class Invariants:
     # --- Checks of outgoing messages ---
 
     def heard(self, messages: Sequence[Message]) -> None:
-        """Check outgoing messages. The next :meth:`look` raises any violation."""
+        """Check that outgoing Raft messages rely only on durable state.
+
+        A violation is raised by the next :meth:`look`.
+        """
         for message in messages:
             try:
                 self._durable_before_sent(message)

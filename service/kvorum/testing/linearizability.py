@@ -186,7 +186,11 @@ class _Configurations:
         self.count = 0
 
     def add(self, place: _Place, spent: int) -> bool:
-        """Add a configuration. Return False if an existing one dominates it."""
+        """Add a search state, unless it was already reached with a subset of ``spent``.
+
+        ``spent`` is the bit set of operations with unknown outcomes that were assumed to have taken
+        effect. Return whether the state was added.
+        """
         others = self.spent.setdefault(place, [])
         if any(other & spent == other for other in others):
             return False
@@ -241,7 +245,10 @@ class _Search:
             self._open[operation.kind, args].append((bit, replace(operation, args=args)))
 
     def _explain(self, bit: int) -> _Configurations:
-        """Return all configurations that linearize this operation, with its bit cleared."""
+        """Return all search states in which the operation identified by ``bit`` has taken effect.
+
+        The bit is cleared in them, so that it can be reused.
+        """
         explained, seen = _Configurations(), _Configurations()
         todo = [(self._with_reads(place), spent) for place, spent in self._configurations]
         while todo:
@@ -258,7 +265,10 @@ class _Search:
         return explained
 
     def _with_reads(self, place: _Place) -> _Place:
-        """Linearize every in-flight read-only operation that fits. Deferring gains nothing."""
+        """Return the search state with all pending reads that match its value marked as done.
+
+        Reads change nothing, so linearizing them later would allow no additional orders.
+        """
         state, placed = place
         for bit, operation in self._reading.items():
             if not placed & bit and _after(self._model, state, operation) is not None:
@@ -299,7 +309,7 @@ def _values_read(operations: Iterable[Operation]) -> frozenset[bytes]:
 
 
 def _after(model: Model, state: Hashable, operation: Operation) -> tuple[Hashable] | None:
-    """Return the next state in a tuple, because None is a valid state, or None if impossible."""
+    """Apply an operation to the model. Return ``(new_state,)``, or None if its result is wrong."""
     try:
         return (model(state, operation),)
     except Impossible:
@@ -307,7 +317,9 @@ def _after(model: Model, state: Hashable, operation: Operation) -> tuple[Hashabl
 
 
 def _events(operations: Sequence[Operation]) -> Iterator[tuple[Operation, int, bool]]:
-    """Yield ``(operation, bit, is_call)`` in time order, with calls first on ties.
+    """Yield each operation's call and response in time order, as ``(operation, bit, is_call)``.
+
+    Calls come first on ties. ``bit`` identifies the operation in bit sets.
 
     The bits of completed operations are reused to keep the bit sets small.
     """

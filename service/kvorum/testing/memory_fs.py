@@ -33,11 +33,11 @@ Keep = Callable[[], bool]
 
 
 def no_fault(_operation: str, _path: Path) -> None:
-    """Let every operation succeed."""
+    """Do nothing. This is the default fault hook, which lets every file operation succeed."""
 
 
 def nothing() -> bool:
-    """Return False, so that no unsynced change reaches the disk."""
+    """Return False. As the ``keep`` callback of a simulated crash, this loses all unsynced data."""
     return False
 
 
@@ -207,7 +207,10 @@ class _NameChange(Struct, frozen=True):
 def _names_after_crash(
     durable: dict[Path, _Content], changes: Sequence[_NameChange], keep: Keep
 ) -> dict[Path, _Content]:
-    """Return the names that survive a crash. Only changes to the same name persist in order."""
+    """Return the files that exist after a crash, given the unsynced creates, renames and deletes.
+
+    ``keep`` decides whether each survives. If one is lost, so are later changes to the same name.
+    """
     names = dict(durable)
     lost: set[Path | None] = set()
     for change in changes:

@@ -44,7 +44,10 @@ class _Kept(Struct, frozen=True):
 
 class Oracle:
     def __init__(self, log: Iterable[Entry]) -> None:
-        """Replay the whole committed ``log`` from index 1. Raises :class:`WrongAnswer`."""
+        """Build the expected state by replaying the committed ``log`` on a reference model.
+
+        The log must start at index 1. Raises :class:`WrongAnswer`.
+        """
         self.store = PlainStore()
         self.users = PlainUsers()
         self.made_by: list[int] = [0]

@@ -104,7 +104,7 @@ class PlainStore:
     # --- Batches ---
 
     def begin(self, stamp: Stamp) -> None:
-        """Start a batch with the time and limits in ``stamp``."""
+        """Start applying a batch of commands, with the log time and quota limits in ``stamp``."""
         self._stamp = stamp
         self._begun_at = self.revision
         self.now_ms = max(self.now_ms, stamp.time_ms)

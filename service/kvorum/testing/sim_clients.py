@@ -233,7 +233,10 @@ class Client(Actor):
         self._trace_call(machine, "get", key, found, result.revision)
 
     def _some_leader(self) -> Machine | None:
-        """Usually pick a node that claims to lead, to catch stale reads from a deposed leader."""
+        """Return a random machine whose node claims to lead, if any, or at random None.
+
+        Reading from such nodes catches stale reads from a deposed leader.
+        """
         leaders = [m for m in self._machines if m.node is not None and m.node.is_leader]
         return self._random.choice(leaders) if leaders and self._random.random() < 0.7 else None
 

@@ -104,7 +104,7 @@ class SimulatedCluster:
         self._failure: BaseException | None = None
 
     def _note(self, messages: Sequence[Message]) -> None:
-        """Check outgoing messages, and occasionally verify the sender's disk contents."""
+        """Check Raft invariants on sent messages, and occasionally on the sender's disk."""
         self.invariants.heard(messages)
         if self.random.random() >= EXAMINED:
             return
@@ -182,7 +182,7 @@ class SimulatedCluster:
         machine: SimulatedMachine,
         process: NodeProcess,
     ) -> None:
-        """Schedule ``do`` outside the process, after its current callback has returned."""
+        """Schedule ``do(machine, process)`` to run next, outside of the simulated process."""
         asyncio.get_running_loop().call_soon(do, machine, process, context=self._context)
 
     def _lose_power(self, machine: SimulatedMachine, process: NodeProcess) -> None:

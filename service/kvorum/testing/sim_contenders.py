@@ -42,7 +42,10 @@ class Contender(Actor):
         random: Random,
         trace: Trace,
     ) -> None:
-        """Compete for the lock named ``wants``, or for the election if ``leads`` is set."""
+        """Create a simulated client that competes for the lock named ``wants``.
+
+        If ``leads`` is set, it campaigns in the election of that name instead.
+        """
         super().__init__(name, machines, line, random)
         self.operations: list[Operation] = []
         """Used only to check the real-time order of revisions."""
@@ -71,7 +74,7 @@ class Contender(Actor):
                 renewing.result()
 
     async def _live(self, lease: str) -> None:
-        """Compete for a few rounds with one lease, then revoke or abandon it."""
+        """Acquire and release the lock a few times with one lease, then revoke or abandon it."""
         for _ in range(self._random.randint(1, _ROUNDS_MAX)):
             if self.stopping or not await self._round(lease):
                 return

@@ -30,7 +30,10 @@ class Crowd:
         random: Random,
         trace: Trace,
     ) -> None:
-        """Give each of the first ``homes`` machines a dedicated watcher."""
+        """Create a factory for the simulated clients that send requests to ``machines``.
+
+        Each of the first ``homes`` machines gets a dedicated watcher.
+        """
         self.told = Told()
         self.visits = Visits(USER)
         self._machines = machines
@@ -69,7 +72,7 @@ class Crowd:
         ]
 
     def contenders(self) -> list[Contender]:
-        """Create the contenders. Every third one joins an election; the others use a lock."""
+        """Create the simulated clients that compete for a lock or, every third one, an election."""
         return [
             Contender(
                 f"e{number}",
@@ -85,7 +88,7 @@ class Crowd:
         ]
 
     def users(self) -> list[Warden | Guest]:
-        """Create the user's clients and their administrator, which record into ``visits``."""
+        """Create simulated clients that share a user, and an admin who revokes its access."""
         if not self._options.guests:
             return []
         warden = Warden(

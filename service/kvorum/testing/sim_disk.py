@@ -154,7 +154,7 @@ class SimulatedDisk:
 
 
 def _used(content: bytes) -> int:
-    """Return the length up to the last nonzero byte, plus a small margin."""
+    """Return the length of a file's content without its trailing zeros, plus up to 64 bytes."""
     return min(len(content), len(content.rstrip(b"\0")) + 64)
 
 

@@ -67,7 +67,10 @@ class Newcomer(Actor):
             await asyncio.sleep(self._random.random() * 0.3)
 
     async def _look(self, key: bytes) -> None:
-        """Record a revision at which the lock key of a rejected request must be absent."""
+        """Read the current revision, and record that ``key`` must not exist at that revision.
+
+        ``key`` is the lock key of a request that was rejected.
+        """
 
         def ask(service: KvService) -> "Future[ReadResult]":
             return service.get("", key)

@@ -63,7 +63,10 @@ class NodeProcess:
     """One run of a node's process, from start to exit."""
 
     def __init__(self, gate: Gate, disk_failures: int) -> None:
-        """Remember in ``disk_failures`` how many disk errors occurred before this start."""
+        """Create the record of a simulated node process, whose callbacks run through ``gate``.
+
+        ``disk_failures`` is the number of errors that the machine's disk had before this start.
+        """
         self.gate = gate
         self.disk_failures = disk_failures
         self.task: Task[None] | None = None
@@ -113,7 +116,10 @@ class SimulatedMachine:
         trace: Trace,
         restart: "Callable[[SimulatedMachine], None]",
     ) -> None:
-        """Create a machine. ``restart`` is called to start its node under a new member ID."""
+        """Create a powered-off simulated machine with its own disk and clock.
+
+        ``restart`` is called to start its node under a new member ID.
+        """
         loop = asyncio.get_running_loop()
         assert isinstance(loop, VirtualTimeLoop), "a simulation requires a VirtualTimeLoop"
         self.name = tenant.name
@@ -177,7 +183,7 @@ class SimulatedMachine:
         )
 
         def assigned(assignment: Assignment) -> None:
-            """Restart under the assigned ID after the delay of a graceful shutdown."""
+            """Schedule a restart of the node under the member ID that the cluster assigned."""
             self._loop.call_later(
                 self._random.uniform(0, _STOPPING_S_MAX),
                 self._restart_with_new_id,
@@ -255,7 +261,7 @@ class SimulatedMachine:
         self.tenant = replace(self.tenant, uid=uid, assigned=None)
 
     def _forget(self) -> None:
-        """Stop requiring the previous member's durable state to be on this disk."""
+        """Notify the invariant checks that this machine's disk has lost its Raft state."""
         self._invariants.disk_lost(self.member)
         self._durable = None
         self.is_damaged = False

@@ -108,7 +108,7 @@ class Operator:
         return 2 * len(left) > len(membership.voters) and self._is_known(machine.member, left)
 
     def _may_found_anew(self, machine: SimulatedMachine) -> bool:
-        """Return whether wiping this disk could leave a majority of the founders without a log.
+        """Return whether wiping this disk could leave most of the initial members without a log.
 
         If partitioned from the rest, they would bootstrap a second cluster, and their clients could
         not detect it.
@@ -118,7 +118,10 @@ class Operator:
         return 2 * (len(founders) - len(kept)) > len(founders)
 
     def _is_known(self, member: NodeId, others: Sequence[NodeId]) -> bool:
-        """Return whether one of ``others`` has the member's UID, so can detect a replaced disk."""
+        """Return whether a running node in ``others`` has recorded the disk UID of ``member``.
+
+        Such a node can detect that the member's disk was replaced.
+        """
         running = self._cluster.running
         return any(node.id in others and member in node.machine.members for node in running)
 
@@ -129,7 +132,7 @@ def _has_sound_log(machine: SimulatedMachine) -> bool:
 
 
 def _begin(ask: Callable[[], object]) -> None:
-    """Start a request as a task of the node. Its result shows in the membership."""
+    """Run the membership request ``ask`` as a background task, ignoring expected errors."""
     coroutine = ask()
     assert asyncio.iscoroutine(coroutine), "changes are coroutines"
     task = asyncio.ensure_future(coroutine)

@@ -98,7 +98,7 @@ class Slowness:
 
 
 def slow_faults(faults: Faults) -> Mapping[str, Action]:
-    """Return the kinds of slowness as faults that end after a while."""
+    """Return functions, by name, that each inject one kind of slowdown for a limited time."""
 
     def fault(start: Callable[[], Action]) -> Action:
         return lambda: faults.later(start())

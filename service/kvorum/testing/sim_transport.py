@@ -74,7 +74,7 @@ class SimulatedTransport:
         clock: Clock,
         assigned: Callable[[Assignment], None],
     ) -> None:
-        """Create a transport, which is inactive until :meth:`attach` is called.
+        """Create a node's simulated peer transport, inactive until :meth:`attach` is called.
 
         ``assigned`` is called when the node must restart under a new member ID.
         """

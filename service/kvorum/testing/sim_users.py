@@ -129,7 +129,7 @@ class Warden(_Caller):
         return index
 
     async def _apply_change(self, change: Change) -> int:
-        """Retry a change until it is applied. Return a nonzero log index, or 0 if stopped."""
+        """Retry a user or role change until it is applied. Return 0 only if stopped first."""
         request_id = self._new_id()
         while not self.stopping:
             try:

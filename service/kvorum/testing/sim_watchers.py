@@ -38,7 +38,10 @@ class Watcher:
         random: Random,
         trace: Trace,
     ) -> None:
-        """Create a watcher that prefers the ``home`` machine. Sessions average ``session_s``."""
+        """Create a simulated client that watches ``wanted``, preferably on the ``home`` machine.
+
+        It reconnects after ``session_s`` seconds on average.
+        """
         self.name = name
         self.wanted = wanted
         self.seen: list[Seen] = []
@@ -72,7 +75,7 @@ class Watcher:
         return self._random.choice(self._machines)
 
     async def _watch_at(self, process: Process) -> None:
-        """Run one session until the process exits, the watch ends or a random time passes."""
+        """Watch on one node until it exits, the watch ends or a random time has passed."""
         self._session += 1
         ended = self._loop.create_future()
 
@@ -86,7 +89,7 @@ class Watcher:
         self._session += 1
 
     def _serve(self, service: KvService, session: int, end: Callable[[], None]) -> None:
-        """Start the watch inside the node's process."""
+        """Start a task on the node that streams watch events, and call ``end`` after it."""
         task = self._loop.create_task(self._pump(service, session))
         # Delay the end of the session until its last events have arrived.
         task.add_done_callback(
@@ -133,7 +136,7 @@ class Watcher:
         self.progress = max(self.progress, progress)
 
     def _miss(self, session: int, oldest: int) -> None:
-        """Record a gap for the compacted revisions before ``oldest``."""
+        """Record that the watcher missed the revisions before ``oldest`` due to compaction."""
         if session == self._session and oldest > self.progress + 1:
             self.gaps.append((self.progress + 1, oldest))
             self.progress = oldest - 1

@@ -108,7 +108,7 @@ class _Simulation:
         self._cluster: SimulatedCluster | None = None
 
     def on_loop_error(self, _loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
-        """Re-raise the exception of a failed callback. Ignore exceptions never retrieved."""
+        """Handle an event loop error: re-raise a callback's exception, and ignore other errors."""
         error = context.get("exception")
         if "handle" in context and isinstance(error, BaseException):
             raise error

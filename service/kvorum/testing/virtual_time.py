@@ -87,7 +87,7 @@ class Gate:
         self._loop.call_later(delay_s, callback, *args, context=self.context)
 
     def hold(self, call: _Call) -> None:
-        """Defer a callback that became due while the gate is shut."""
+        """Queue a callback that became due while the simulated process is paused."""
         self._held.append(call)
 
     def shut(self) -> None:
@@ -106,7 +106,7 @@ class Gate:
         self.is_open, self._is_destroyed = False, True
 
     def bury(self) -> None:
-        """Reopen the gate at the end of the simulation, so that its tasks can be cancelled."""
+        """Resume a killed or paused process at the end, so that its tasks can be cancelled."""
         self._is_destroyed, self.after = False, _nothing
         self.open()
 

@@ -49,6 +49,6 @@ def check_visits(oracle: Oracle, visits: Visits) -> None:
 
 
 def _ban_of(visit: Visit, bans: Sequence[Ban]) -> Ban | None:
-    """Return the ban that covers the whole request, if any."""
+    """Return the period of revoked access that spans the whole request ``visit``, if any."""
     lasting = (ban for ban in bans if ban.begin_s <= visit.start_s and visit.end_s <= ban.end_s)
     return next(lasting, None)

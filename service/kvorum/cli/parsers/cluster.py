@@ -228,7 +228,10 @@ def _add_token(commands: Commands) -> None:
 def _command(
     of: Commands, name: str, summary: str, function: str, named: str = ""
 ) -> ArgumentParser:
-    """Add a subcommand such as "user add". If ``named`` is given, it is the help of a NAME."""
+    """Add an authentication subcommand such as "user add", and return its parser.
+
+    If ``named`` is given, the command takes a NAME argument with that help text.
+    """
     example = f"  kvorum {name} {_EXAMPLES.get(name, '')}".rstrip()
     description = f"{summary[0].upper()}{summary[1:]}.\n\nexamples:\n{example}\n"
     own_name = name.rpartition(" ")[2]

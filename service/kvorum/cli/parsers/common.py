@@ -198,7 +198,7 @@ class CommandParser(ArgumentParser):
         return found, unknown
 
     def _all_known(self, found: Namespace, unknown: list[str]) -> tuple[Namespace, list[str]]:
-        """Reject unknown arguments here, so that the error shows the subcommand's usage."""
+        """Exit with the subcommand's usage on unknown arguments. Otherwise return the inputs."""
         if unknown:
             self.error(f"unrecognized arguments: {' '.join(unknown)}")
         return found, unknown
@@ -211,7 +211,7 @@ class CommandParser(ArgumentParser):
             super()._print_message(message, file)
 
     def _check_value(self, action: Action, value: Any) -> None:
-        """Check a choice, and suggest the closest match for an unknown command."""
+        """Validate an argument against its choices, suggesting a match for a mistyped command."""
         if isinstance(action, _SubParsersAction) and value not in action.choices:
             likeliest = _likeliest(str(value), action.choices)
             hint = f"did you mean {likeliest}?" if likeliest else f"see `{self.prog} --help`"
@@ -323,7 +323,7 @@ def add_group(commands: Commands, name: str, summary: str, description: str) -> 
 
 
 def add_output(parser: ArgumentParser) -> None:
-    """Add -o to a command that has no connection options. It may also precede the command."""
+    """Add the ``-o``/``--output`` format option to a command without connection options."""
     parser.add_argument(
         "-o",
         "--output",

@@ -509,7 +509,10 @@ FORMATS = ("json", "jsonl", "env")
 
 
 class Everything(str):
-    """The default of --prefix, as distinct from an empty value from an unset shell variable."""
+    """The type of the default --prefix, which selects all keys.
+
+    It distinguishes the default from an empty value, as from an unset shell variable.
+    """
 
     __slots__ = ()
 
@@ -708,7 +711,7 @@ def _named(text: str) -> str:
 
 
 def _target(text: str) -> str:
-    """Parse the export file. Reject ``config/``, which is probably meant as a key prefix."""
+    """Validate the name of the export file. Reject ``config/``, which is probably a key prefix."""
     if text.endswith("/"):
         raise ArgumentTypeError(
             f"expected a file, not a directory; to select keys, use --prefix {text}"

@@ -235,7 +235,10 @@ def _add_snapshot_commands(commands: Commands) -> None:
 
 
 def _target(text: str) -> str:
-    """Validate the destination, but keep it a string: :class:`Path` drops a trailing slash."""
+    """Validate a backup's destination path, rejecting an empty one and "-".
+
+    It stays a string, because :class:`Path` drops a trailing slash.
+    """
     named_path(text)
     if text == "-":
         raise ArgumentTypeError(

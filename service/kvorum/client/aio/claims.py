@@ -139,7 +139,10 @@ class _Held(Holding):
         return claim
 
     async def _leave(self, place: Hashable, work: Work[None]) -> None:
-        """Run ``work`` to remove the queue entry, unless another local holder now owns it."""
+        """Run ``work`` to release the lock or leave its queue, then give up local ownership.
+
+        ``work`` is skipped if another holder in this client now owns the queue entry.
+        """
         try:
             if not self._shell.places.is_displaced(place, self):
                 await self._shell.finish(work, place)
@@ -163,7 +166,10 @@ class _Held(Holding):
             raise
 
     def _retry_later(self, plan: ClaimPlan, error: BaseException) -> None:
-        """Schedule a failed release for retry, since the caller's lease may be long-lived."""
+        """Retry a failed lock release after each keep-alive of the caller's lease.
+
+        Otherwise the lock would stay held for as long as that lease lives.
+        """
         if self._shared_lease is not None and is_transient(error):
             debt = _Unreleased(self._shell, plan, self._shared_lease.lost)
             self._shell.places.leave(self._place(plan.lease), self, debt)

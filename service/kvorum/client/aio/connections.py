@@ -80,13 +80,13 @@ class Background:
         self._task = asyncio.create_task(work(), name=name)
 
     async def pause(self, seconds: float) -> bool:
-        """Sleep within the work, by the lease clock. Return False if the work should stop."""
+        """Sleep for ``seconds``, counting system suspend. Return False if the task was stopped."""
         for interval_s in sleep_intervals(seconds):
             await asyncio.sleep(interval_s)
         return not self.stopped.is_set()
 
     async def notify(self, callbacks: Iterable[Callable[[], object]]) -> None:
-        """Run the callbacks concurrently as the work's last step, and await their results.
+        """Run a lease's ``on_lost`` callbacks concurrently, and wait for them.
 
         A callback may call :meth:`stop`, which then does not cancel the task.
         """
@@ -113,7 +113,7 @@ class CleanupTasks:
         self._tasks: dict[Hashable, set[asyncio.Task[Any]]] = {}
 
     async def finish(self, work: Work[T], about: Hashable = None) -> T:
-        """Run ``work`` in its own task, and return its result."""
+        """Run ``work`` in a task that survives the caller's cancellation, and return its result."""
         task = asyncio.create_task(_run_despite_cancel(work))
         self._keep(task, about)
         await asyncio.wait((task,))
@@ -124,7 +124,7 @@ class CleanupTasks:
         self._keep(asyncio.create_task(_run_despite_cancel(work)), about)
 
     async def settle(self, about: Hashable) -> None:
-        """Wait for all tasks that were started with this ``about`` key."""
+        """Wait for all cleanup tasks that were started with this ``about`` key."""
         while tasks := self._tasks.get(about):
             await asyncio.wait(tasks)
 
@@ -219,7 +219,7 @@ class Connections:
 
     @property
     def _state(self) -> _State:
-        """The state for the running event loop, created on first use."""
+        """The connections and tasks of the running event loop, created on first use."""
         loop = asyncio.get_running_loop()
         state = self._states.get(loop)
         if state is None or state.pid != os.getpid():
@@ -271,7 +271,7 @@ class Connections:
         self._state.dependants.add(dependant)
 
     def disown(self, dependant: Closable) -> None:
-        """Undo :meth:`adopt`."""
+        """Unregister ``dependant``, so that it is not closed together with the client."""
         for state in tuple(self._states.values()):  # There may be no running loop.
             state.dependants.discard(dependant)
 
@@ -293,7 +293,10 @@ class Connections:
         await self._state.cleanups.settle(about)
 
     async def enter(self, place: Hashable, holder: Holding, within_s: float | None) -> bool:
-        """Wait until ``holder`` owns a queue entry locally. Return False after ``within_s``."""
+        """Wait until no other holder in this client uses the lock queue entry ``place``; take it.
+
+        Return False if that takes longer than ``within_s``.
+        """
         try:
             async with asyncio.timeout(within_s):
                 for polls in count():

@@ -55,9 +55,10 @@ class HttpxAdapter:
         self._pool = pool
 
     def _new_client(self) -> httpx.AsyncClient:
-        """Create a client with a plain ``SSLContext``. anyio would run a subclass in a thread.
+        """Create an httpx client with the current TLS certificates.
 
-        The application may be using all of anyio's threads.
+        It gets a plain ``SSLContext``, because anyio would run a subclass in a thread, and the
+        application may be using all of anyio's threads.
         """
         return httpx.AsyncClient(
             transport=self._transport,
@@ -78,7 +79,9 @@ class HttpxAdapter:
     async def exchange(
         self, step: Send, headers: Query, streams: list[httpx.Response]
     ) -> Response | NoResponse:
-        """Make one attempt. ``headers`` are the client's default headers.
+        """Send one HTTP request through httpx, and return the response or why there was none.
+
+        ``headers`` are the client's default headers.
 
         The response of a stream is appended to ``streams`` and left open.
         """
@@ -114,7 +117,10 @@ class HttpxAdapter:
     async def _send(
         self, http: httpx.AsyncClient, request: httpx.Request, step: Send
     ) -> httpx.Response:
-        """Try each address of the host. httpx would resolve it in the loop's shared executor."""
+        """Send a request to the first of the host's IP addresses that accepts a connection.
+
+        The host is resolved here, because httpx would do it in the loop's shared executor.
+        """
         if self._transport is not None:
             return await http.send(request, stream=True)
         origin = parse_origin(step.endpoint)
@@ -167,7 +173,7 @@ class OpenStream:
         return self._owner != (asyncio.get_running_loop(), os.getpid())
 
     def leave(self) -> None:
-        """Abandon an inherited stream. This is a no-op: the original loop still owns it."""
+        """Abandon a stream that another event loop opened. Does nothing, as that loop closes it."""
 
     async def next_event(self) -> ServerSentEvent | None:
         """Return the next server-sent event, or None at the end. Raise ``StreamInterrupted``."""
@@ -186,7 +192,7 @@ class OpenStream:
             raise StreamInterrupted(str(error)) from error
 
     async def interrupt(self) -> None:
-        """Make a task that is waiting for an event fail."""
+        """Close the response, so that a task blocked reading the stream wakes with an error."""
         await self.response.aclose()
 
     async def close(self) -> None:

@@ -20,10 +20,10 @@ _log = logging.getLogger("kvorum.client")
 
 
 class Debt(Protocol):
-    """A failed release that the lease retries after each keep-alive."""
+    """A failed lock release, which is retried after each keep-alive of the lock's lease."""
 
     async def is_paid(self, due_s: float) -> bool:
-        """Retry until ``due_s`` on the lease clock, and return whether the release is complete."""
+        """Retry the lock release until the time ``due_s``, and return whether it is complete."""
 
 
 class Lease:

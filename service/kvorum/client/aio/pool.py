@@ -65,7 +65,7 @@ class _HostPool:
                 raise
 
     def wake(self, *, wake_all: bool = False) -> None:
-        """Wake the next waiter, or all of them."""
+        """Wake the next call that is waiting for a connection, or all of them."""
         while self._waiting:
             waiter = self._waiting.popleft()
             if not waiter.done():
@@ -93,7 +93,10 @@ class ConnectionPool:
         self._is_closed = False
 
     async def exchange(self, step: Send, headers: Query) -> Response | NoResponse:
-        """Make one attempt. ``headers`` are the client's default headers."""
+        """Send one HTTP request on a pooled connection. Return the response or why there was none.
+
+        ``headers`` are the client's default headers.
+        """
         request = build_request(step, headers)
         clock = asyncio.get_running_loop().time
         started_s = clock()

@@ -75,14 +75,14 @@ class Background:
         threading.Thread(target=work, name=name, daemon=True).start()
 
     def pause(self, seconds: float) -> bool:
-        """Sleep within the work, by the lease clock. Return False if the work should stop."""
+        """Sleep for ``seconds``, counting system suspend. Return False early if stopped."""
         for interval_s in sleep_intervals(seconds):
             if self.stopped.wait(interval_s):
                 break
         return not self.stopped.is_set()
 
     def notify(self, callbacks: Iterable[Callable[[], object]]) -> None:
-        """Run the callbacks one at a time, as the work's last step."""
+        """Run a lease's ``on_lost`` callbacks one at a time, and log their exceptions."""
         for callback in callbacks:
             try:
                 callback()
@@ -145,7 +145,10 @@ class Connections:
 
     @property
     def _state(self) -> _State:
-        """The state for this process. With shared connections, processes would mix up responses."""
+        """The connections and locks of the current process, created on first use.
+
+        Processes that shared connections would mix up responses.
+        """
         pid = os.getpid()
         return self._states.get(pid) or self._states.setdefault(pid, self._new_state(pid))
 
@@ -171,7 +174,7 @@ class Connections:
             return state.adapter
 
     def _pause(self, seconds: float, stop: threading.Event | None = None) -> bool:
-        """Sleep, and return True early if ``stop`` is set, or without one, if the client closes."""
+        """Sleep, and return True early if ``stop`` (default: the client's close event) is set."""
         return (stop or self._state.closed).wait(seconds)
 
     def each(self, ask: Callable[[str], T], endpoints: tuple[str, ...]) -> tuple[T, ...]:
@@ -189,18 +192,21 @@ class Connections:
             raise ClientClosed("the client is closed")
 
     def finish(self, work: Work[T], _about: Hashable = None) -> T:
-        """Run cleanup work to completion, even if an asyncio caller is cancelled."""
+        """Return ``work()``. Only the async client has to shield it from cancellation."""
         return work()
 
     def run_or_undo(self, work: Work[T], _undo: Work[object], _about: Hashable) -> T:
-        """Return the result of ``work``. If an asyncio caller is cancelled, start ``undo``."""
+        """Return ``work()``. Only the async client can be cancelled and needs ``_undo``."""
         return work()
 
     def settled(self, _about: Hashable) -> None:
-        """Wait for cleanup work that a cancelled asyncio caller left running."""
+        """Do nothing: unlike the async client, this one has no background cleanup to wait for."""
 
     def enter(self, place: Hashable, holder: Holding, within_s: float | None) -> bool:
-        """Wait until ``holder`` owns a queue entry locally. Return False after ``within_s``."""
+        """Wait until no other holder in this client uses the lock queue entry ``place``; take it.
+
+        Return False if that takes longer than ``within_s``.
+        """
         state, over_s = self._state, math.inf if within_s is None else monotonic() + within_s
         for polls in count():
             self.check_open()
@@ -220,7 +226,7 @@ class Connections:
             state.dependants.add(dependant)
 
     def disown(self, dependant: Closable) -> None:
-        """Undo :meth:`adopt`."""
+        """Unregister ``dependant``, so that it is not closed together with the client."""
         state = self._states.get(os.getpid())
         if state is not None:
             with state.lock:

@@ -54,7 +54,9 @@ class HttpxAdapter:
     def exchange(
         self, step: Send, headers: Query, streams: list[httpx.Response]
     ) -> Response | NoResponse:
-        """Make one attempt. ``headers`` are the client's default headers.
+        """Send one HTTP request through httpx, and return the response or why there was none.
+
+        ``headers`` are the client's default headers.
 
         The response of a stream is appended to ``streams`` and left open.
         """
@@ -79,7 +81,10 @@ class HttpxAdapter:
         )
 
     def _send(self, request: httpx.Request, step: Send) -> httpx.Response:
-        """Try the host's addresses in shuffled order. httpx always starts with the same one."""
+        """Send a request to the first of the host's IP addresses that accepts a connection.
+
+        The addresses are shuffled, because httpx would always start with the same one.
+        """
         if self._has_transport:
             return self._client.send(request, stream=True)
         origin = parse_origin(step.endpoint)

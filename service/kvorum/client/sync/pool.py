@@ -70,7 +70,7 @@ class _HostPool:
             raise TimeoutError
 
     def wake(self, *, wake_all: bool = False) -> None:
-        """Wake the next waiter, or all of them."""
+        """Wake the next call that is waiting for a connection, or all of them."""
         self._changed.notify(self.waiting if wake_all else 1)
 
 
@@ -87,7 +87,10 @@ class ConnectionPool:
         self._is_closed = False
 
     def exchange(self, step: Send, headers: Query) -> Response | NoResponse:
-        """Make one attempt. ``headers`` are the client's default headers."""
+        """Send one HTTP request on a pooled connection. Return the response or why there was none.
+
+        ``headers`` are the client's default headers.
+        """
         request = build_request(step, headers)
         started_s = monotonic()
         deadline_s = started_s + step.read_timeout_s

@@ -65,7 +65,7 @@ class Shell(Connections):
 
     @property
     def places(self) -> Places:
-        """The local owners of lock and election queue entries."""
+        """The table of which holder in this client owns each lock or election queue entry."""
         return self._state.places
 
     def run(
@@ -100,7 +100,7 @@ class Shell(Connections):
         return OpenStream(head, streams[0])
 
     def follow(self, flow: Flow[T]) -> T:
-        """Execute the steps of a flow, and return its result."""
+        """Perform the calls and pauses that the generator ``flow`` yields; return its result."""
         try:
             step = next(flow)
             while True:
@@ -132,7 +132,7 @@ class Shell(Connections):
         return result
 
     def follow_last(self, flow: Flow[None]) -> None:
-        """Execute a cleanup flow while the client closes, with no pauses and a short timeout."""
+        """Send the cleanup calls from ``flow`` while the client closes, with a short timeout."""
         if self._close_deadline_s is None:
             self._close_deadline_s = self.clock() + _CLOSE_TIMEOUT_S
         for undo in flow:
@@ -198,7 +198,7 @@ class Shell(Connections):
             return value
 
     def _exchange(self, step: Send, streams: "list[httpx.Response]") -> Response | NoResponse:
-        """Make one attempt, and repeat it at once if a rejected token could be renewed.
+        """Send one HTTP request, and resend it at once after a 401 if the token was renewed.
 
         The response of a stream is appended to ``streams`` and left open.
         """
@@ -216,7 +216,7 @@ class Shell(Connections):
         return self._adapter.exchange(step, headers, streams)
 
     def _warn(self, step: Send, reply: Reply, last_warning: str) -> str:
-        """Log a permanent failure of a stream, which would otherwise retry silently.
+        """Log a warning if opening a stream failed permanently, as with a rejected certificate.
 
         Each reason is logged once; the return value is the next ``last_warning``. If no endpoint
         was ever reached, nothing is logged, because the call fails instead.

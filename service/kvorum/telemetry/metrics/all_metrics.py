@@ -64,7 +64,7 @@ class ServiceMetrics:
 
     @property
     def topics(self) -> tuple[Topic, ...]:
-        """All topics, in the order in which they are documented."""
+        """All groups of metrics, in the order in which they are documented."""
         fronts = self.rest, self.grpc, self.clients, self.tls, self.audit, self.spans
         process = self.loop_lag, self.gc_pauses, self.process
         return *self.member.topics, self.disk, self.peers, *fronts, *process

@@ -141,7 +141,7 @@ class SampledTopic(Topic, Generic[S]):
         self._source = source
 
     def gauges_of_fields(self, texts: Mapping[str, str]) -> None:
-        """Declare a gauge ``kvorum_<field>`` for each field of the sample in ``texts``."""
+        """Declare a gauge ``kvorum_<field>`` for each (field, help text) in ``texts``."""
         for field, text in texts.items():
             self.gauge(f"kvorum_{field}", text, attrgetter(field))
 
@@ -153,7 +153,7 @@ class SampledTopic(Topic, Generic[S]):
         self.add("gauge", name, text, read)
 
     def gauges(self, name: str, text: str, label: Label, values_of: Callable[[S], Series]) -> None:
-        """Declare a gauge with one label."""
+        """Declare a gauge with one label, whose series ``values_of`` computes at each scrape."""
 
         def read() -> Series:
             return [] if self._sample is None else values_of(self._sample)

@@ -144,7 +144,7 @@ class SpanMetrics(Topic):
         )
 
     def show(self, counts: Mapping[str, int]) -> None:
-        """Set the mapping of span counts by result, which is read at each scrape."""
+        """Export ``counts``, the number of spans by result, by reading it at each scrape."""
         self._counts = counts
 
 

@@ -201,7 +201,7 @@ class ReplicationMetrics(SampledTopic[ReplicationSample]):
         return self._round_trips[member]
 
     def _series(self) -> Series:
-        """Return the round-trip series, and drop those of removed members. IDs are never reused."""
+        """Return each peer's round-trip time histogram, and delete those of removed members."""
         if self._sample is None:
             return []
         peers = self._sample.peers
@@ -337,7 +337,7 @@ LabelsOf = Callable[[Collection[str]], Mapping[str, str]]
 
 
 class PeerMetrics(Topic):
-    """The transport's observer. Its methods run on the event loop for each frame, without locks.
+    """The metrics of peer traffic, updated on the event loop for each frame, without locks.
 
     Counters are keyed by member ID, and converted to member names at scrape time.
     """

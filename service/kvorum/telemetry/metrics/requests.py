@@ -115,7 +115,10 @@ class GrpcMetrics(Topic):
         )
 
     def count_too(self, ended: Callable[[], Counter[tuple[str, ...]]]) -> None:
-        """Include another server's calls. ``ended`` returns their counts by method and code."""
+        """Add the calls of a second gRPC server to the call counter.
+
+        ``ended`` returns that server's counts by method and status code.
+        """
         self._counted_elsewhere = ended
 
     def _all_requests(self) -> Series:

@@ -78,7 +78,10 @@ class Directory(Struct):
 
     @property
     def known(self) -> set[Group]:
-        """The groups that exist or are being created. Other IDs below ``next_group`` are gone."""
+        """The IDs of the Raft groups that exist or are being created by a split.
+
+        Other IDs below ``next_group`` belong to deleted groups.
+        """
         made = (p.order.group for p in self.places.values() if isinstance(p.order, Splitting))
         return {*self.places, *made, DIRECTORY}
 

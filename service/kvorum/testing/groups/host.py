@@ -198,7 +198,10 @@ class Host:
     def _create_split_replica(
         self, born: Born, parents: Membership, now: int, *, leads: bool
     ) -> None:
-        """Create the right half of a split, unless its other members already created it here."""
+        """Create this node's replica of the Raft group that a range split has produced.
+
+        Does nothing if the replica already has state or was deleted.
+        """
         here = self.replicas.get(born.group)
         if born.group in self._tombstones or (here is not None and not here.is_pristine):
             return
@@ -212,7 +215,10 @@ class Host:
             self._campaigns[born.group] = now + CAMPAIGN_TURNS
 
     def _campaign(self, group: Group) -> None:
-        """Start an election at once, so that the left half's leader also leads the right half."""
+        """Make this node's replica of a leaderless group start an election at once.
+
+        After a split, this lets the leader of the left half also lead the right half.
+        """
         replica = self.replicas.get(group)
         if replica is None or replica.core.state.leader is not None:
             return
@@ -282,7 +288,10 @@ def _may_rest(replica: Replica) -> bool:
 
 
 def _rest(replica: Replica, sender: str, rest: Rest) -> None:
-    """Quiesce a follower if it is up to date. Otherwise it campaigns, which wakes the leader."""
+    """Suspend a follower's election timer when its leader goes idle, if it is up to date.
+
+    A follower that is behind campaigns instead, which wakes the leader.
+    """
     state = replica.core.state
     is_caught_up = state.log.commit == state.log.last_index == rest.commit
     if state.term == rest.term and replica.leader_address == sender and is_caught_up:

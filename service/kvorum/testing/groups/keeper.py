@@ -64,7 +64,10 @@ class _Rate(Struct):
 
 class Keeper:
     def __init__(self, hosts: Mapping[str, Host], limits: Limits, *, patience_turns: int) -> None:
-        """Treat a node as lost once it has been silent for more than ``patience_turns``."""
+        """Create the controller that splits, merges and places the ranges on ``hosts``.
+
+        It treats a node as lost once it has been silent for more than ``patience_turns``.
+        """
         self.limits = limits
         self.live: list[str] = []
         self.seen: dict[Group, Seen] = {}
@@ -105,7 +108,7 @@ class Keeper:
         return next_step(membership, directory_nodes(membership, self.live), address, self.live)
 
     def look(self, now: int, running: Sequence[Host]) -> None:
-        """Collect reports from the running nodes, and propose the changes that are needed."""
+        """Run one placement round: propose splits, merges, replica moves and leader transfers."""
         self._heard |= {host.name: now for host in running}
         self.live = [n for n, turn in self._heard.items() if now - turn <= self._timeout_turns]
         leaders = _leaders(running)
@@ -180,7 +183,10 @@ class Keeper:
     def _carry_out(
         self, group: Group, place: Place, leaders: Mapping[Group, Replica]
     ) -> Iterator[DirectoryCommand]:
-        """Propose a group's next step, or yield the directory update for a completed one."""
+        """Propose the next step of a range's pending split, merge or replica move.
+
+        If a split or merge has completed, yield the command that records it in the directory.
+        """
         seen, replica = self.seen[group], leaders[group]
         if seen.generation > place.generation:
             yield Changed(group, seen.generation)
@@ -200,7 +206,7 @@ class Keeper:
     def _merge(
         self, left: Replica, place: Place, group: Group, leaders: Mapping[Group, Replica]
     ) -> None:
-        """Seal the right range to stop its writes, then propose its keys to the left range."""
+        """Advance a range merge: stop writes to the right range, then move its keys to ``left``."""
         right = leaders.get(group)
         if right is None or not isinstance(right.machine, RangeMachine):
             return
@@ -265,4 +271,4 @@ def _leaders(running: Sequence[Host]) -> dict[Group, Replica]:
 
 
 def _ignore_outcome(_outcome: Outcome | None) -> None:
-    """Ignore the outcome, because the next round observes the result."""
+    """Discard a proposal's outcome. The next placement round observes its effect."""

@@ -23,7 +23,10 @@ class Applied(Struct, frozen=True):
 
 class Machine(Protocol):
     def apply(self, data: bytes, *, may_split: bool) -> Applied:
-        """Apply one entry. ``may_split`` must be the same on all replicas."""
+        """Apply a committed log entry to the state machine.
+
+        ``may_split`` must be the same on all replicas.
+        """
         ...
 
     def dump(self) -> bytes: ...

@@ -62,7 +62,7 @@ class Seen(Struct, frozen=True):
         return tuple(map(address_of, self.membership.voters))
 
     def is_placed(self, place: Place) -> bool:
-        """Return whether the replicas are up to date and on their assigned nodes."""
+        """Return whether the range's replicas are up to date and on the nodes in ``place``."""
         membership = self.membership
         is_changing = membership.is_joint or membership.learners
         is_there = set(self.voters) == set(place.nodes)

@@ -126,7 +126,7 @@ class Range(Struct):
         return Outcome.DONE
 
     def take(self, records: dict[Key, Record]) -> None:
-        """Add records whose keys are not in this range yet."""
+        """Add key records to the range and update its size. The keys must be new to it."""
         self.records.update(records)
         self.size_kib += sum(size_kib for _, size_kib in records.values())
 

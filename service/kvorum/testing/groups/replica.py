@@ -70,7 +70,10 @@ class Replica:
         witness: Witness,
         random_ticks: RandomTicks,
     ) -> None:
-        """Create a replica. Without ``founding``, it waits for a snapshot from the leader."""
+        """Create one node's replica of a Raft group.
+
+        Without the initial state in ``founding``, it waits for a snapshot from the leader.
+        """
         self.group = group
         self.machine = founding.machine() if founding else None
         self.is_resting = False

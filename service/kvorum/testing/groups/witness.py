@@ -42,7 +42,7 @@ class Witness:
         self.merges = 0
 
     def founded(self, ranges: dict[Group, Range], others: Iterable[Group]) -> None:
-        """Record the initial ranges, and the ``others``: groups that hold no range."""
+        """Record the initial key range of each Raft group. ``others`` are groups without one."""
         self._logs |= {group: _GroupLog(None) for group in others}
         self._logs |= {group: _GroupLog(state) for group, state in ranges.items()}
         self.owners |= ranges
@@ -111,7 +111,10 @@ class Witness:
                 self._check_key(state, key)
 
     def check_all(self) -> int:
-        """Check the boundaries and all acknowledged writes. Return the number of keys checked."""
+        """Check that the ranges cover each key once and hold all acknowledged writes.
+
+        Return the number of keys checked.
+        """
         self.check_borders()
         for state in self.owners.values():
             self.check_writes(state)

@@ -85,7 +85,10 @@ class World:
     # --- Setup ---
 
     def _found(self, names: tuple[str, ...]) -> None:
-        """Spread equal ranges evenly over random nodes. Put the directory on the first nodes."""
+        """Create the initial Raft groups, with equal key ranges spread evenly over the nodes.
+
+        The range directory's own group is placed on the first nodes.
+        """
         load: Counter[str] = Counter()
         places: dict[Group, Place] = {}
         for group in range(1, self.options.groups + 1):
@@ -134,7 +137,7 @@ class World:
         return self.now * TURN_MS / 1000
 
     def turn(self) -> None:
-        """Advance by 10 ms. Raises :class:`Violation` if an invariant is violated."""
+        """Advance the simulation by 10 ms. Raises :class:`Violation` if an invariant breaks."""
         self.now += 1
         frames = self.network.arrived(self.now)
         for host in self.running:
