@@ -26,6 +26,7 @@ from msgspec.structs import replace
 from kvorum.addresses import ADMIN_SOCKET, rest_url, socket_path
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import Credentials, first_line
+from kvorum.cli.output import counted
 from kvorum.client import AsyncClient
 from kvorum.client.model import NodeStatus
 from kvorum.errors import ConfigurationError
@@ -700,6 +701,6 @@ def _env_files(arguments: Namespace, console: Console) -> Sequence[Path]:
     files, is_new = generated_files(directory, size, is_taken, by_tls=by_tls, has_users=has_users)
     if is_new:
         with suppress(OSError):  # start the nodes even if stdout is closed
-            message = f"kvorum: wrote {size} env files to {nearby(directory)}"
+            message = f"kvorum: wrote {counted(size, 'env file')} to {nearby(directory)}"
             print(message, file=console.stdout, flush=True)
     return files
