@@ -46,14 +46,14 @@ FAILURES = (
 
 
 class Found(Struct, frozen=True):
-    """Of one step: its rows, or why there are none."""
+    """The result rows of one step, or the reason why it failed."""
 
     rows: Sequence[Row]
     failure: str = ""
 
 
 def measure(steps: Sequence[Step], effort: Effort, etcd: Path) -> Iterator[Found]:
-    """One step after the other. Steps that share a scene share its clusters."""
+    """Run the steps in order. Steps that share a scene share its clusters."""
     scenes = [(scene, list(each)) for scene, each in groupby(steps, lambda step: step.scene)]
     total_s = sum(scene.start_s for scene, _ in scenes)
     total_s += sum(step.takes_s(effort) for step in steps)
@@ -182,7 +182,7 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
 
 
 def allow_files() -> None:
-    """As many open files as the machine lets us: a thousand watchers are as many sockets."""
+    """Raise the open file limit to its maximum, because each watcher needs a socket."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
 

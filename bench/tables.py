@@ -57,21 +57,21 @@ _WORDS = {True: "met", False: "MISSED", None: "not measured"}
 
 
 def spread(values: Sequence[float]) -> str:
-    """Median and, of several, the lowest and the highest: ``8,120 (7,900–8,300)``."""
+    """Format the median and, if the values differ, their range: ``8,120 (7,900–8,300)``."""
     shown = number(median(values))
     low, high = number(min(values)), number(max(values))
     return shown if low == high else f"{shown} ({low}–{high})"
 
 
 def number(value: float) -> str:
-    """Three digits or more."""
+    """Format a value with at least three significant digits."""
     if value >= 100:
         return f"{value:,.0f}"
     return f"{value:.1f}" if value >= 10 else f"{value:.3g}"
 
 
 def rates(results: Results) -> Iterator[Line]:
-    """One line for each load that runs in a closed loop, and for every further contender."""
+    """Yield a line for each closed-loop workload, and one for each additional contender."""
     for row in results.rows:
         if not _is_rate(row):
             continue
@@ -87,7 +87,7 @@ def rates(results: Results) -> Iterator[Line]:
 
 
 def others(results: Results) -> Iterator[Line]:
-    """One line for each measure of everything else."""
+    """Yield a line for each measurement that the table of rates does not show."""
     shown = {name_of(row) for row in results.rows if _is_rate(row)}
     for row in results.rows:
         if name_of(row) in shown:
@@ -106,7 +106,7 @@ def others(results: Results) -> Iterator[Line]:
 
 
 def _is_rate(row: Row) -> bool:
-    """With latencies beside it."""
+    """Return whether the row is a throughput measured for both kvorum and etcd."""
     return row.measure == "per second" and {KVORUM, ETCD} <= row.values.keys()
 
 
@@ -117,7 +117,7 @@ def name_of(row: Row) -> str:
 
 
 def _pair(results: Results, rate: Row, measure: str) -> str:
-    """Medians of kvorum and etcd: ``1.9 / 4.2``."""
+    """Format the medians of kvorum and etcd side by side: ``1.9 / 4.2``."""
     row = results.row(rate.load, rate.at, measure)
     if row is None:
         return ""

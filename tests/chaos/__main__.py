@@ -39,7 +39,7 @@ def _arguments() -> argparse.Namespace:
 
 
 def _play_all(scenarios: list[Scenario], arguments: argparse.Namespace) -> list[Row]:
-    """A fresh cluster for each; the directory of one with problems is kept."""
+    """Run each scenario on a fresh cluster, keeping the directories of those that fail."""
     intercept = not why_no_slow_disk()
     share_s = arguments.time / len(scenarios)
     rows = []

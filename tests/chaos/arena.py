@@ -21,7 +21,7 @@ from tests.chaos.workload import Habits, Workload
 
 
 class Arena(Struct):
-    """What a step may use."""
+    """The cluster, workload and random generator that a scenario's steps operate on."""
 
     processes: Processes
     workload: Workload
@@ -43,7 +43,7 @@ class Arena(Struct):
         return self.random.choice([node for node in self.processes.places.nodes if node != leader])
 
     async def past_elections(self) -> None:
-        """A fault lasts longer than any election timeout, and than a leader's patience."""
+        """Sleep for longer than any election timeout and the leader's quorum check."""
         await asyncio.sleep(self.random.uniform(1.5, 2.5))
 
     async def without_leader(self) -> None:
@@ -56,7 +56,7 @@ class Arena(Struct):
         await eventually("no node knows a leader", all_know_none)
 
     def others(self, *nodes: int) -> list[int]:
-        """The rest of the nodes, in random order."""
+        """Return all nodes except ``nodes``, in random order."""
         rest = [node for node in self.processes.places.nodes if node not in nodes]
         self.random.shuffle(rest)
         return rest
@@ -67,7 +67,7 @@ Step = Callable[[Arena], Awaitable[None]]
 
 
 class Need(Enum):
-    """What a scenario cannot do without."""
+    """A capability of the host that a scenario requires."""
 
     NAMESPACES = "network namespaces"
     TMPFS = "mounts"
@@ -90,7 +90,7 @@ FAILURES = (AssertionError, CommandFailed, NotSent, Broken, OSError)
 
 
 class Row(Struct, frozen=True):
-    """What is told of a scenario."""
+    """The result of one scenario, as shown in the report."""
 
     scenario: str
     ok: int
@@ -104,7 +104,10 @@ class Row(Struct, frozen=True):
 
 
 async def play(scenario: Scenario, processes: Processes, *, seconds: float, seed: int) -> Row:
-    """Ends with all nodes running and ready. What fails is a problem of the row."""
+    """Run a scenario and check its history.
+
+    Failures are returned in ``Row.problems``. After a successful run, all nodes are ready.
+    """
     name = f"{scenario.name.replace(' ', '-')}-{seed}-{time.monotonic_ns()}"
     random = Random(f"{scenario.name} {seed}")
     workload = Workload(processes.places, random, name=name, habits=scenario.habits)
@@ -162,7 +165,7 @@ async def _steps(scenario: Scenario, arena: Arena, seconds: float) -> list[str]:
 
 
 async def _different_states(processes: Processes) -> list[str]:
-    """What the replicas themselves found when they compared the hashes of their states."""
+    """Describe the state hash mismatches that the nodes report in their metrics."""
     name = "kvorum_state_mismatches_total"
     found = {node: await processes.metric(node, name) for node in processes.places.nodes}
     return [

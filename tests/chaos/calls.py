@@ -85,7 +85,7 @@ def body(kind: Kind, args: tuple[str, ...]) -> dict[str, str] | None:
 
 
 def outcome_of(answer: Answer) -> Outcome:
-    """What docs/reference/rest.md promises about each status."""
+    """Map an HTTP status to the outcome that docs/reference/rest.md specifies."""
     match answer.status:
         case 200:
             return Outcome.OK

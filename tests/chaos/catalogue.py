@@ -37,7 +37,7 @@ SCENARIOS = (
 def possible(
     scenarios: Iterable[Scenario], temporary: Path
 ) -> tuple[list[Scenario], dict[str, str]]:
-    """Those that can be played here, and why the others cannot."""
+    """Return the scenarios that this host can run, and the reason for each that it cannot."""
     problems = {
         Need.NAMESPACES: why_no_namespaces(),
         Need.TMPFS: why_no_tmpfs(temporary / f"{DIRECTORY_PREFIX}trial"),

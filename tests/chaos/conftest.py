@@ -81,7 +81,7 @@ def processes(clusters: Clusters, rows: list[Row]) -> Iterator[Processes]:
 
 
 async def _ready(processes: Processes) -> None:
-    """A cluster that does not even start fails here, once."""
+    """Wait for readiness, so that a cluster that cannot start fails once, in the fixture."""
     await processes.ready()
     processes.rest.close()
 

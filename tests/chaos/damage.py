@@ -41,7 +41,7 @@ def cut_tail(files: Sequence[Path], random: Random) -> None:
 
 
 def zero_hole(files: Sequence[Path], random: Random) -> None:
-    """What a disk gives for a block that it lost."""
+    """Overwrite 512 bytes of a random file with zeros, like a lost disk block."""
     path = random.choice(files)
     content = path.read_bytes()
     at = random.randrange(len(content.rstrip(b"\0")))
@@ -49,7 +49,7 @@ def zero_hole(files: Sequence[Path], random: Random) -> None:
 
 
 def garbage(files: Sequence[Path], random: Random) -> None:
-    """A file of the right name that is none of ours."""
+    """Replace the content of a random file with random bytes."""
     path = random.choice(files)
     path.write_bytes(random.randbytes(path.stat().st_size))
 

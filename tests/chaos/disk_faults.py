@@ -18,7 +18,7 @@ STUCK_S = 3600.0  # until healed
 
 
 async def full_disk(arena: Arena) -> None:
-    """The node stops with a clear message, the others go on; with room again it comes back."""
+    """Fill a node's disk. It must exit with a clear error, and recover once there is space."""
     arena.faults["disk full"] += 1
     node = arena.random.choice(NODES)
     processes = arena.processes
@@ -46,13 +46,13 @@ async def full_disk(arena: Arena) -> None:
 
 
 async def move(arena: Arena, node: int, to: Path) -> None:
-    """The data of a node that does not run."""
+    """Move the data directory of a stopped node."""
     await asyncio.to_thread(shutil.move, arena.processes.data(node), to)
     arena.processes.move_data(node, to)
 
 
 def _fill(filler: Path) -> None:
-    """To the last page, even though the node takes and frees some meanwhile."""
+    """Write to ``filler`` until the file system is full."""
     with filler.open("wb", buffering=0) as file:
         try:
             while file.write(bytes(65_536)):
@@ -63,7 +63,7 @@ def _fill(filler: Path) -> None:
 
 
 async def stops_for(arena: Arena, node: int, why: str) -> None:
-    """It says why in the message itself: a traceback may follow, but need not be read."""
+    """Assert that the node exits with an error that names ``why`` and its data directory."""
     code = await arena.processes.exit_code(node, within_s=60)
     assert code > 0, f"node {node} ended with {code}"
     said = arena.processes.last_words(node)
@@ -82,7 +82,7 @@ async def _starts_or_explains(arena: Arena, node: int, why: str) -> None:
 
 
 async def comes_back(arena: Arena, node: int) -> None:
-    """By itself, or after a start if the full disk has stopped it once more."""
+    """Wait until the node is ready, restarting it if the full disk has stopped it again."""
 
     async def ready() -> bool:
         if not arena.processes.is_alive(node):
@@ -111,7 +111,7 @@ async def slow_majority(arena: Arena) -> None:
 
 
 async def stuck_leader(arena: Arena) -> None:
-    """The others carry on, under another leader once it has noticed."""
+    """Block the leader's disk and wait until the other nodes elect a leader and make progress."""
     arena.faults["leader's disk stuck"] += 1
     leader = await arena.leader()
     arena.processes.disks[leader].make(delay_s=STUCK_S)
@@ -138,7 +138,7 @@ async def faulty_follower(arena: Arena) -> None:
 
 
 async def _faulty(arena: Arena, node: int, error: int) -> None:
-    """A failed sync ends the node: the page cache may have dropped what it could not write."""
+    """Fail a node's syncs. It must exit, because the page cache may have dropped the data."""
     arena.faults[f"{errno.errorcode[error]} at sync"] += 1
     arena.processes.disks[node].make(error=error)
     await stops_for(arena, node, os.strerror(error))

@@ -27,7 +27,7 @@ CALL, MACHINE, LAST_ARGUMENT = 0, 4, 56  # places in ``struct seccomp_data``
 
 
 class Processor:
-    """What a processor's system calls are numbered."""
+    """The system call numbers of one CPU architecture."""
 
     def __init__(
         self, audit: int, seccomp: int, *, fsync: int, fdatasync: int, pwritev2: int

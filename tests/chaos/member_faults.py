@@ -19,7 +19,7 @@ Members = Mapping[str, Member]
 
 
 async def members(arena: Arena, node: int) -> Members:
-    """As the node sees them; empty if it does not answer."""
+    """Return the members that ``node`` lists, by address, or {} if it does not respond."""
     try:
         answer = await arena.processes.rest.ask(node, "GET", "/cluster/members")
     except (NotSent, Broken):
@@ -57,7 +57,7 @@ async def change(
 
 
 async def add(arena: Arena, node: int) -> None:
-    """A learner with an empty disk that catches up and is promoted."""
+    """Add an empty node as a learner, and promote it when it has caught up."""
     arena.faults["member added"] += 1
     address = arena.processes.address(node)
     await change(
@@ -106,7 +106,7 @@ async def followers_leave(arena: Arena) -> None:
 
 
 async def _leave_and_come_back(arena: Arena, leaving: Sequence[int]) -> None:
-    """A sixth node joins; others leave in turn and come back empty; it leaves."""
+    """Add a spare node, remove and re-add each of ``leaving`` empty, then remove the spare."""
     await add(arena, SPARE)
     for node in leaving:
         await remove(arena, node)
@@ -120,7 +120,7 @@ async def _leave_and_come_back(arena: Arena, leaving: Sequence[int]) -> None:
 
 
 async def leader_dies_during_change(arena: Arena) -> None:
-    """The change is made, or not; asking again settles it."""
+    """Kill the leader while it adds a member. A retry must complete the change."""
     arena.faults["kill -9 leader during a change"] += 1
     leader = await arena.leader()
     body = {"address": arena.processes.address(SPARE)}
@@ -139,7 +139,7 @@ async def leader_dies_during_change(arena: Arena) -> None:
 
 
 async def lost_disk(arena: Arena) -> None:
-    """It comes back by itself: under a new id, as a learner, and then as a voter."""
+    """Wipe a node's disk. It must rejoin automatically under a new ID and become a voter."""
     arena.faults["disk lost"] += 1
     node = arena.random.choice(NODES)
     address = arena.processes.address(node)
@@ -172,7 +172,7 @@ async def hand_over(arena: Arena, target: int) -> None:
 
 
 async def lagging_follower(arena: Arena) -> None:
-    """The log that it needs is gone when it comes back: it is sent a snapshot."""
+    """Stop a follower until the log is compacted. It must catch up from a snapshot."""
     arena.faults["follower behind the log"] += 1
     node = await arena.follower()
     arena.processes.kill([node])
@@ -184,7 +184,7 @@ async def lagging_follower(arena: Arena) -> None:
 
 
 async def killed_while_installing(arena: Arena) -> None:
-    """At whatever point it is."""
+    """Kill a follower three times while it catches up from a snapshot."""
     node = await arena.follower()
     arena.processes.kill([node])
     await snapshots_taken(arena)

@@ -46,7 +46,7 @@ async def nobody_hears_leader(arena: Arena) -> None:
 
 
 async def follower_hears_nobody(arena: Arena) -> None:
-    """It campaigns again and again: PreVote must keep the leader."""
+    """Drop all peer traffic to a follower. PreVote must stop it from deposing the leader."""
     follower = await arena.follower()
     links = {(other, follower) for other in arena.others(follower)}
     await _through(arena, "follower hears nobody", links)
@@ -87,7 +87,7 @@ async def no_majority(arena: Arena) -> None:
 
 
 async def unplugged_leader(arena: Arena) -> None:
-    """The cable: neither nodes nor clients reach it, and nothing says so."""
+    """Take the leader's link down, silently cutting it off from both peers and clients."""
     arena.faults["leader unplugged"] += 1
     leader = await arena.leader()
     arena.network.plug(leader, in_=False)

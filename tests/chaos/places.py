@@ -40,7 +40,7 @@ class Places(Protocol):
     def clients(self) -> Addresses: ...
 
     def inside(self, node: int) -> Sequence[str]:
-        """What to put before a command to run it at the node's place."""
+        """Return the prefix that runs a command in the node's network."""
         ...
 
     def close(self) -> None: ...
@@ -103,7 +103,7 @@ class Namespaces:
     # --- faults ------------------------------------------------------------------------
 
     def block(self, links: Collection[Link], *, loss_percent: int = 0) -> None:
-        """From now on exactly these links lose everything, all others ``loss_percent``."""
+        """Drop all packets on exactly these links, and ``loss_percent`` on all others."""
         for node in MACHINES:
             senders = [sender for sender, receiver in links if receiver == node]
             self._filter(node, senders, loss_percent)
@@ -129,11 +129,11 @@ class Namespaces:
         return "{ " + ", ".join(f"{self._subnet}.{node}" for node in nodes) + " }"
 
     def plug(self, node: int, *, in_: bool) -> None:
-        """The machine's cable: clients do not reach it either while it is out."""
+        """Bring the node's link up or down, for clients as well as peers."""
         run("ip", "-n", self.name(node), "link", "set", "eth0", "up" if in_ else "down")
 
     def shape(self, node: int, discipline: Sequence[str]) -> None:
-        """A queueing discipline for all that the node sends; none: as fast as it goes."""
+        """Set the node's outgoing queueing discipline. An empty one removes the shaping."""
         place = (*self.inside(node), "tc", "qdisc")
         attempt(*place, "del", "dev", "eth0", "root")  # there may be none yet
         if discipline:
@@ -157,7 +157,7 @@ def _namespace(serial: int, node: int) -> str:
 
 
 def _free_serial() -> int:
-    """Of the sets of namespaces that one process may have at a time."""
+    """Return an unused number for one of this process's sets of namespaces."""
     taken = run("ip", "netns", "list")
     return next(serial for serial in range(10) if _namespace(serial, NODES[0]) not in taken)
 

@@ -35,7 +35,7 @@ async def kill_all(arena: Arena) -> None:
 
 
 async def pause_leader(arena: Arena) -> None:
-    """A process that stands still does not know it: the classic source of stale reads."""
+    """Pause the leader with SIGSTOP, the classic cause of stale reads."""
     leader = await arena.leader()
     await _pause(arena, "SIGSTOP leader", [leader])
 
@@ -60,7 +60,7 @@ async def _pause(arena: Arena, fault: str, nodes: Sequence[int]) -> None:
 
 
 async def pause_leader_and_kill_its_successor(arena: Arena) -> None:
-    """The old leader wakes up while nobody leads."""
+    """Resume a paused leader just after killing its successor."""
     arena.faults["SIGSTOP leader, kill -9 successor"] += 1
     leader = await arena.leader()
     arena.processes.pause([leader])
@@ -72,7 +72,7 @@ async def pause_leader_and_kill_its_successor(arena: Arena) -> None:
 
 
 async def restart_one_by_one(arena: Arena) -> None:
-    """As an upgrade does it, the leader last, the next one only when all are ready."""
+    """Do a rolling restart, leader last, waiting for all nodes to be ready after each."""
     leader = await arena.leader()
     for node in (*arena.others(leader), leader):
         arena.faults["SIGTERM"] += 1
@@ -83,7 +83,7 @@ async def restart_one_by_one(arena: Arena) -> None:
 
 
 def no_failed_requests(workload: Workload) -> list[str]:
-    """For clients that repeat once."""
+    """Report failed or unknown requests. Meant for workloads whose clients retry once."""
     bad = [call for call in workload.calls if call.outcome in {Outcome.FAILED, Outcome.UNKNOWN}]
     return [f"{len(bad)} requests failed in spite of one retry, the first: {bad[0]}"] if bad else []
 

@@ -112,7 +112,7 @@ class Processes:
         }
 
     def run_program(self, node: int, service: Path) -> None:
-        """Of which build the node is from its next start on."""
+        """Select the build that the node runs from its next start."""
         self._services[node] = service
 
     def address(self, node: int) -> str:
@@ -132,7 +132,7 @@ class Processes:
         return await self.exit_code(node, within_s=within_s)
 
     async def exit_code(self, node: int, *, within_s: float) -> int:
-        """Of a node that ends by itself."""
+        """Wait for the node to exit without being signalled, and return its exit code."""
 
         async def ended() -> bool:
             return self._running[node].poll() is not None
@@ -200,12 +200,12 @@ class Processes:
         return self.directory / f"Node-{node}.log"
 
     def said(self, node: int) -> str:
-        """The node's log since its last start."""
+        """Return the node's log since its last start."""
         content = self.log_file(node).read_bytes()[self._log_began[node] :]
         return content.decode(errors="replace")
 
     def last_words(self, node: int) -> str:
-        """The message with which it stopped, or its last line."""
+        """Return the node's last critical log message, or else its last log line."""
         lines = self.said(node).splitlines() or [""]
         stops = [line for line in lines if '"level":"critical"' in line]
         return str(json.loads(stops[-1])["message"]) if stops else lines[-1]
@@ -222,7 +222,7 @@ class Processes:
     # --- asking ------------------------------------------------------------------------
 
     async def info(self, node: int) -> Mapping[str, Any] | None:
-        """The answer of ``/cluster/info``, None if the node does not answer."""
+        """Return the body of ``/cluster/info``, or None if the request fails."""
         try:
             answer = await self.rest.ask(node, "GET", "/cluster/info", timeout_s=1.0)
         except (NotSent, Broken):
@@ -230,7 +230,7 @@ class Processes:
         return answer.body if answer.status == 200 else None
 
     async def leader(self, nodes: Collection[int] = (), *, within_s: float = 40.0) -> int:
-        """The one of ``nodes`` (default: those running) that all of them follow, in one term."""
+        """Wait until ``nodes`` (default: all running) agree on a term and a leader among them."""
 
         async def agreed() -> int | None:
             asked = nodes or self.running

@@ -25,7 +25,7 @@ def table(rows: Iterable[Row]) -> str:
 
 
 def not_done(reasons: Mapping[str, str], rows: Iterable[Row]) -> str:
-    """What this machine could not play, whole scenarios and single faults; empty if nothing."""
+    """List the scenarios and faults that this host could not run. Return "" if there are none."""
     lines = [f"  {scenario}: {reason}" for scenario, reason in reasons.items()]
     lines += [f"  {row.scenario}: {f}: {why}" for row in rows for f, why in row.not_done.items()]
     return "\n".join(["CHAOS THAT COULD NOT BE DONE HERE:", *lines]) if lines else ""

@@ -62,7 +62,7 @@ class RestClient:
         request_id: str = "",
         timeout_s: float = 5.0,
     ) -> Answer:
-        """Raises :class:`NotSent`, :class:`Broken`."""
+        """Send a request. Raises :class:`NotSent`, or :class:`Broken` if it may have arrived."""
         try:
             async with asyncio.timeout(timeout_s):
                 reader, writer = await self._connected(node)

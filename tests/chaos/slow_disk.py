@@ -48,7 +48,7 @@ class SlowDisk:
         self._thread.start()
 
     def make(self, *, delay_s: float = 0.0, error: int = 0) -> None:
-        """From now on; a sync that waits already is decided anew."""
+        """Set the delay and error of syncs, including those that are already waiting."""
         with self._changed:
             self._delay_s, self._error = delay_s, error
             self._changed.notify_all()

@@ -13,7 +13,7 @@ from tests.chaos.rest_client import Broken, NotSent
 
 
 class Storm:
-    """What is broken at the moment."""
+    """A generator of random overlapping faults."""
 
     def __init__(self, arena: Arena) -> None:
         self._arena = arena
@@ -95,7 +95,7 @@ class Storm:
 
 
 def storm(gusts: int) -> Step:
-    """So many faults on top of each other; afterwards everything must work again."""
+    """Return a step that applies ``gusts`` random actions, heals, and waits for progress."""
 
     async def step(arena: Arena) -> None:
         weather = Storm(arena)

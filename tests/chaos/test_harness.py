@@ -43,7 +43,7 @@ def namespaces(not_run: dict[str, str]) -> Iterator[Namespaces]:
 
 
 def heard(places: Namespaces, receiver: int, senders: tuple[int, ...], times: int = 1) -> list[str]:
-    """What arrives when each sender in turn sends its number so many times."""
+    """Send each sender's number ``times`` times to ``receiver``, and return what arrives."""
     address = (places.peers[receiver][0], str(PEER_PORT))
     listening = subprocess.Popen(
         [*places.inside(receiver), sys.executable, "-c", RECEIVE, *address],

@@ -27,7 +27,7 @@ def why_no_names() -> str:
 
 
 def launcher(directory: Path, server: str) -> Sequence[str]:
-    """Runs a command where names are asked of ``server``, in the manner of pods."""
+    """Return a command prefix that resolves names through ``server``, configured like a pod."""
     files = {
         "/etc/resolv.conf": f"nameserver {server}\nsearch db.svc.cluster.test\noptions ndots:5\n",
         "/etc/hosts": "127.0.0.1 localhost\n",
@@ -81,7 +81,7 @@ def server(nodes: NamedNodes) -> Iterator[NameServer]:
 
 
 def is_active(nodes: NamedNodes, number: int, among: Sequence[int] = (0, 1)) -> bool:
-    """As the leader sees it, if it is ``among`` those that are asked."""
+    """Return whether the leader reports the node as active. False if no leader is in ``among``."""
     for each in among:
         answer = httpx.get(f"{nodes.url(each)}/cluster/members", timeout=10, verify=NO_TLS).json()
         if answer["isLeader"]:

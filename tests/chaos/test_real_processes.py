@@ -53,7 +53,7 @@ LONG = {
 
 @pytest.fixture
 def playable(scenario: Scenario, not_run: dict[str, str]) -> Scenario:
-    """The short version, or a skip: asked for before a cluster is."""
+    """Return the short version of the scenario, or skip before a cluster is started."""
     _, reasons = possible([scenario], Path(tempfile.gettempdir()))
     if reasons:
         not_run.update(reasons)

@@ -43,7 +43,7 @@ def volume(not_run: dict[str, str]) -> Iterator[Volume]:
 
 
 def refused(volume: Volume) -> Path:
-    """A file of two blocks; the second was to be replaced, and the disk did not take it."""
+    """Create a two-block file whose second block was overwritten in the page cache only."""
     path = volume.path / "file"
     path.write_bytes(OLD * 2)
     volume.run_out([path], begin_bytes=BLOCK_BYTES)

@@ -43,7 +43,7 @@ async def ask_until_answered(
 
 
 async def barrier(rest: RestClient, name: str) -> int:
-    """A write of our own; its revision divides what came before from what comes after."""
+    """Write a marker key and return its revision, which separates earlier from later writes."""
     answer = await ask_until_answered(
         rest,
         NODES[0],
@@ -141,7 +141,7 @@ def wrong_at_the_end(calls: Sequence[Call], finals: Sequence[Call]) -> list[str]
 
 
 def revisions_that_go_back(history: Sequence[Call]) -> list[str]:
-    """A call that begins after another has ended sees no earlier revision."""
+    """Report calls that saw a lower revision than a call that finished before they started."""
     seen = [c for c in history if c.end is not None and c.revision is not None and not c.resolved]
     ended = sorted(seen, key=attrgetter("end"))
     problems = []

@@ -68,7 +68,7 @@ class Volume:
         Path("/sys/fs/ext4", device, "extent_max_zeroout_kb").write_text("0")
 
     def run_out(self, files: Iterable[Path], *, begin_bytes: int) -> None:
-        """From now on nothing new can be written into them from there on."""
+        """Make writes to ``files`` fail from offset ``begin_bytes`` on."""
         run("sync", "-f", str(self.path))
         for file in files:
             for extent in EXTENT.finditer(run("filefrag", "-v", f"-b{BLOCK_BYTES}", str(file))):
@@ -90,7 +90,7 @@ class Volume:
         run("mount", "-o", f"remount,size={size_kib}k", str(self._store))
 
     def restart(self) -> None:
-        """What only the system's memory had of it is gone, as after a restart of the machine."""
+        """Remount the volume, discarding its page cache as a reboot would."""
         run("umount", str(self.path))
         eventually("nobody holds the volume", lambda: not run("losetup", "-j", str(self._image)))
         self._attach()

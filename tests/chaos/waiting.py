@@ -10,7 +10,7 @@ T = TypeVar("T")
 async def eventually(
     what: str, condition: Callable[[], Awaitable[T | None]], *, within_s: float = 40.0
 ) -> T:
-    """The first true value of ``condition``; fails, saying what was awaited, after the deadline."""
+    """Poll ``condition`` and return its first true value. Fail after ``within_s``."""
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + within_s
     while True:

@@ -138,7 +138,10 @@ class _Client:
                 await asyncio.sleep(self._random.uniform(0, 2 * self._habits.think_s))
 
     async def _perform(self, call: Call) -> None:
-        """Sets what the call learned. An unknown attempt stays unknown until one is definite."""
+        """Send a call with retries and record its outcome.
+
+        A write with an unknown attempt stays unknown unless a later attempt is definite.
+        """
         attempts = 1 if self._random.random() < self._habits.give_up else self._habits.attempts
         unknown = False
         for attempt in range(attempts):
@@ -158,7 +161,7 @@ class _Client:
         return await self._at_once(call, (node, self._random.choice(self._workload.places.nodes)))
 
     async def _at_once(self, call: Call, nodes: Sequence[int]) -> Outcome:
-        """The same request through two nodes: one outcome."""
+        """Send the same request to two nodes at once, and record it if their responses conflict."""
         asked: list[Awaitable[Answer | Outcome]] = [
             self._ask(rest, node, call)
             for rest, node in zip((self._rest, self._second), nodes, strict=True)

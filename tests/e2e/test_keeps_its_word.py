@@ -16,7 +16,7 @@ from tests.support.wait import eventually
 
 
 def configuration() -> dict[str, object]:
-    """This Python's build configuration, one key an entry."""
+    """Return this Python's build configuration as test data, one key per variable."""
     entries = {f"python/{name}": value for name, value in sysconfig.get_config_vars().items()}
     assert len(entries) > 300, "a configuration worth the name"
     return entries

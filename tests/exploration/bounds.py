@@ -32,7 +32,7 @@ class Bounds(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
 
 
 class History(Struct, frozen=True):
-    """What an observer of the whole cluster has seen, and what happened to it so far."""
+    """The leaders and commits observed so far, and counts of the bounded events."""
 
     leaders: tuple[int, ...]  # who won each term, -1: nobody
     decided: int = 0  # the number of that log
@@ -60,7 +60,7 @@ class History(Struct, frozen=True):
         return replace(self, leaders=leaders)
 
     def renamed(self, way: Sequence[int]) -> "History":
-        """The same with other names; what is decided must be renamed where it is known."""
+        """Return a copy with the leaders renamed. The caller must rename ``decided``."""
         return replace(self, leaders=tuple(way[at] if at >= 0 else -1 for at in self.leaders))
 
     @property

@@ -57,7 +57,7 @@ def _sequence(items: list[Form], names: Names) -> Form:
 
 
 def _parts(value: object) -> Iterator[object]:
-    """The contents of an object, in an order that its class decides."""
+    """Yield an object's attribute values in an order that depends only on its class."""
     if isinstance(value, Struct):
         for field in value.__struct_fields__:
             yield getattr(value, field)

@@ -36,7 +36,7 @@ class Checks:
     """Checks of several logs, each done once."""
 
     def __init__(self, logs: Numbers[Log], ids: Sequence[NodeId], base: Membership) -> None:
-        """``base``: the membership in force where all logs begin."""
+        """Create the checks. ``base`` is the membership in effect at the start of all logs."""
         self._logs = logs
         self._ids = ids
         self._base = base
@@ -60,9 +60,9 @@ class Checks:
             self._complete(self._logs[log], decided)
 
     def decided(self, new: Log, disks: Sequence[int]) -> None:
-        """A joint membership is decided by a majority of each set of voters (§4.3).
+        """Check that a majority of each voter set stores a committed membership entry (§4.3).
 
-        Called when ``new`` entries were decided that nobody had decided before.
+        ``new`` holds the entries that no node had committed before.
         """
         for entry in new:
             if entry.kind is not EntryKind.MEMBERSHIP:
@@ -73,7 +73,7 @@ class Checks:
                 require(enough, "decided by each majority", entry.id, majority, holders)
 
     def acknowledged(self, disk: int, leader: int, match: int) -> None:
-        """An acknowledgement to the leader of its term speaks of that leader's entries."""
+        """Check that a follower has stored the leader's entries up to the acknowledged index."""
         stored, meant = self._logs[disk][:match], self._logs[leader][:match]
         require(stored == meant, "acknowledged what is stored", stored, meant)
 
@@ -87,9 +87,9 @@ class Checks:
         require(log[: len(decided)] == decided, "leader completeness", log, decided)
 
     def _electable(self, logs: Sequence[Log], decided: Log) -> None:
-        """The same for leaders to come: whoever lacks a decision cannot win (§3.6.3).
+        """Check that no node that lacks a committed entry could win an election (§3.6.3).
 
-        It holds before any election takes place, so a mistake is found many steps earlier.
+        This must hold before any election takes place, so it finds bugs many steps earlier.
         """
         for node, log in zip(self._ids, logs, strict=True):
             if log[: len(decided)] == decided:
@@ -110,12 +110,12 @@ class Checks:
 
 
 def _grants(voter: Log, candidate: Log) -> bool:
-    """The restriction of §3.6.1."""
+    """Return whether the candidate's log is at least as up to date as the voter's (§3.6.1)."""
     return last_of(voter) <= last_of(candidate)
 
 
 def membership_of(log: Log, base: Membership) -> Membership:
-    """The latest in the log (§4.1)."""
+    """Return the latest membership in the log, or ``base`` if there is none (§4.1)."""
     found = (entry for entry in reversed(log) if entry.kind is EntryKind.MEMBERSHIP)
     latest = next(found, None)
     return base if latest is None else decode_membership(latest.data)

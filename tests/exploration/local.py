@@ -25,7 +25,7 @@ PROPOSE, REMOVE, PROMOTE, TRANSFER, DELIVER = 8, 16, 24, 32, 40
 
 
 class Facts(Struct, frozen=True):
-    """What checks and bounds ask about a node's state; logs by their numbers."""
+    """The parts of a node's state that checks and bounds need. Logs are given by number."""
 
     term: Term
     leads: bool
@@ -36,7 +36,7 @@ class Facts(Struct, frozen=True):
 
 
 class Step(Struct, frozen=True):
-    """What an input made of a state; with ``violation`` it must not happen."""
+    """The effect of one input on a node's state. ``violation`` names a broken invariant."""
 
     state: int
     sent: tuple[int, ...] = ()
@@ -73,7 +73,7 @@ class Locals:
         return len(self._steps)
 
     def keep(self, node: Node) -> int:
-        """The number of this state; the node may be changed afterwards."""
+        """Store a copy of the node's state if it is new, and return the state's number."""
         name = digest(canonical(node, self._identity))
         number = self._numbers.setdefault(name, len(self._frozen))
         if number == len(self._frozen):

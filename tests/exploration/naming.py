@@ -33,7 +33,7 @@ class Naming:
         self._digests: Numbers[bytes] = Numbers()
 
     def name(self, nodes: Sequence[int], net: int, history: int) -> tuple[int, ...]:
-        """The least of what the state is called under those renamings that sort the nodes."""
+        """Return the state's canonical form: its minimum over the renamings that sort the nodes."""
         symmetry, known = self._symmetry, self._locals
         nets = self._forms_of_net.get(net) or self._net(net)
         histories = self._forms_of_history.get(history) or self._history(history)

@@ -24,7 +24,7 @@ from tests.support.raft_invariants import require
 
 
 def at_most(_low: int, high: int) -> int:
-    """The injected randomness: every node is patient to the end, and time is an action."""
+    """Always pick the longest timeout, which makes timeouts explicit actions of the search."""
     return high
 
 
@@ -40,7 +40,7 @@ def options(node: NodeId) -> CoreOptions:
 
 
 class Disk:
-    """What survives a crash, and the one save that is under way."""
+    """A node's durable state and the single save in progress."""
 
     def __init__(self) -> None:
         self.hard_state = HardState()
@@ -100,14 +100,14 @@ class Node:
         return self._pump()
 
     def sync(self) -> list[Ready]:
-        """What was being written is durable."""
+        """Complete the save in progress and notify the core."""
         self.core.advance(self.disk.finish())
         return self._pump()
 
     def restart(self, *, stored: bool) -> list[Ready]:
-        """A crash, and a start from what the disk holds: with the running save or without it.
+        """Crash and restart from disk. ``stored`` says whether the save in progress survives.
 
-        How long a node is down makes no difference that a slow network does not make.
+        Downtime is not modelled, because it is equivalent to a slow network.
         """
         if stored:
             self.disk.finish()
@@ -157,7 +157,7 @@ class Node:
 
 
 def elect_first(nodes: Sequence[Node]) -> tuple[Entry, ...]:
-    """The first node wins term 1, nothing is lost or late; returns what was decided."""
+    """Elect the first node in term 1 on a perfect network, and return the committed log."""
     under_way: list[Message] = []
     by_id = {node.node: node for node in nodes}
     for _ in range(2):  # an election, then a heartbeat that tells what is committed

@@ -32,7 +32,7 @@ class Search:
     def __init__(
         self, world: World, *, limit_s: float = 0.0, say: Callable[[str], None] = print
     ) -> None:
-        """A limit of 0 is none; ``say`` is told of the progress now and then."""
+        """Create a search. A ``limit_s`` of 0 means no limit. ``say`` receives progress reports."""
         self._world = world
         self._say = say
         self._limit_s = limit_s

@@ -18,7 +18,7 @@ _WHAT = {
 
 
 def tell(world: World, result: Result) -> str:
-    """The shortest way to a violation."""
+    """Describe the violation and the shortest path to it."""
     nodes = [world.locals.thaw(state) for state in world.unpack(world.initial())[0]]
     lines = [f"violated: {result.violation}"]
     lines += _lines(world, nodes, result.path)

@@ -28,9 +28,9 @@ class Symmetry:
         self._sorting: dict[tuple[int, ...], tuple[int, ...]] = {}
 
     def sorting(self, kinds: Sequence[int]) -> tuple[int, ...]:
-        """The ways after which the nodes' kinds stand in ascending order.
+        """Return the permutations that sort the nodes' kinds in ascending order.
 
-        With three kinds there is one; among equal kinds each order has to be tried.
+        There is only one if all kinds differ. Equal kinds must be tried in every order.
         """
         ranks = sorted(kinds)
         pattern = tuple(map(ranks.index, kinds))

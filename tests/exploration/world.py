@@ -66,7 +66,7 @@ class Violation(AssertionError):
 
 class World:
     def __init__(self, bounds: Bounds, *, renames: bool = True) -> None:
-        """``renames``: states that differ only in which node is called what are one."""
+        """Create the model. With ``renames``, states that differ only in node IDs are merged."""
         self.bounds = bounds
         self.ids = tuple(NodeId(str(number)) for number in range(1, SIZE + 1))
         symmetry = Symmetry(self.ids, renames=renames)
@@ -97,7 +97,7 @@ class World:
         return state << NET_BITS | net
 
     def unpack(self, state: State) -> tuple[list[int], int, int]:
-        """The nodes' states, what is under way, and the history."""
+        """Split a state into the numbers of its node states, in-flight messages and history."""
         net = state & NET_MASK
         state >>= NET_BITS
         nodes = [0] * len(self.ids)
@@ -107,14 +107,14 @@ class World:
         return nodes, net, state
 
     def name(self, state: State) -> int:
-        """The same for all states that differ only in which node is called what."""
+        """Return a key that is equal for all states that differ only in node IDs."""
         history, net, *nodes = self._naming.name(*self.unpack(state))
         return self._pack(nodes, net, history)
 
     # --- what may happen -------------------------------------------------------------
 
     def successors(self, state: State) -> list[tuple[Action, State]]:
-        """Raises :class:`Violation`."""
+        """Return each possible action with the state it leads to. Raises :class:`Violation`."""
         nodes, net, number = self.unpack(state)
         history, bounds = self.histories[number], self.bounds
         found: list[tuple[Action, State]] = []
@@ -129,7 +129,7 @@ class World:
         return found
 
     def _inputs(self, facts: Facts, history: History) -> Iterator[int]:
-        """What may happen to a node by itself."""
+        """Yield the inputs other than messages that the bounds still allow for a node."""
         bounds = self.bounds
         if history.ticks < bounds.ticks:
             yield TICK
@@ -143,7 +143,7 @@ class World:
             yield from self._requests(history)
 
     def _requests(self, history: History) -> Iterator[int]:
-        """What may be asked of a leader."""
+        """Yield the client requests that the bounds still allow for a leader."""
         bounds, nodes = self.bounds, range(SIZE)
         if history.entries < bounds.entries:
             yield PROPOSE + history.entries
@@ -186,7 +186,7 @@ class World:
         nodes[place] = before
 
     def _after(self, net: int, gone: int, sent: tuple[int, ...]) -> tuple[int, ...]:
-        """What may be under way once a message arrived and others left."""
+        """Return the possible sets of in-flight messages after a delivery and new sends."""
         key = (net, gone, sent)
         nets = self._nets_after.get(key)
         if nets is None:

@@ -13,7 +13,7 @@ CLEAN = {name: value for name, value in os.environ.items() if name != "PYTHONPAT
 
 
 def run(*command: str | Path, cwd: Path, environ: Mapping[str, str] | None = None) -> str:
-    """What it prints, both streams together; fails with that unless it exits with 0."""
+    """Run a command and return its combined output. Fail with the output if it fails."""
     done = subprocess.run(
         command,
         cwd=cwd,
@@ -41,7 +41,7 @@ class Environment:
         return cls(directory, directory / "venv")
 
     def pip(self, *words: str | Path) -> str:
-        """As users have it: with their configuration, and the pip that came with their Python."""
+        """Run the pip that came with this Python, with the user's configuration."""
         return run(self.python, "-m", "pip", *words, cwd=self.directory)
 
     def uv(self, *words: str | Path) -> str:
@@ -55,7 +55,7 @@ class Environment:
         return run(program, *words, cwd=self.directory, environ={"KVORUM_ENDPOINT": endpoint})
 
     def refusal(self, *words: str) -> str:
-        """What `kvorum` says when it exits with 1."""
+        """Run a `kvorum` command that must exit with 1, and return its standard error."""
         program = self.python.with_name("kvorum")
         done = subprocess.run(
             [program, *words], cwd=self.directory, capture_output=True, text=True, check=False
@@ -64,7 +64,7 @@ class Environment:
         return done.stderr
 
     def pytest(self, *paths: str, checkout: Path, node: "Environment | None" = None) -> None:
-        """Tests of ``checkout`` on what is installed here; ``node``: where their nodes run."""
+        """Run tests of ``checkout`` in this environment, with nodes from ``node`` if given."""
         self.uv("install", "pytest", "pytest-asyncio", "pytest-timeout", "hypothesis", "pyyaml")
         environ = {} if node is None else {"KVORUM_NODE_PYTHON": str(node.python)}
         options = ("-q", "-p", "no:cacheprovider")

@@ -66,7 +66,7 @@ USE_OF_THE_CLIENT = (
 
 @pytest.fixture(scope="session")
 def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """What is here now, as a clone without anything around it."""
+    """Copy the working tree, without ignored files, into a fresh Git repository."""
     place = tmp_path_factory.mktemp("checkout") / "kvorum"
     listed = run("git", "ls-files", "-z", "-co", "--exclude-standard", cwd=ROOT)
     for name in filter(None, listed.split("\0")):

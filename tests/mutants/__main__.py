@@ -16,7 +16,7 @@ CHECK_WIDTH = 90
 
 
 def verdicts(names: Sequence[str]) -> Iterator[Verdict]:
-    """In the order in which they come in."""
+    """Hunt the mutants in parallel and yield their verdicts in order of completion."""
     with ProcessPoolExecutor(PROCESSES, initializer=_quiet) as pool:
         for future in as_completed([pool.submit(hunt_named, name) for name in names]):
             yield future.result()

@@ -34,7 +34,7 @@ FLIPS = 24
 
 
 def cut_power(seed: int) -> None:
-    """A few lives of a node's disk, failures, and damage to what they leave behind."""
+    """Run the storage properties for power cuts, I/O errors, corruption and snapshot receipt."""
     cuts = st.lists(st.integers(0, 60), min_size=1, max_size=4)
     numbers = st.integers(0, 2**32)
     _try(seed, _live, life=lives(), cuts=cuts, number=numbers)

@@ -38,7 +38,7 @@ def elected(cluster: Cluster) -> int:
 
 
 def _returns(cluster: Cluster, leader: int, follower: int, random: Random) -> None:
-    """A node that was cut off comes back: the leader stays, in its term (§9.6, §4.2.3)."""
+    """Check that a rejoining node changes neither the leader nor the term (§9.6, §4.2.3)."""
     term = cluster[leader].running.state.term
     cluster.net.isolate(follower)
     for _ in range(random.randint(2, 5) * ELECTION_TICKS_MAX):
@@ -54,7 +54,7 @@ def _returns(cluster: Cluster, leader: int, follower: int, random: Random) -> No
 
 
 def _is_alone(cluster: Cluster, leader: int, _follower: int, _random: Random) -> None:
-    """A leader that hears no majority gives up (§6.2)."""
+    """Check that a leader without a quorum steps down (§6.2)."""
     cluster.net.isolate(leader)
     for _ in range(2 * ELECTION_TICKS_MAX + 1):
         cluster.tick()
@@ -63,9 +63,9 @@ def _is_alone(cluster: Cluster, leader: int, _follower: int, _random: Random) ->
 
 
 def _pauses(cluster: Cluster, leader: int, _follower: int, _random: Random) -> None:
-    """A leader that stood still while another was elected answers no read from its memory (§6.4).
+    """Check that a leader that was paused and replaced serves no stale read (§6.4).
 
-    Its own clock knows nothing of the pause: only an answer to this very read would do.
+    Its clock did not see the pause, so only a quorum round started after the read is safe.
     """
     cluster.net.isolate(leader)
     others = [number for number in cluster.numbers if number != leader]

@@ -46,7 +46,10 @@ def hunt(mutant: Mutant) -> Verdict:
 
 
 def fails(mutant: Mutant, kit: str, seed: int) -> str:
-    """What the kit says of this seed with the mutant, if it says nothing without."""
+    """Return the kit's failure for this seed with the mutant, or "" if it passes.
+
+    Raises AssertionError if the kit also fails without the mutant.
+    """
     with planted(mutant):
         check = _complaint(kit, seed)
     if check and (innocent := _complaint(kit, seed)):
@@ -65,7 +68,7 @@ def _complaint(kit: str, seed: int) -> str:
 
 @contextmanager
 def limited(seconds: int) -> Iterator[None]:
-    """Raises :class:`Endless` if it takes longer, in time of the processor."""
+    """Raise :class:`Endless` if the block uses more than ``seconds`` of CPU time."""
 
     def ring(_signal: int, _frame: FrameType | None) -> None:
         raise Endless(f"the run does not end within {seconds} s")

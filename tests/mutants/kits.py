@@ -46,7 +46,7 @@ class Found(AssertionError):
 
 
 def model(seed: int) -> None:
-    """The model cluster: cores alone, with everything that may befall them."""
+    """Run random fault schedules on a model cluster of bare Raft cores."""
     chaos = Chaos((3, 5, 4, 3)[seed % 4], seed, changing=seed % 2 == 1)
     for part in range(4):
         chaos.play(long_schedule(4 * seed + part, STEPS))
@@ -59,7 +59,7 @@ def simulator(seed: int) -> None:
 
 
 def chunks(seed: int) -> None:
-    """The same, with snapshots that go over the network in many small pieces."""
+    """Run the simulator with snapshots sent in many small chunks."""
     with (
         patch.object(sender, "CHUNK_BYTES", SMALL_CHUNK_BYTES),
         patch.object(progress, "CHUNK_PARTS_MAX", 1),
@@ -68,7 +68,7 @@ def chunks(seed: int) -> None:
 
 
 def slices(seed: int) -> None:
-    """The same, with watches that read the history in very small pieces."""
+    """Run the simulator with watches that read the history in very small slices."""
     with patch.object(watch_history, "SLICE_EVENTS", SMALL_SLICE_EVENTS):
         run_seed(seed, seconds=SIMULATED_S)
 

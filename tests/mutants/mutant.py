@@ -20,7 +20,7 @@ from tests.support.compiled import skip_if_compiled
 
 
 class Edit(Struct, frozen=True):
-    """In the function ``name`` of a module or class, ``old`` becomes ``new``."""
+    """A replacement of ``old`` with ``new`` in the function ``name`` of a module or class."""
 
     owner: ModuleType | type
     name: str
@@ -66,7 +66,7 @@ def _names_of(value: object, module: ModuleType) -> list[str]:
 
 
 def changed_member(edit: Edit) -> object:
-    """The function, method or property with its text changed. ``ValueError`` if it cannot be."""
+    """Compile the edited function or property. Raises ValueError unless ``old`` occurs once."""
     member = inspect.getattr_static(edit.owner, edit.name)
     function = member.fget if isinstance(member, property) else member
     assert isinstance(function, FunctionType), f"{edit.name} is no function"

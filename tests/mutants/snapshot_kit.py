@@ -66,7 +66,7 @@ def _is_offered_late(cluster: Cluster, leader: int, random: Random) -> None:
 
 
 def _joins(cluster: Cluster, leader: int, random: Random) -> None:
-    """A node that begins with a snapshot knows who the members are (§5.1)."""
+    """Check that a node that joins from a snapshot learns the membership from it (§5.1)."""
     _write(cluster, leader, random.randint(0, 5))
     cluster.change(leader, AddLearner("9"))
     cluster.spread()

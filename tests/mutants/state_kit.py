@@ -11,7 +11,7 @@ KEYS = 40
 
 
 def freeze(seed: int) -> None:
-    """What is read back is what was frozen, in every respect."""
+    """Check that a snapshot restores the state as frozen, despite writes made meanwhile."""
     random = Random(seed)
     machine, twin = StateMachine(), StateMachine()
     for index in range(1, random.randint(2, 30)):

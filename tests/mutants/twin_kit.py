@@ -115,7 +115,7 @@ def command(random: Random, request_id: str) -> Command:
 
 
 def key_command(random: Random, request_id: str, key: bytes) -> Command:
-    """Of one key."""
+    """Return a random put, compare-and-set or delete of ``key``."""
     put = put_op(random, key)
     return random.choice(
         (

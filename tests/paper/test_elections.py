@@ -167,12 +167,12 @@ def test_a_lost_campaign_waits_a_whole_timeout() -> None:
 
 
 def hasty(low: int, high: int) -> int:
-    """A whole timeout is as long as possible, any other wait as short."""
+    """Pick the longest election timeout, and the shortest duration for any other wait."""
     return high if low == ELECTION_TICKS_MIN else low
 
 
 def contested_candidate(*news: Message, ticks: int = 0) -> Core:
-    """Of term 1 among three; hears ``news`` at once, its own vote is durable after ``ticks``."""
+    """Return a term 1 candidate that receives ``news`` and saves its vote after ``ticks``."""
     core = make_core(random_ticks=hasty)
     time_out(core)
     drain(core)
@@ -254,7 +254,7 @@ def test_timeouts_are_random_and_within_their_bounds() -> None:
 
 
 def started_again(random_ticks: RandomTicks = latest) -> Core:
-    """With a term on its disk."""
+    """Return a core that has restarted with term 3 on its disk."""
     return make_core(
         term=3, random_ticks=random_ticks, core_options=replace(options(), has_run=True)
     )

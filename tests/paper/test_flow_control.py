@@ -19,7 +19,7 @@ from tests.support.raft_cores import (
 
 
 def replicating_leader(**limits: int) -> Core:
-    """A leader to whom follower 2 has acknowledged the no-op; follower 3 is silent."""
+    """Return a leader whose no-op follower 2 has acknowledged. Follower 3 is silent."""
     leader = make_leader(log=(), **limits)
     feed(leader, ack(2, term=1, match=1))
     return leader
@@ -94,7 +94,7 @@ def test_unacknowledged_messages_are_bounded() -> None:
 
 
 def test_unacknowledged_bytes_are_bounded() -> None:
-    """At most one message over the limit, so that a big entry can pass at all."""
+    """One message may exceed the limit, so that a large entry can still be sent."""
     leader = replicating_leader(inflight_bytes_max=10)
     sent = propose(leader, b"123456", b"123456", b"123456")
     assert [a.prev.index for a in sent] == [1, 2]

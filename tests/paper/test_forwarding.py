@@ -94,7 +94,7 @@ def test_a_lost_receipt_leaves_the_outcome_open() -> None:
 
 
 def test_a_lost_proposal_leaves_the_outcome_open() -> None:
-    """To the asker this looks the same."""
+    """The proposer cannot distinguish a lost proposal from a lost receipt."""
     cluster = Cluster(3)
     cluster.elect(1)
     ticket = cluster.propose(2, b"x")

@@ -129,7 +129,7 @@ def test_a_voter_that_is_leaving_may_still_be_elected() -> None:
 
 
 def leader_with_lagging(lagging: int, *others: int) -> Core:
-    """It answers, and lacks more than a learner may that is promoted."""
+    """Return a leader whose follower ``lagging`` responds but is over the promotion lag limit."""
     leader = leader_of(voters_up_to(len(others) + 2), lagging, *others)
     for _ in range(PROMOTE_LAG_MAX + 1):
         leader.propose(Ticket(9), b"x")

@@ -68,7 +68,7 @@ JOINT = Membership(ids(1, 4, 5), outgoing=ids(1, 2, 3))
 
 
 def leader_of(membership: Membership, *answering: int, term: int = 1) -> Core:
-    """A leader in this membership, its no-op (index 1) acknowledged by those who answer."""
+    """Return a leader of ``membership`` whose no-op the ``answering`` nodes have acknowledged."""
     core = make_core(term=term - 1, membership=membership)
     elect(core)
     feed(core, *(ack(number, term=term, match=1) for number in answering))
@@ -347,7 +347,7 @@ def test_a_follower_forwards_a_change_and_the_refusal_comes_back() -> None:
 
 
 def test_strangers_may_ask_for_nothing() -> None:
-    """Who was removed learns that its requests are in vain; they may be made elsewhere."""
+    """A removed node gets a definite rejection, so its requests can be retried elsewhere."""
     leader = leader_of(voters_up_to(3), 2)
     me, stranger, term, ticket = node_id(1), node_id(9), Term(1), Ticket(5)
     out = feed(

@@ -24,7 +24,7 @@ from tests.support.raft_cores import (
 
 
 def reading_leader(voters: int = 3, heartbeat_ticks: int = HEARTBEAT_TICKS) -> Core:
-    """A leader whose no-op (index 1) is committed and known to all."""
+    """Return a leader whose no-op (index 1) all followers have acknowledged."""
     leader = make_leader(voters=voters, heartbeat_ticks=heartbeat_ticks)
     for sender in range(2, voters + 1):
         feed(leader, ack(sender, term=1, match=1))
@@ -135,7 +135,7 @@ def test_a_lost_question_is_repeated_with_the_next_heartbeat() -> None:
 
 
 def confirmed_leader(*witnesses: int) -> Core:
-    """A leader whose first round was confirmed by ``witnesses``; no heartbeat is near."""
+    """Return a leader whose first read round ``witnesses`` confirmed. No heartbeat is due."""
     leader = reading_leader(voters=5, heartbeat_ticks=5)
     ask(leader, 1)
     for sender in witnesses:
@@ -232,7 +232,7 @@ def test_and_so_does_one_that_was_no_witness_of_the_round() -> None:
 
 
 def test_a_follower_vouches_for_nothing_but_its_own_reads() -> None:
-    """Those of others may have arrived after it asked."""
+    """Other reads may have arrived after the follower sent its request."""
     leader = reading_leader()
     ask(leader, 1)
     question = ReadIndex(to=node_id(1), sender=node_id(3), term=Term(1), ticket=Ticket(8))

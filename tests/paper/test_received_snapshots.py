@@ -56,7 +56,7 @@ def test_a_snapshot_that_the_log_leads_to_is_acknowledged_at_once(commit: int) -
 
 
 def follower_with(*terms: int) -> Core:
-    """Of leader 2 in term 3, with a log that disagrees with it."""
+    """Return a follower of leader 2 in term 3, whose log has entries of the given terms."""
     core = make_core(term=3, log=log_of(*terms))
     feed(core, append_entries(2, term=3))
     return core

@@ -26,7 +26,7 @@ from tests.support.raft_cores import (
 
 
 def leader_with(*, behind: int) -> Core:
-    """Of term 1 with 9 entries, all decided; 2 has all of them, 3 those up to ``behind``."""
+    """Return a leader with 9 committed entries. Node 2 has all, and node 3 has ``behind``."""
     leader = make_leader()
     feed(leader, ack(2, term=1, match=1), ack(3, term=1, match=1))
     for _ in range(8):

@@ -34,7 +34,7 @@ NEWER = snapshot(1, 6, 8)
 
 
 def test_a_follower_that_was_being_sent_it_gets_the_next_one() -> None:
-    """From its first byte on, although the log reaches back to the one that was begun."""
+    """The transfer restarts at byte 0, even though the log reaches back to the old snapshot."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))
     leader.withdraw(TAKEN)

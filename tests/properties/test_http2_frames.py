@@ -35,7 +35,7 @@ class Recorder(FrameReader):
 
 @st.composite
 def _written_by_other(draw: st.DrawFn) -> tuple[bytes, Frame]:
-    """A frame, and what it should be read as."""
+    """Draw a frame serialized by the reference library, and the Frame it should parse as."""
     stream_id, payload = draw(IDS), draw(PAYLOADS)
     kind = draw(st.sampled_from(["headers", "data", "ping", "reset"]))
     if kind == "headers":

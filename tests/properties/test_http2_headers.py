@@ -33,7 +33,7 @@ def _read_by_other(decoder: other.Decoder, block: bytes) -> list[hpack.Field]:
 def test_blocks_of_another_encoder(
     blocks: list[list[hpack.Field]], table_bytes: list[int], packed: bool
 ) -> None:
-    """Of one connection, each of them twice, while the table changes its size."""
+    """Each block is sent twice on one connection, while the table size changes."""
     encoder = other.Encoder()
     decoder = hpack.Decoder(list)
     for number, fields in enumerate(blocks):

@@ -50,7 +50,7 @@ REAPED = 10
 @patch.object(apply, "EXPIRE_KEYS_MAX", REAPED)
 @given(st.lists(st.integers(0, 25), min_size=1, max_size=6), st.integers(0, 3))
 def test_all_that_is_due_ends_within_the_bound(key_counts: list[int], empty: int) -> None:
-    """As many batches as their keys need at ``REAPED`` each, leases without keys like one."""
+    """A batch reaps ``REAPED`` keys. A lease without keys counts as one key."""
     skip_if_compiled(apply.__name__)
     machine = StateMachine()
     commands: list[Command] = [

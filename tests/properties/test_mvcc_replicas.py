@@ -71,7 +71,7 @@ def test_equal_at_every_index(log: list[Batch], actions: list[list[str]]) -> Non
 
 @given(LOGS, st.integers(1, 12))
 def test_puts_come_to_the_same_together_and_one_by_one(log: list[Batch], late: int) -> None:
-    """Also if they were on their way while so many entries were appended."""
+    """This also holds if ``late`` entries were appended while the puts were in flight."""
     together, single = StateMachine(), StateMachine()
     for index, (stamp, commands) in enumerate(log, start=1):
         after = max(0, index - late)

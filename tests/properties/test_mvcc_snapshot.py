@@ -50,7 +50,7 @@ PUTS = st.builds(
 
 
 def txn(request_id: str, puts: frozenset[bytes], start: bytes, lease: str, first: bool) -> Txn:
-    """Puts, and deletes of two keys, of which some may be the same."""
+    """Build a transaction with puts and a range delete of up to two keys, which may overlap."""
     ops: list[PutOp | DeleteOp] = [PutOp(key, b"4", lease=lease) for key in sorted(puts)]
     ops.insert(0 if first else len(ops), DeleteOp(start, start + b"\xff", limit=2))
     return Txn(request_id, (), tuple(ops))
@@ -105,7 +105,7 @@ LOGS = st.lists(STEPS, max_size=12)
 
 @pytest.fixture(autouse=True, scope="module")
 def _small_blocks() -> Iterator[None]:
-    """So that a few items fill several of them."""
+    """Shrink the block sizes so that a few items span several blocks."""
     with (
         patch.object(snapshot, "BLOCK_ITEMS", 3),
         patch.object(keys, "READ_ITEMS", 2),

@@ -38,7 +38,7 @@ def assert_agree(machine: StateMachine, model: Model) -> None:
 
 
 def assert_same_leases(machine: StateMachine, model: Model) -> None:
-    """The dead that wait to be reaped included, which nobody else is shown."""
+    """Compare the leases with the model's, including expired ones that are not yet reaped."""
     now_ms = model.now_ms
     told = {lease.id: (lease.ttl_ms, lease.deadline_ms) for lease in machine._leases}
     assert told == {i: (o.ttl_ms, o.deadline_ms) for i, o in sorted(model.leases.items())}
@@ -84,7 +84,7 @@ KEEP_ALL = Stamp(0, 10_000, KEEP_ALL_S, 10_000, KEEP_ALL_S, 1 << 20)
 
 
 def knows_no_lease(command: Command) -> bool:
-    """With leases, a second copy of a batch has a part in reaping."""
+    """Return whether the command is free of leases, for which a duplicate batch affects reaping."""
     if isinstance(command, Txn):
         ops = (*command.then, *command.orelse)
         return all(isinstance(op, DeleteOp) or not (op.lease or op.ttl_ms) for op in ops)
@@ -117,7 +117,7 @@ def test_a_retry_of_a_whole_entry_changes_only_retention(
 def test_a_batch_without_commands_has_something_to_do_exactly_when_it_is_due(
     log: list[Batch], later_ms: int
 ) -> None:
-    """But for history, which may be up to ten seconds over its age."""
+    """History compaction is exempt, because it may run up to ten seconds late."""
     machine = StateMachine()
     for index, (stamp, commands) in enumerate(log, start=1):
         machine.apply(index, entry(replace(KEEP_ALL, time_ms=stamp.time_ms + 1), commands))

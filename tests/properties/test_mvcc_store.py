@@ -100,7 +100,7 @@ class Model:
         )
 
     def digest(self) -> int:
-        """By its definition."""
+        """Compute the store's digest directly from its definition."""
         records = sum(record_digest(crc32(key), record) for key, record in self.present.items())
         past = 0
         for number, (event, time_ms) in enumerate(self.events):
@@ -232,7 +232,7 @@ def test_what_is_forgotten_or_to_come_is_told(log: list[Step], keys: KeyRange) -
 
 
 def changes_of(model: Model, key: bytes, before: int) -> list[Change]:
-    """The newest first; the last may be older than what is kept of its time."""
+    """Return the key's changes, newest first. The last may predate compaction and have no time."""
     times = {event.revision: time_ms for event, time_ms in model.events if event.key == key}
     found = [
         Change(revision, model.states[revision].get(key), time_ms)

@@ -23,7 +23,7 @@ TERMS = st.lists(st.integers(1, 6), max_size=12).map(sorted)
 
 @given(TERMS, st.data())
 def test_a_compacted_log_behaves_like_the_whole(terms: list[int], data: st.DataObject) -> None:
-    """As far as what is left goes: every question has the same answer (§5.1)."""
+    """Every query about the remaining entries gives the same result on both logs (§5.1)."""
     whole, short = RaftLog(log_of(*terms), Index(0)), RaftLog(log_of(*terms), Index(0))
     commit = Index(data.draw(st.integers(0, len(terms))))
     for log in (whole, short):

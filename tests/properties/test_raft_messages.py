@@ -68,7 +68,7 @@ def logs(draw: st.DrawFn) -> tuple[int, ...]:
 
 @st.composite
 def appends(draw: st.DrawFn) -> AppendEntries:
-    """What a leader with some log may send: a slice of it, with its own commit index."""
+    """Draw an AppendEntries with a slice of a random log and a commit index."""
     terms = draw(logs())
     start = draw(st.integers(0, len(terms)))
     end = draw(st.integers(start, len(terms)))
@@ -173,7 +173,7 @@ MESSAGES: st.SearchStrategy[Message] = st.one_of(
 
 
 def core_in(role: Role, terms: Sequence[int], compacted: int) -> Core:
-    """A core with such a log that just reached ``role`` in a term after it."""
+    """Return a core with a log of ``terms`` that has just reached ``role``."""
     base = eid(terms[compacted - 1], compacted) if compacted else ORIGIN
     log = log_of(*terms[compacted:], first=compacted + 1)
     core = make_core(term=max(terms), commit=len(COMMITTED), log=log, base=base)

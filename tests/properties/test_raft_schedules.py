@@ -25,7 +25,7 @@ def test_any_schedule_is_safe_and_recovers(data: bytes, size: int, seed: int) ->
 @settings(max_examples=150)
 @given(st.binary(min_size=300, max_size=1800), st.sampled_from([1, 2, 3, 4]), st.integers(0, 99))
 def test_any_schedule_of_changes_is_safe_and_recovers(data: bytes, size: int, seed: int) -> None:
-    """With snapshots, changes of the membership, transfers and lost disks (§3.10, §4, §5)."""
+    """Schedules include snapshots, membership changes, transfers, lost disks (§3.10, §4, §5)."""
     chaos = Chaos(size, seed, changing=True)
     chaos.play(schedule_from(data))
     chaos.recover()

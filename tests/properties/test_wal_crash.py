@@ -64,7 +64,7 @@ def test_acknowledged_batches_survive_power_cuts(
 
 
 def ends() -> st.SearchStrategy[list[tuple[int, bool]]]:
-    """Of processes: after so many operations of the disk, and whether the power goes as well."""
+    """Generate process crashes: the number of disk operations, and whether power is also lost."""
     return st.lists(st.tuples(st.integers(0, 40), st.booleans()), min_size=2, max_size=6)
 
 
@@ -77,7 +77,7 @@ def test_acknowledged_batches_survive_failed_syncs(
 
 
 def go_on_after_failures(history: list[Batch], ends: list[tuple[int, bool]], number: int) -> None:
-    """The disk fails once, the process ends, another one goes on; now and then the power goes."""
+    """Check that acknowledged batches survive repeated I/O errors, restarts and power cuts."""
     random = Random(number)
 
     def keep() -> bool:
@@ -98,7 +98,7 @@ def go_on_after_failures(history: list[Batch], ends: list[tuple[int, bool]], num
 
 
 def failing_after(operations: int) -> Fault:
-    """So many are well, the next one fails."""
+    """Return a fault that allows ``operations`` operations and fails the next with EIO."""
     left = iter(range(operations + 1))
 
     def fault(_operation: str, path: Path) -> None:

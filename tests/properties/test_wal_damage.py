@@ -53,7 +53,7 @@ def changed_copies(
     *,
     is_last_copy: bool = False,
 ) -> Iterator[tuple[bytes, Recovered | CorruptLog]]:
-    """What recovery makes of the log with ``path`` replaced by each variant in turn."""
+    """Replace ``path`` with each variant, and yield it with the result or error of recovery."""
     original = {segment: fs.read(segment) for segment in segments(fs)}
     for variant in variants:
         copy = MemoryFileSystem()
@@ -191,7 +191,7 @@ def is_small(fs: MemoryFileSystem) -> bool:
 
 
 def snapshot_of(content: Content) -> EntryId:
-    """Of everything that is known to be committed."""
+    """Return the ID of the last entry that is known to be committed."""
     commit = content.hard_state.commit
     return content.entries[commit - 1].id if commit else ORIGIN
 

@@ -52,7 +52,7 @@ Step = Append | Take | Install
 
 
 class Model(Struct, frozen=True):
-    """What must be found."""
+    """The state that recovery is expected to find."""
 
     terms: Terms = ()
     commit: int = 0
@@ -169,7 +169,7 @@ async def from_leader(model: Model) -> tuple[Snapshot, bytes]:
 
 
 def found_in(storage: Storage[Terms]) -> Terms:
-    """The whole history: what the snapshot says, and what the log adds to it."""
+    """Return the terms of all recovered entries, from the snapshot and then from the log."""
     terms = storage.state or ()
     assert len(terms) == storage.recovered.base.index
     for one in storage.recovered.entries:

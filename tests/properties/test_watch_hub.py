@@ -34,7 +34,7 @@ RANGES = (
 
 @pytest.fixture(autouse=True)
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    """So that few events make many slices, turns and full buffers."""
+    """Shrink the limits so that a few events fill several slices, steps and buffers."""
     monkeypatch.setattr(fanout, "COLLECT_WORK_MAX", 30)
     monkeypatch.setattr(fanout, "COLLECT_EVENTS", 3)
     monkeypatch.setattr(fanout, "WORK_MAX", 30)
@@ -184,7 +184,7 @@ class World:
         self._applied()
 
     def _compact(self) -> None:
-        """An entry of its own."""
+        """Compact the history in a log entry of its own."""
         self._forget()
         self._applied()
 

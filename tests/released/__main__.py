@@ -37,7 +37,7 @@ def main() -> int:
 
 
 def told(rows: Sequence[Row]) -> str:
-    """A line for each scenario, and one for everything that went wrong."""
+    """Format the report: one line per scenario and one per problem."""
     lines = []
     for name in dict.fromkeys(row.scenario for row in rows):
         rounds = [row for row in rows if row.scenario == name]
@@ -53,7 +53,7 @@ def told(rows: Sequence[Row]) -> str:
 
 
 def _upgraded(scenario: Scenario, released: Released, *, seed: int) -> Row:
-    """Logs and data of a cluster with problems are kept."""
+    """Run an upgrade scenario on a fresh cluster, keeping its logs and data if it fails."""
     with Processes(Loopback(NODES), service=released.path) as processes:
         processes.start()
         row = asyncio.run(play(scenario, processes, seconds=0.0, seed=seed))

@@ -6,7 +6,7 @@ from tests.support.nodes import NodeProcess
 
 
 def answers(node: NodeProcess) -> dict[str, Any]:
-    """By topic, as ``expected.json.xz`` has it."""
+    """Query everything that the node stores, in the layout of ``expected.json.xz``."""
     return {
         "command": ask(node, "/command/release-1"),
         "info": ask(node, "/cluster/info"),
@@ -34,6 +34,6 @@ def all_keys(node: NodeProcess) -> dict[str, Any]:
 
 
 def level(node: NodeProcess) -> int:
-    """The format level in force."""
+    """Return the node's current format version."""
     found: int = ask(node, "/cluster/info")["store"]["formatLevel"]
     return found

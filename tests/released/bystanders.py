@@ -33,7 +33,7 @@ class Watcher:
 
 
 class Contenders:
-    """At most one is inside at a time, for as long as it likes, with ever larger tokens."""
+    """Lock contenders that check mutual exclusion and increasing fencing tokens."""
 
     def __init__(self, client: AsyncClient) -> None:
         self.turns = 0
@@ -99,7 +99,7 @@ async def _bystanders(arena: Arena) -> AsyncIterator[None]:
 
 
 async def _revision(client: AsyncClient) -> int:
-    """Of the store, by a linearizable read."""
+    """Return the store's current revision, using a linearizable read."""
     items = client.range(prefix="no such key", limit=1)
     async for _ in items:
         raise AssertionError("there is one")

@@ -41,9 +41,9 @@ def unpack(archive: Path, directory: Path) -> Path:
 
 
 def unpack_program(name: str, directory: Path) -> Released:
-    """The package runs with what is installed today.
+    """Unpack a released package, which runs against the currently installed dependencies.
 
-    Compiled here once, so that three nodes need not do it at once when they start.
+    It is byte-compiled here, so that three nodes do not all compile it when they start.
     """
     program = unpack(HERE / "programs.tar.xz", directory) / name
     assert compile_dir(program, quiet=1), "it compiles"
@@ -51,19 +51,19 @@ def unpack_program(name: str, directory: Path) -> Released:
 
 
 def unpack_documents(commit: Path, directory: Path) -> Path:
-    """The tree of then, with its OpenAPI document and its chart."""
+    """Unpack a release's OpenAPI document and chart, and return their root directory."""
     return unpack(HERE / "documents.tar.xz", directory) / commit.name
 
 
 def decompress(file: Path, directory: Path) -> Path:
-    """In ``directory``, without its ``.xz``."""
+    """Decompress an ``.xz`` file into ``directory`` and return the new path."""
     plain = directory / file.stem
     plain.write_bytes(lzma.decompress(file.read_bytes()))
     return plain
 
 
 def read(file: Path) -> Any:
-    """What a compressed file of JSON says."""
+    """Load an xz-compressed JSON file."""
     return json.loads(lzma.decompress(file.read_bytes()))
 
 

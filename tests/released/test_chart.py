@@ -16,7 +16,7 @@ IMMUTABLE = ("podManagementPolicy", "selector", "serviceName", "volumeClaimTempl
 
 @pytest.fixture(scope="module", params=COMMITS, ids=lambda commit: commit.name)
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The chart of then."""
+    """Unpack the chart of a released version."""
     tree = unpack_documents(request.param, tmp_path_factory.mktemp("chart"))
     return tree / "deploy" / "helm" / "kvorum"
 
@@ -44,7 +44,7 @@ def test_an_upgrade_finds_everything_where_it_was(released: Path, name: str) -> 
 
 
 def _environment(manifest: Manifest) -> dict[str, Any]:
-    """What the nodes are told; addresses and names are in their data directories."""
+    """Return the node's environment, whose addresses and names its data directory also stores."""
     (container, *_) = manifest["spec"]["template"]["spec"]["containers"]
     return {each["name"]: each.get("value", each.get("valueFrom")) for each in container["env"]}
 

@@ -28,7 +28,7 @@ class Writer:
     def __init__(
         self, endpoints: str, authority: Authority, *, password: str = "", key: str = "count"
     ) -> None:
-        """With the ``password`` of root, or as nobody in particular."""
+        """Create a writer that authenticates as root if ``password`` is given."""
         self._key = key
         user = "root" if password else ""
         self._client = Client(endpoints, ca_file=authority.ca, user=user, password=password)

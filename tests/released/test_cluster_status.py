@@ -12,7 +12,7 @@ from tests.support.wait import eventually
 
 
 def told_by_command(node: NodeProcess) -> dict[str, str]:
-    """The state of each member, by today's `kvorum status` through this node alone."""
+    """Return each member's state as the current `kvorum status` reports it through ``node``."""
     endpoint = f"http://{node.environ['REST_ADDRESS']}"
     words = ("-m", "kvorum.cli.main", "status", "-o", "json", "--endpoint", endpoint)
     done = subprocess.run([sys.executable, *words], capture_output=True, text=True, check=False)

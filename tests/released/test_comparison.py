@@ -84,7 +84,7 @@ BODY = {
 
 
 def changed(name: str, **changes: object) -> dict[str, Any]:
-    """The body with another schema for one of its fields."""
+    """Return the body schema with changes to the schema of one field."""
     properties: Any = BODY["properties"]
     return {**BODY, "properties": {**properties, name: {**properties[name], **changes}}}
 

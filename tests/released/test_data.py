@@ -53,7 +53,7 @@ def kept(request: pytest.FixtureRequest) -> Kept:
 
 
 def kvorum(*words: str, endpoint: str = "") -> str:
-    """What the command prints; it must end well."""
+    """Run a command that must succeed and return its output."""
     done = subprocess.run(
         [sys.executable, "-m", "kvorum.cli.main", *words],
         env={"PATH": "/usr/bin:/bin", "KVORUM_ENDPOINT": endpoint},
@@ -68,7 +68,7 @@ def kvorum(*words: str, endpoint: str = "") -> str:
 
 @pytest.fixture(scope="module")
 def nodes(kept: Kept, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[NodeProcess]]:
-    """The members over their data directories of then, at their addresses of then."""
+    """Start the members on their recorded data directories and original addresses."""
     place = tmp_path_factory.mktemp("kept")
     unpack(kept.directory / "data.tar.xz", place)
     members = kept.expected["members"]["members"]
@@ -145,7 +145,7 @@ def test_a_request_that_was_applied_is_not_applied_again(kept: Kept, node: NodeP
 
 
 def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: NodeProcess) -> None:
-    """What its changes make, one after the other, is what is there."""
+    """Replaying the changes in order reproduces the stored keys."""
     last = kept.revision
     made: dict[str, Any] = {}
     revisions = []
@@ -166,7 +166,7 @@ def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: NodePr
 
 
 def test_it_goes_on_with_the_next_revision(kept: Kept, node: NodeProcess) -> None:
-    """What it writes is gone afterwards: others share the cluster."""
+    """The key is deleted again, because other tests share the cluster."""
     before = ask(node, "/key/idem")["revision"]
     written = node.put("today", 1)
     assert (written.status_code, written.json()["revision"]) == (200, before + 1), written.text
@@ -175,7 +175,6 @@ def test_it_goes_on_with_the_next_revision(kept: Kept, node: NodeProcess) -> Non
 
 
 def test_it_comes_to_todays_format_level(kept: Kept, node: NodeProcess) -> None:
-    """From that of then, which was no higher."""
     assert kept.expected["info"]["store"].get("formatLevel", FIRST_LEVEL) <= level(node)
     eventually("the level has risen", lambda: level(node) == NEWEST_LEVEL)
 

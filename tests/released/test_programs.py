@@ -19,7 +19,7 @@ from tests.support.ports import free_port
 
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[NodeProcess]:
-    """A new one for each: some forget history."""
+    """Provide a fresh node for each test, because some programs compact the history."""
     one = NodeProcess(tmp_path)
     try:
         yield one
@@ -28,7 +28,7 @@ def node(tmp_path: Path) -> Iterator[NodeProcess]:
 
 
 def run(program: Path, node: NodeProcess, directory: Path, **environ: str) -> None:
-    """It must end well, without a word of warning."""
+    """Start the node and run the program, which must succeed without any warning."""
     if not program.is_relative_to(V_0_1):
         node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
     node.start()

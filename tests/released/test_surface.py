@@ -39,7 +39,7 @@ def now() -> Surface:
 
 @pytest.fixture(scope="module")
 def documents(commit: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The tree of then, as far as it describes interfaces."""
+    """Unpack the interface documents of the release."""
     return unpack_documents(commit, tmp_path_factory.mktemp("documents"))
 
 

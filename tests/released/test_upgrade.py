@@ -18,7 +18,7 @@ from tests.released.upgrade import NODES, go_back, upgrade
 
 @pytest.fixture(scope="module")
 def released(tmp_path_factory: pytest.TempPathFactory) -> Released:
-    """The last one; `make upgrade` begins with all of them."""
+    """Unpack the latest release. `make upgrade` tests all of them."""
     name = COMMITS[-1].name
     return unpack_program(name, tmp_path_factory.mktemp(name))
 
@@ -37,7 +37,7 @@ def test_the_archive_is_what_runs(released: Released) -> None:
 
 @pytest.fixture(scope="module")
 def cluster(released: Released, request: pytest.FixtureRequest) -> Iterator[Processes]:
-    """Of the released program at first. If a test fails, its logs and data are kept."""
+    """Start a cluster of the released program. Keep its logs and data if a test fails."""
     failed = request.session.testsfailed
     with Processes(Loopback(NODES), service=released.path) as processes:
         processes.start()
@@ -50,7 +50,7 @@ def cluster(released: Released, request: pytest.FixtureRequest) -> Iterator[Proc
 
 @pytest.fixture(scope="module")
 def upgraded(cluster: Processes, released: Released) -> Row:
-    """What happened meanwhile."""
+    """Upgrade the cluster under load and return the result."""
     return asyncio.run(play(upgrade(released), cluster, seconds=0.0, seed=1))
 
 

@@ -25,7 +25,7 @@ LAST = NODES[-1]
 
 
 def former_data(processes: Processes) -> Path:
-    """Of the last node, as the released program left them."""
+    """Return the path of the copy of the last node's data from before its upgrade."""
     return processes.directory / "former"
 
 
@@ -38,7 +38,7 @@ async def stop(arena: Arena, node: int) -> None:
 
 
 async def start(arena: Arena, node: int, program: Path) -> None:
-    """Waits until all are ready, as a rollout does it, and a little longer."""
+    """Start the node with ``program``, and wait until all are ready and clients make progress."""
     arena.faults["back" if program != SERVICE else "upgrade"] += 1
     arena.processes.run_program(node, program)
     arena.processes.start([node])
@@ -55,7 +55,7 @@ async def change_program(arena: Arena, node: int, program: Path) -> None:
 
 
 async def levels(arena: Arena) -> set[int]:
-    """Those that the nodes tell; a program that knows only the first one tells none."""
+    """Return the format versions of the running nodes. One that reports none has the first."""
     infos = [
         await eventually(f"node {node} answers", partial(arena.processes.info, node))
         for node in arena.processes.running
@@ -69,7 +69,7 @@ async def can_go_back(arena: Arena, released: Released) -> None:
 
 
 async def can_be_backed_up(arena: Arena, node: int, released: Released) -> None:
-    """By the released commands, which save from a node of today and restore what they got."""
+    """Check that the released CLI can save a snapshot from a current node and restore it."""
     place = Path(tempfile.mkdtemp(dir=arena.processes.directory))
     backup, data = str(place / "backup"), str(place / "data")
     at = "http://{}:{}".format(*arena.processes.places.clients[node])
@@ -104,7 +104,7 @@ async def go_back(processes: Processes, released: Released) -> None:
 
 
 async def refuse(processes: Processes, released: Released) -> None:
-    """The old program gets neither at the data of the last node nor, with its former ones, in."""
+    """Check that the released program can neither open upgraded data nor rejoin with old data."""
     node = LAST
     await processes.terminate(node)
     processes.run_program(node, released.path)
@@ -129,7 +129,11 @@ async def refuse(processes: Processes, released: Released) -> None:
 
 
 def one_by_one(released: Released) -> Step:
-    """The first that is new leads the others; the second goes back and forward again."""
+    """Return a step that upgrades node by node.
+
+    The first upgraded node leads the others. The second is upgraded, rolled back and upgraded
+    again.
+    """
 
     async def step(arena: Arena) -> None:
         first, second, last = NODES
@@ -182,7 +186,7 @@ def upgrade_at_random(released: Released) -> Scenario:
 
 
 def upgrade(released: Released) -> Scenario:
-    """For clients that repeat once, nothing fails."""
+    """Return the upgrade scenario, in which no request may fail for clients that retry once."""
     return Scenario(
         "upgrade",
         (one_by_one(released),),

@@ -47,7 +47,7 @@ LATER: tuple[Change, ...] = (RotateToken(TOKEN_ID, b"\3" * 32, 1 << 40), AddUser
 
 
 def change_users(data_dir: Path, changes: tuple[Change, ...]) -> None:
-    """In one entry behind all others; the directory is that of a cluster's only member."""
+    """Append the changes as one entry to the log of a stopped single-node cluster."""
     fs = OsFileSystem()
     identity = read_identity(fs, data_dir)
     assert isinstance(identity, Identity)

@@ -63,7 +63,7 @@ def is_advertised(node: NodeProcess) -> bool:
 
 
 def write(node: NodeProcess, directory: Path) -> None:
-    """The node is killed in the end."""
+    """Run the workload on the node and write the data set. The node is killed at the end."""
     data_dir = Path(node.environ["DATA_DIR"])
     node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
     node.start(**SMALL)

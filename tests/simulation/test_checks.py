@@ -23,7 +23,7 @@ OTHER = encode_batch([encode_command(Put("x", b"x", b"1"))], Stamp(1, 100, 100))
 
 @asynccontextmanager
 async def cluster_of(size: int) -> AsyncIterator[SimulatedCluster]:
-    """A cluster that has served for a few seconds, and stands still."""
+    """Yield an idle cluster that has served clients for five virtual seconds."""
     trace = Trace(LoopClock(asyncio.get_running_loop()))
     cluster = SimulatedCluster(ClusterOptions(nodes=size), Random(1), trace)
     with trace.with_logs():
@@ -138,7 +138,7 @@ async def test_notices(name: str) -> None:
 
 
 def message_of(cluster: SimulatedCluster, kind: str) -> list[Message]:
-    """What ``n1`` must not say now."""
+    """Return messages of the given kind that ``n1`` must not send in its current state."""
     node = next(node for node in cluster.running if node.id == "n1")
     state = node.core.state
     to, term, last = NodeId("n2"), state.term, state.log.last

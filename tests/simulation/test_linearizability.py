@@ -152,7 +152,7 @@ def test_agrees_with_brute_force() -> None:
 
 
 def test_accepts_every_run_of_a_real_register() -> None:
-    """Also long ones, with many clients and many calls whose answer is lost."""
+    """The histories are long, with many clients and many lost responses."""
     random = Random(11)
     for _ in range(20):
         assert check(_real_history(random, clients=10, operations=500, lost=0.2)) is None
@@ -221,7 +221,7 @@ def _gives_answers(order: Sequence[Operation]) -> bool:
 
 
 def _real_history(random: Random, *, clients: int, operations: int, lost: float) -> list[Operation]:
-    """What clients see of an atomic register: each call takes effect between its ends."""
+    """Generate a linearizable history: each call takes effect between its start and its end."""
     state: bytes | None = None
     history: list[Operation] = []
     free_at = [0.0] * clients
@@ -246,7 +246,7 @@ def _real_history(random: Random, *, clients: int, operations: int, lost: float)
 def _apply(
     state: bytes | None, kind: Kind, args: tuple[bytes, ...]
 ) -> tuple[bytes | Answer, bytes | None]:
-    """The answer, and the state after it."""
+    """Apply an operation to a register and return its result and the new state."""
     if kind is Kind.PUT:
         return OK, args[0]
     if state is None:

@@ -20,7 +20,7 @@ from tests.support.virtual_time import in_virtual_time
 
 
 def new_faults(size: int = 5) -> Faults:
-    """A cluster that is off: only who could reach whom is looked at."""
+    """Return the fault injector of a stopped cluster, for testing reachability only."""
     trace = Trace(LoopClock(asyncio.get_running_loop()))
     cluster = SimulatedCluster(ClusterOptions(nodes=size), Random(1), trace)
     return Faults(cluster, Random(2))

@@ -38,7 +38,7 @@ def disk_lies(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def reads_locally(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Reads do not ask anybody."""
+    """Patch reads to use local state without confirming leadership."""
 
     def get(service: ReadService, request_id: str, key: bytes) -> "Future[ReadResult]":
         future: Future[ReadResult] = Future()
@@ -49,7 +49,7 @@ def reads_locally(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def forgets_requests(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What was executed under a request id is executed again."""
+    """Disable deduplication, so that a retried request is executed again."""
 
     def add(outcomes: OutcomeTable, *_: object) -> None:
         outcomes.forgotten_index = 0
@@ -58,7 +58,7 @@ def forgets_requests(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def believes_old_rights(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What a node allowed is done, whatever was taken away meanwhile."""
+    """Apply authorized writes even if their permission was revoked in the meantime."""
     monkeypatch.setattr(state_machine, "_is_outdated", lambda _batch, _users: False)
 
 

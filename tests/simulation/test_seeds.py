@@ -30,7 +30,10 @@ class Played:
         self._playing: dict[int, list[Future[Report]]] = {}
 
     def reports(self, number: int) -> list[Report]:
-        """A broken property raises, with its seed in the message."""
+        """Return the reports of a batch of seeds.
+
+        A violation raises an error that names its seed.
+        """
         for each in range(number, min(number + 2, len(self.batches))):
             if each not in self._playing:
                 seeds = self.batches[each]

@@ -15,7 +15,7 @@ def new_gate(name: str = "n1") -> Gate:
 
 
 def ticking(gate: Gate) -> tuple[list[float], "asyncio.Task[None]"]:
-    """A task behind the gate that notes the time every second."""
+    """Start a task behind the gate that records the time every second."""
     times: list[float] = []
     loop = asyncio.get_running_loop()
     begin_s = loop.time()

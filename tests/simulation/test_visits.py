@@ -41,7 +41,7 @@ SET_UP: list[Change] = [
 
 
 def log(*steps: Change | tuple[int, str]) -> list[Entry]:
-    """Changes, and puts of ``ann``: the entry at which each was allowed, and its key."""
+    """Build a log of user changes and puts by ``ann``, given as (authorization index, key)."""
     entries = []
     for index, step in enumerate([*SET_UP, *steps], 1):
         checked_index, command = index - 1, command_of(index, step)
@@ -63,7 +63,7 @@ def command_of(index: int, step: Change | tuple[int, str]) -> Command:
     [(RevokePermission("r", KEYS), ALLOWED), (RevokeRole("ann", "r"), GrantRole("ann", "r"))],
 )
 def test_agrees_with_the_state_machine(take: Change, give: Change) -> None:
-    """What was allowed before a right was taken away is done by neither of them."""
+    """Neither applies a write that was authorized before a revocation and logged after it."""
     entries = log((5, "a/1"), take, (6, "a/2"), give, (6, "a/3"), (9, "a/4"))
     oracle, machine = Oracle(entries), StateMachine()
     for entry in entries:

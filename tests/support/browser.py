@@ -70,7 +70,7 @@ def hosts(urls: list[str]) -> set[str | None]:
 
 
 def errors(browser: Chrome) -> list[str]:
-    """What failed on pages; a browser's hints and warnings change with its version."""
+    """Return the console errors. Warnings are left out because they vary between versions."""
     return [entry["message"] for entry in _log(browser, "browser")]
 
 

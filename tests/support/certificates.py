@@ -21,7 +21,7 @@ class PairFiles(NamedTuple):
 
 
 def check_strictly(monkeypatch: pytest.MonkeyPatch) -> None:
-    """By default, as Python does since 3.13."""
+    """Make default TLS contexts verify strictly, as they do from Python 3.13."""
     make: Any = ssl.create_default_context
 
     def strict(*arguments: Any, **options: Any) -> ssl.SSLContext:
@@ -45,13 +45,13 @@ class Authority:
         return self.write(name, for_node(self.pair, hosts, days))
 
     def server(self, name: str) -> PairFiles:
-        """For server use alone."""
+        """Issue a certificate for localhost that is valid for server authentication only."""
         use = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH])
         names = x509.SubjectAlternativeName([x509.DNSName("localhost")])
         return self.write(name, _issue(self.pair, name, 30, [(names, False), (use, False)]))
 
     def ordinary(self) -> PairFiles:
-        """A node's, as `openssl x509 -req` makes it: it does not identify the authority's key."""
+        """Issue a node certificate without an authority key ID, as `openssl x509 -req` does."""
         made = for_node(self.pair, LOCAL, 30)
         old = made.certificate
         builder = (
@@ -80,7 +80,7 @@ class Authority:
         return other
 
     def valid_for(self, days: int) -> bytes:
-        """The same authority with another end."""
+        """Return this CA's certificate as PEM, reissued to expire in ``days``."""
         subject, key = self.pair.certificate.subject, self.pair.key
         extensions = [(x509.BasicConstraints(ca=True, path_length=None), True)]
         return Pair(_signed(subject, key, (subject, key), days, extensions), key).certificate_pem

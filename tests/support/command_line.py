@@ -56,7 +56,7 @@ class CommandLine:
         self.environ = {"KVORUM_ENDPOINT": endpoint}
 
     def __call__(self, *words: str, stdin: bytes = b"", code: int | None = 0) -> Ran:
-        """In this process; ``code`` is what it must end with (None: anything)."""
+        """Run a command in this process and assert its exit code, unless ``code`` is None."""
         streams = [io.TextIOWrapper(io.BytesIO(raw), "utf-8") for raw in (stdin, b"", b"")]
         arguments = parse(words, self.environ)
         ended = load(arguments.run)(arguments, Console(*streams))
@@ -77,7 +77,7 @@ class CommandLine:
     def started(
         self, *words: str, environ: Mapping[str, str] | None = None
     ) -> Iterator["subprocess.Popen[str]"]:
-        """As a process, which is killed in the end if it still runs."""
+        """Run a command in a subprocess, which is killed when the block exits."""
         with subprocess.Popen(
             [sys.executable, "-m", "kvorum.cli.main", *words],
             env={**os.environ, **self.environ, **(environ or {})},
@@ -98,7 +98,7 @@ def _written(stream: io.TextIOWrapper) -> bytes:
 
 
 def kvorum(*words: str) -> subprocess.CompletedProcess[str]:
-    """As a process, to its end."""
+    """Run a command in a subprocess and wait for it to exit."""
     return subprocess.run(
         [sys.executable, "-m", "kvorum.cli.main", *words],
         capture_output=True,
@@ -115,6 +115,6 @@ def ended(process: "subprocess.Popen[str]") -> tuple[int, str, str]:
 
 
 def line_of(process: "subprocess.Popen[str]") -> str:
-    """The next line that it prints."""
+    """Read the next line of the process's output."""
     assert process.stdout is not None
     return process.stdout.readline().rstrip("\n")

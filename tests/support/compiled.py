@@ -6,7 +6,7 @@ import pytest
 
 
 def skip_if_compiled(module: str) -> None:
-    """For a test that changes something in ``module``."""
+    """Skip a test that patches ``module`` if that module is compiled."""
     file = str(getattr(sys.modules.get(module), "__file__", ""))
     if module.startswith("kvorum.") and file.endswith(".so"):
         pytest.skip(f"{module} is compiled: nothing in it can be changed")

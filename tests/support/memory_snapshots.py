@@ -29,7 +29,7 @@ def failed(error: Exception) -> "Future[Any]":
 
 
 class MemorySnapshots:
-    """What is complete survives a crash of the node, what is not does not."""
+    """An in-memory snapshot store in which only complete snapshots survive a crash."""
 
     def __init__(self) -> None:
         self.kept: list[tuple[Snapshot, bytes]] = []  # oldest first

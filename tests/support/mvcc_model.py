@@ -46,7 +46,7 @@ _EQUALITY = (Relation.EQUAL, Relation.NOT_EQUAL)
 
 
 class Limits(Struct, frozen=True):
-    """Of one command or batch; small ones are met sooner."""
+    """Limits per command or batch. Tests lower them to reach them sooner."""
 
     deleted: int = 10_000
     compared: int = 10_000
@@ -59,7 +59,7 @@ class ModelLease(Struct):
 
 
 class Refused(Exception):
-    """With the status of a command that changes nothing."""
+    """A rejected command that changes nothing. The argument is its status."""
 
 
 class Model:
@@ -232,7 +232,10 @@ class Model:
         return sorted(key for key in self.records if start <= key and (not end or key < end))
 
     def check_size(self, counts: dict[bytes, int]) -> None:
-        """With what the keys that are written would count then."""
+        """Reject a write that exceeds the quota.
+
+        ``counts`` has the new size of each written key.
+        """
         before_bytes = self.size_bytes()
         kept = {key: record for key, record in self.records.items() if key not in counts}
         size_bytes = size_of(kept) + sum(counts.values())
@@ -251,7 +254,7 @@ class Model:
             self.is_full = False
 
     def change(self, changes: dict[bytes, tuple[bytes, str, str] | None]) -> None:
-        """At one revision, in this order; a lease of a key's own goes with its last key."""
+        """Apply the changes in order at one revision, and drop TTL leases left without keys."""
         if not changes:
             return
         self.revision += 1
@@ -373,12 +376,12 @@ def meaning(text: bytes) -> object:
 
 
 def kind(value: object) -> object:
-    """What has an order with what; everything else has none."""
+    """Return a value's comparison class. Only two numbers or two strings can be ordered."""
     if not isinstance(value, int | float | str):
         return object()
     return isinstance(value, str)
 
 
 def without_messages(outcomes: Iterable[Outcome]) -> list[Outcome]:
-    """The model says nothing about words."""
+    """Return the outcomes with their messages blanked, since the model produces none."""
     return [Outcome(o.request_id, o.status, "", o.revision, o.time_ms, o.changed) for o in outcomes]

@@ -54,7 +54,7 @@ class NameServer:
 
 
 def _name(query: bytes, at: int) -> tuple[str, int]:
-    """In lower case; and where it ends."""
+    """Parse a DNS name, and return it in lower case with the offset after it."""
     labels = []
     while size := query[at]:
         labels.append(query[at + 1 : at + 1 + size].decode().lower())

@@ -73,7 +73,7 @@ class MemoryMark:
 
 
 class Disk:
-    """What is durable on one machine."""
+    """The durable state of one node."""
 
     def __init__(self, random: Random) -> None:
         self._random = random
@@ -88,7 +88,7 @@ class Disk:
         self.bytes_per_s = float("inf")
 
     def log(self) -> "DiskLog":
-        """For one incarnation of the node."""
+        """Return a log handle that lasts until the node crashes."""
         return DiskLog(self)
 
     def delay_s(self, entries: Sequence[Entry]) -> float:
@@ -116,7 +116,7 @@ class Disk:
             del self.entries[:drop]
 
     def origin(self, bootstrap: Membership) -> Origin:
-        """What a node finds that starts from this disk."""
+        """Return the state that a node recovers from this disk."""
         snapshot = self.snapshots.newest
         if snapshot is None:
             return Origin(bootstrap, StateMachine(), self.hard_state, list(self.entries))
@@ -163,7 +163,7 @@ class DiskLog:
         return done(None)
 
     def crash(self) -> None:
-        """What is not durable yet is lost."""
+        """Discard writes that are not yet durable."""
         self._alive = False
 
 
@@ -221,7 +221,7 @@ class Network:
         self._transmit(released)
 
     def drop_held(self) -> None:
-        """The connections that held messages wait on are gone."""
+        """Discard the held messages, as if their connections had closed."""
         self.held = []
 
     # --- delivery ----------------------------------------------------------------------
@@ -317,11 +317,11 @@ class RunningNode:
         self.task: Task[None] = loop.create_task(member.run(), name=f"member {self.id}")
 
     def counted(self, name: str) -> float:
-        """A metric without labels."""
+        """Return the value of a metric without labels, or 0 if it has none."""
         return self._registry.get_sample_value(name) or 0.0
 
     def sample(self, name: str, **labels: str) -> float | None:
-        """What a scrape would show."""
+        """Return the value of a metric sample, or None if a scrape would not include it."""
         return self._registry.get_sample_value(name, labels)
 
     @property
@@ -340,9 +340,10 @@ class NodeCluster:
         seed: int = 0,
         **changes: object,
     ) -> None:
-        """``changes`` are of :data:`OPTIONS`, for every node; ``spans_of``: nodes that trace.
+        """Create the cluster without starting it.
 
-        ``audit`` hears what is done through any of them.
+        ``changes`` override :data:`OPTIONS` on every node. ``spans_of`` enables tracing. ``audit``
+        receives the audit events of all nodes.
         """
         self.random = Random(seed)
         self.ids = tuple(NodeId(f"n{number}") for number in range(1, size + 1))
@@ -413,7 +414,7 @@ class NodeCluster:
                 await asyncio.sleep(0.001)
 
     def agreed_leader(self, among: Collection[NodeId] = ()) -> NodeId | None:
-        """The leader that all of ``among`` (default: all that run) follow."""
+        """Return the leader if all of ``among`` (default: all running) agree on one of them."""
         nodes = [self.running[node] for node in among or self.running]
         leaders = {node.leadership.leader for node in nodes}
         [leader] = leaders if len(leaders) == 1 else [None]
@@ -426,7 +427,7 @@ class NodeCluster:
         return leader
 
     def others(self, *nodes: NodeId) -> list[NodeId]:
-        """Of those there at the beginning."""
+        """Return the initial members except ``nodes``."""
         return [node for node in self.ids if node not in nodes]
 
     async def level(self) -> None:
@@ -450,7 +451,7 @@ async def cluster_of(
     seed: int = 0,
     **changes: object,
 ) -> AsyncIterator[NodeCluster]:
-    """A running cluster; at the end no driver may have failed."""
+    """Run a cluster, and check on exit that no driver has failed."""
     cluster = NodeCluster(size, spans_of, audit, seed=seed, **changes)
     cluster.start()
     try:

@@ -55,7 +55,7 @@ class OtlpReceiver(trace_service_pb2_grpc.TraceServiceServicer):
         return list(self._spans)
 
     def trace(self, trace_id: str) -> list[Received]:
-        """So far, by the time at which they began."""
+        """Return the trace's spans received so far, sorted by start time."""
         found = (span for span in self.spans if span.trace_id == trace_id)
         return sorted(found, key=lambda span: span.start_ns)
 
@@ -77,7 +77,7 @@ class OtlpReceiver(trace_service_pb2_grpc.TraceServiceServicer):
 
 @contextmanager
 def otlp_receiver() -> Iterator[OtlpReceiver]:
-    """Listening on a free port meanwhile."""
+    """Run a receiver on a free port for the duration of the block."""
     receiver = OtlpReceiver()
     server = grpc.server(ThreadPoolExecutor(2))
     add_to = trace_service_pb2_grpc.add_TraceServiceServicer_to_server

@@ -21,7 +21,7 @@ class Value(bytes):
 
 
 class QuietWatch:
-    """Of one key, whose new value and former one are a :class:`Value` each."""
+    """A watch that delivers one change, whose new and previous values are :class:`Value`."""
 
     revision, progress = 1, 2
 

@@ -29,7 +29,7 @@ class Changes:
     # --- by chance -----------------------------------------------------------------------
 
     def propose(self, who: int, which: int) -> None:
-        """Some change, sensible or not: who leads has to tell."""
+        """Propose an arbitrary, possibly invalid change, which the leader has to validate."""
         membership = self._cluster[who].running.membership
         address = which % self._addresses + 1
         at = membership.at_address(str(address))
@@ -43,7 +43,7 @@ class Changes:
         return Replace(at) if choice % 7 == 0 else Remove(at)
 
     def pick(self, which: int) -> int | None:
-        """Some node, or nobody in particular."""
+        """Pick a node by ``which``, or None in a third of the cases."""
         numbers = self._cluster.numbers
         return None if which % 3 == 0 else numbers[which % len(numbers)]
 
@@ -90,7 +90,10 @@ class Changes:
         return added_at_index(self._cluster[number].node) < added_at_index(node)
 
     def replace_lost(self, leader: int) -> None:
-        """The leader is told of members whose disk is lost; it refuses until they are silent."""
+        """Propose replacing members that lost their disk.
+
+        The leader accepts once they are silent.
+        """
         for node in self._cluster[leader].running.membership.members:
             if node in self._lost:
                 self._cluster.change(leader, Replace(node))

@@ -42,7 +42,7 @@ def small_limits() -> CoreOptions:
 
 
 def weighted(*actions: tuple[int, Action]) -> tuple[Action, ...]:
-    """What may happen, as often as its weight."""
+    """Return the actions, each repeated according to its weight."""
     return tuple(action for weight, action in actions for _ in range(weight))
 
 
@@ -113,7 +113,7 @@ class Chaos:
     # --- what may happen -------------------------------------------------------------
 
     def _deliver(self, _who: int, which: int) -> None:
-        """A few messages, mostly in order."""
+        """Deliver a few messages, mostly in order."""
         queue = self.cluster.net.queue
         if which % 5 == 0 and queue:
             self.cluster.deliver_at(which % len(queue))
@@ -153,7 +153,7 @@ class Chaos:
             self.cluster.net.cut(who, numbers[which % len(numbers)])
 
     def _isolate_leader(self, _who: int, which: int) -> None:
-        """The rarest states come from leaders that do not know that they are alone."""
+        """Isolate the leaders and propose to them, which produces the rarest states."""
         for leader in self.cluster.leaders:
             self.cluster.net.isolate(leader)
             for _ in range(which % 4):

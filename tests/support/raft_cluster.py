@@ -86,7 +86,7 @@ class Cluster:
 
     @property
     def leaders(self) -> list[int]:
-        """Who thinks that it leads, by number."""
+        """The numbers of the nodes that consider themselves the leader."""
         return [
             member.number
             for member in self.members.values()
@@ -122,7 +122,7 @@ class Cluster:
         self._pump(member)
 
     def join(self, number: int) -> Member:
-        """An empty disk at this address, under the id that a leader has for it."""
+        """Start an empty node at this address, with the ID that the leader assigned to it."""
         [leader, *_] = self.leaders
         node = self[leader].running.membership.at_address(str(number))
         assert node is not None, f"nobody was added at {number}"
@@ -146,7 +146,7 @@ class Cluster:
         return self._propose(number, data, EntryKind.COMMANDS)
 
     def change(self, number: int, change: Change) -> Ticket:
-        """A change of the membership is proposed on this node."""
+        """Propose a membership change on the node."""
         return self._propose(number, encode_change(change), EntryKind.MEMBERSHIP)
 
     def _propose(self, number: int, data: bytes, kind: EntryKind) -> Ticket:
@@ -157,7 +157,7 @@ class Cluster:
         return ticket
 
     def transfer(self, number: int, target: int | None = None) -> str:
-        """This node is asked to have leadership handed over."""
+        """Request a leadership transfer on the node. Return the reason if it is rejected."""
         why_not = self[number].running.transfer(None if target is None else self._at[target])
         self._pump(self[number])
         return why_not
@@ -167,7 +167,7 @@ class Cluster:
         self._pump(self[number])
 
     def snapshot(self, number: int, keep: int = 0) -> bool:
-        """It takes a snapshot of what it applied, and compacts its log up to ``keep`` entries."""
+        """Snapshot the node's applied state and compact its log, keeping ``keep`` entries."""
         return self[number].take_snapshot(keep)
 
     def trim(self, number: int, bytes_max: int) -> None:
@@ -178,7 +178,7 @@ class Cluster:
         core.log_bytes_max = before
 
     def slow_load(self, number: int) -> None:
-        """The state of a snapshot that this node receives is in place only after ``load``."""
+        """Make the node delay loading a received snapshot until ``load`` is called."""
         self[number].loads_slowly = True
 
     def fast_load(self, number: int) -> None:
@@ -186,7 +186,7 @@ class Cluster:
         self.load(number)
 
     def load(self, number: int) -> bool:
-        """The state of a complete snapshot is in place; false if none is waiting."""
+        """Finish loading a received snapshot. Return False if none is pending."""
         loaded = self[number].finish_loading()
         self._pump(self[number])
         return loaded
@@ -237,7 +237,7 @@ class Cluster:
         self.settle()
 
     def elect(self, number: int) -> None:
-        """The node is the first to notice that there is no leader."""
+        """Make the node time out first, and assert that it wins the election."""
         self.quiet()
         self.timeout(number)
         self.settle()
@@ -275,7 +275,7 @@ class Cluster:
     # --- disks -----------------------------------------------------------------------
 
     def slow_disk(self, number: int) -> None:
-        """Saves of this node take until ``sync`` (one save) or ``fast_disk``."""
+        """Hold the node's saves until ``sync`` completes one or ``fast_disk`` is called."""
         self[number].disk.slow = True
 
     def fast_disk(self, number: int) -> None:
@@ -283,7 +283,7 @@ class Cluster:
         self.sync(number)
 
     def sync(self, number: int) -> bool:
-        """The running save of this node becomes durable; false if there is none."""
+        """Complete the node's save in progress. Return False if there is none."""
         member = self[number]
         if member.disk.writing is None:
             return False

@@ -53,7 +53,7 @@ def node_id(number: int) -> NodeId:
 
 
 def latest(_low: int, high: int) -> int:
-    """The most patient timeout: nobody campaigns before a test wants it."""
+    """Pick the longest timeout, so that no node campaigns before the test intends it."""
     return high
 
 
@@ -96,7 +96,7 @@ def make_core(
     is_introduced: IsIntroduced = always_introduced,
     **limits: int,
 ) -> Core:
-    """A follower that just started with this on its disk; ``log`` follows ``base``."""
+    """Return a newly started follower with this state on disk. ``log`` follows ``base``."""
     return Core(
         core_options or options(number, **limits),
         membership or voters_up_to(voters),
@@ -113,7 +113,7 @@ def voters_up_to(count: int) -> Membership:
 
 
 class Collected:
-    """What several ``ready`` handed out, put together."""
+    """The combined output of several ``ready`` calls."""
 
     def __init__(self) -> None:
         self.messages: list[Message] = []
@@ -172,7 +172,7 @@ def time_out(core: Core) -> None:
 def make_leader(
     number: int = 1, *, voters: int = 3, term: int = 1, log: Sequence[Entry] = (), **limits: int
 ) -> Core:
-    """The elected leader of ``term``, its no-op saved and sent but not acknowledged."""
+    """Return the leader of ``term``, with its no-op saved and sent but not acknowledged."""
     core = make_core(
         number,
         voters=voters,

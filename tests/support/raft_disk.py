@@ -18,7 +18,7 @@ SNAPSHOT_BYTES = 5
 
 
 class Recovered(Struct, frozen=True):
-    """What a core resumes from."""
+    """The durable state from which a core restarts."""
 
     hard_state: HardState
     membership: Membership
@@ -88,7 +88,7 @@ class Disk:
     # --- starting ------------------------------------------------------------------------
 
     def recover(self) -> Recovered:
-        """What a start finds; changes nothing."""
+        """Return the state that a restart would recover, without changing the disk."""
         if self.snapshot is None:
             assert self.base == ORIGIN, "a log that begins later needs its snapshot"
             return Recovered(self.hard_state, self.founding, ORIGIN, tuple(self.entries))
@@ -102,7 +102,7 @@ class Disk:
         return Recovered(self.hard_state, self.snapshot.membership, last, kept)
 
     def restart(self) -> Recovered:
-        """What a start finds is all that there is from now on."""
+        """Recover, and discard the log entries that recovery did not keep."""
         found = self.recover()
         self.base, self.entries = found.base, list(found.entries)
         return found
@@ -110,7 +110,7 @@ class Disk:
     # --- snapshots -----------------------------------------------------------------------
 
     def keep(self, snapshot: Snapshot) -> None:
-        """A snapshot is complete: from now on it is the newest one."""
+        """Make a complete snapshot the newest one, and discard any partial one."""
         self.snapshot = snapshot
         self.part = None
 

@@ -25,14 +25,14 @@ from tests.support.raft_disk import Disk, Recovered
 
 
 class Node(Protocol):
-    """What the observer looks at: a core, unless the node is down, and its disk."""
+    """A node as the checks see it: its disk, and its core unless it is down."""
 
     core: Core | None
     disk: Disk
 
 
 class Cursors(NamedTuple):
-    """What of a node only ever moves forward, while it runs."""
+    """The parts of a node's state that must never go back while it runs."""
 
     term: Term
     vote: NodeId | None
@@ -63,7 +63,7 @@ class Invariants:
         self._floors: dict[tuple[NodeId, Ticket], int] = {}
 
     def started(self, node: NodeId) -> None:
-        """A node began from its disk: its commit index may go back, its term may not."""
+        """Record a restart, after which the node's commit index may go back but not its term."""
         self._seen.pop(node, None)
         self._told_removed.discard(node)
 
@@ -78,7 +78,7 @@ class Invariants:
         applied: Sequence[Entry],
         members: Mapping[NodeId, Node],
     ) -> None:
-        """``applied`` is what the node applied before this ``ready``."""
+        """Check all invariants. ``applied`` holds the entries applied before this ``ready``."""
         node = core.state.node
         for message in ready.messages:
             self._note_vote(message)
@@ -108,7 +108,7 @@ class Invariants:
         self._seen[state.node] = now
 
     def _commit(self, core: Core, members: Mapping[NodeId, Node]) -> None:
-        """A leader decides only what a majority of each set of voters has on disk (§4.3)."""
+        """Check that a majority of each voter set has stored what a leader commits (§4.3)."""
         state, log = core.state, core.state.log
         seen = self._seen.get(state.node)
         if state.role is not Role.LEADER or (seen is not None and seen.commit >= log.commit):
@@ -227,11 +227,11 @@ def log_matching(cores: Mapping[NodeId, Core]) -> None:
 
 
 def durable_before_said(message: Message, found: Recovered, cores: Mapping[NodeId, Core]) -> None:
-    """What a message promises is on its sender's disk when it leaves (§3.8).
+    """Check that what a message promises is durable before it is sent (§3.8).
 
-    ``found`` is what its sender would find at a start. A message of an earlier term may
-    outlive its entries: its sender has moved on durably, and the quorums of the later term
-    do not depend on it.
+    ``found`` is the state that the sender would recover. A message of an earlier term may outlive
+    its entries, because the sender has durably moved to a later term whose quorums do not depend on
+    that message.
     """
     if not isinstance(message, RequestVote | VoteResponse | AppendEntries | AppendResponse):
         return
@@ -258,7 +258,7 @@ def leads(core: Core, term: Term) -> bool:
 
 
 def _same_entries(message: AppendResponse, found: Recovered, log: RaftLog) -> None:
-    """As far as the leader still has them: the rest is decided."""
+    """Compare the acknowledged entries with the leader's. Compacted ones are already committed."""
     first = max(log.base.index, found.base.index) + 1
     theirs = log.page(Index(first), max(message.match - first + 1, 0))
     at = first - found.base.index - 1

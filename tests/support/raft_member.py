@@ -18,7 +18,7 @@ from tests.support.raft_disk import CHUNK_BYTES, SNAPSHOT_BYTES, Disk
 
 
 class Shelf:
-    """What is in the snapshots of all nodes, found by their checksum."""
+    """The content of all nodes' snapshots, indexed by their checksum field."""
 
     def __init__(self) -> None:
         self._contents: list[tuple[Entry, ...]] = []
@@ -89,7 +89,7 @@ class Member:
     # --- snapshots -----------------------------------------------------------------------
 
     def take_snapshot(self, keep: int) -> bool:
-        """Of what is applied, ``keep`` entries staying in the log; false without any news."""
+        """Snapshot the applied state, keeping ``keep`` entries. Return False if none was taken."""
         core = self.running
         newest = self.disk.snapshot
         if len(self.applied) <= (newest.last.index if newest else 0) or self.loading is not None:
@@ -101,7 +101,7 @@ class Member:
         return True
 
     def restore(self) -> None:
-        """At a start: the state of the newest snapshot."""
+        """Load the state of the newest snapshot at start-up."""
         snapshot = self.disk.snapshot
         self.applied = self._shelf.content(snapshot) if snapshot else []
         if snapshot is not None:
@@ -147,7 +147,7 @@ class Member:
         return self.disk.receive(chunk.snapshot, chunk.offset, len(chunk.data))
 
     def finish_loading(self) -> bool:
-        """The state of a complete snapshot takes the place of the present one, or is dropped."""
+        """Install the pending snapshot if the core accepts it. Return False if there is none."""
         snapshot, self.loading = self.loading, None
         if snapshot is None:
             return False

@@ -70,7 +70,7 @@ class Network:
         self.held += self.take(wanted)
 
     def release(self) -> None:
-        """What was held arrives after what is under way."""
+        """Stop holding messages, and queue the held ones behind those in flight."""
         self._holding.clear()
         self.queue += self.held
         self.held = []

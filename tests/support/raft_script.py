@@ -19,7 +19,10 @@ class ScriptError(Exception):
 
 
 def commands_of(script: str) -> list[list[str]]:
-    """The words of each command; ``;`` and line ends separate commands, ``#`` comments."""
+    """Split a script into commands and words.
+
+    Commands end at ``;`` or a line end, and ``#`` starts a comment.
+    """
     lines = (line.split("#", 1)[0] for line in script.splitlines())
     commands = (command.split() for line in lines for command in line.split(";"))
     return [words for words in commands if words]
@@ -98,7 +101,7 @@ class Player:
         _discard(self.cluster.change(int(number), change))
 
     def _member(self, rest: list[str]) -> NodeId:
-        """Who is meant by the second number: as the node named first sees it, if it does."""
+        """Resolve the second argument to a member ID, using the first node's membership."""
         node = self.cluster[int(rest[0])].running.membership.at_address(rest[1])
         return node or NodeId(rest[1])
 
@@ -163,7 +166,7 @@ def _past(words: list[str]) -> tuple[int, tuple[HardState, Sequence[Entry]]]:
 
 
 def _discard(_result: object) -> None:
-    """A script does not use results: the trace shows them."""
+    """Ignore a result, which the trace already shows."""
 
 
 def _group(word: str) -> list[int]:

@@ -30,7 +30,7 @@ from tests.support.raft_cluster import Member, Observer
 
 
 def kind_of(message: Message) -> str:  # noqa: PLR0911 - one line per kind of message
-    """The name that scripts select messages by."""
+    """Return the name by which scripts select this kind of message."""
     match message:
         case RequestVote():
             return "PreVote" if message.pre else "Vote"
@@ -178,7 +178,7 @@ def _content_of(entry: Entry) -> str:
 
 
 def consequences(ready: Ready) -> list[str]:
-    """What a node did that is not a message."""
+    """Describe the events, receipts, reads and applied entries in ``ready``."""
     done = [_told(event) for event in ready.events]
     done += [f"receipt {r.ticket} {_place(r.entry, r.refusal)}" for r in ready.receipts]
     done += [f"read {r.ticket} {_read(r.index)}" for r in ready.read_states]

@@ -72,7 +72,7 @@ class RecordedSpans:
         return [span for span in self.made if span.end_ns is None]
 
     def context(self, number: int) -> SpanContext:
-        """Of a span elsewhere."""
+        """Return the context of a remote span."""
         return SpanContext(TRACE, 1_000_000 + number)
 
     @contextmanager

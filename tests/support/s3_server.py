@@ -22,10 +22,10 @@ SECRET_KEY = "a-secret-key-that-nobody-may-see"
 
 
 class Fault(Struct):
-    """For requests of ``method`` whose path and query contain ``part``, ``times`` over.
+    """A fault for the next ``times`` requests of ``method`` whose URL contains ``part``.
 
-    With ``status`` the request is refused, under S3's ``code``; with ``change`` the answer is
-    what it makes of it.
+    With ``status``, the request fails with the S3 error ``code``. With ``change``, the response
+    body is passed through that function.
     """
 
     method: str
@@ -49,7 +49,7 @@ class _Quiet(WSGIRequestHandler):
     disable_nagle_algorithm = True  # it makes each answer wait 40 ms for the body
 
     def log(self, type: str, message: str, *args: object) -> None:  # noqa: A002  # as of the base
-        """Tests look at what the command prints."""
+        """Suppress the server log, because tests check the command's output."""
 
 
 class S3Server:
@@ -74,7 +74,7 @@ class S3Server:
 
     @property
     def environ(self) -> Mapping[str, str]:
-        """For commands that use it."""
+        """The environment variables that point a command at this server."""
         return {
             "S3_ENDPOINT": f"http://{self.host}",
             "AWS_ACCESS_KEY_ID": ACCESS_KEY,
@@ -142,7 +142,7 @@ class TestBucket:
             answer.close()
 
     def unfinished_uploads(self) -> list[str]:
-        """That a store would keep, and charge for, until somebody aborts them."""
+        """Return the multipart uploads that S3 would keep and bill until they are aborted."""
         found = self._client._list_multipart_uploads(self.name)
         return [upload.object_name for upload in found.uploads]
 

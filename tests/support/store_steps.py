@@ -86,7 +86,7 @@ def run(store: Store, step: Step) -> None:
 def _write(
     store: Store, puts: dict[bytes, Record], deletes: list[bytes], deletes_first: bool
 ) -> None:
-    """In one step if it is one, as the state machine does."""
+    """Write at one revision, choosing the store's method as the state machine would."""
     if len(puts) + len(deletes) == 1:
         for key, put in puts.items():
             assert store.put(key, put.value, put.lease, put.content_type) == store.revision

@@ -10,7 +10,7 @@ T = TypeVar("T")
 
 
 def eventually(what: str, condition: Callable[[], T | None], *, within_s: float = 60.0) -> T:
-    """The first true value of ``condition``; fails, saying what was awaited, after the deadline."""
+    """Poll ``condition`` and return its first true value. Fail after ``within_s``."""
     deadline_s = time.monotonic() + within_s
     pause = threading.Event()
     while True:
@@ -23,7 +23,7 @@ def eventually(what: str, condition: Callable[[], T | None], *, within_s: float 
 
 
 async def soon(condition: Callable[[], object], *, within_s: float = 60.0) -> None:
-    """The same on the event loop; fails with a TimeoutError after the deadline."""
+    """Poll ``condition`` on the event loop. Raise TimeoutError after ``within_s``."""
     async with asyncio.timeout(within_s):
         while not condition():  # noqa: ASYNC110 - what tests look at has no event
             await asyncio.sleep(0.001)

@@ -23,7 +23,7 @@ SCRIPT = Path(__file__).resolve().parents[2] / "tools" / "bootstrap.py"
 
 @pytest.fixture
 def bootstrap(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ModuleType:
-    """The script, as if its project were a new directory with two locks."""
+    """Load the bootstrap script with a temporary project root that has two lock files."""
     spec = importlib.util.spec_from_file_location("bootstrap_under_test", SCRIPT)
     assert spec is not None
     assert spec.loader is not None
@@ -42,7 +42,7 @@ def bootstrap(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> ModuleType:
 
 @pytest.fixture
 def steps(bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """What is done to the environment, instead of doing it."""
+    """Replace the installation steps with fakes, and return the list that records them."""
     done: list[str] = []
 
     def create() -> None:
@@ -151,7 +151,7 @@ def test_its_own_python_can_make_it_anew(
 
 
 def wheel(directory: Path, name: str, version: str, *metadata: str) -> str:
-    """An empty package; its line of a lock."""
+    """Write an empty wheel and return its line for a lock file."""
     info = f"{name}-{version}.dist-info"
     files = {
         f"{name}.py": "",
@@ -176,7 +176,7 @@ def urlsafe_sha256(text: str) -> str:
 
 @pytest.fixture
 def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """An empty directory of wheels, the only place that pip looks at."""
+    """Create an empty wheel directory and make it pip's only source."""
     directory = tmp_path / "wheels"
     directory.mkdir()
     monkeypatch.setenv("PIP_CONFIG_FILE", "/dev/null")
@@ -187,7 +187,7 @@ def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.fixture
 def environment(bootstrap: ModuleType) -> Callable[[str], str]:
-    """An empty environment with the oldest pip; tells the version of a package in it."""
+    """Create a venv with the oldest supported pip. Return a lookup of installed versions."""
     venv.create(bootstrap.VENV, with_pip=False)
     packages: Path = next(bootstrap.VENV.glob("lib/python3*/site-packages"))
     with zipfile.ZipFile(ensure_oldest_pip()) as archive:

@@ -15,7 +15,7 @@ SHA256 = "0" * 64
 
 @pytest.fixture(autouse=True)
 def venv(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """An empty environment."""
+    """Point the tool at an empty virtual environment."""
     (tmp_path / "bin").mkdir()
     monkeypatch.setattr(programs, "VENV", tmp_path)
     return tmp_path
@@ -23,7 +23,7 @@ def venv(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.fixture
 def path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The PATH, with nothing on it yet."""
+    """Set PATH to an empty directory and return it."""
     directory = tmp_path / "path"
     directory.mkdir()
     monkeypatch.setenv("PATH", str(directory))
@@ -59,7 +59,7 @@ def test_helm_is_fetched_once_and_anew_for_another_version(
 def test_a_wheel_with_another_checksum_is_refused(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """By pip itself; here of a package made on the spot, so that nothing is fetched."""
+    """The real pip checks the hash, on a wheel built here so that nothing is downloaded."""
     wheel = tmp_path / "toy-1-py3-none-any.whl"
     with zipfile.ZipFile(wheel, "w") as archive:
         archive.writestr(

@@ -23,7 +23,7 @@ def test_every_family_is_in_it_once() -> None:
 
 
 def test_nothing_is_registered_beside_the_topics() -> None:
-    """What the document cannot know of, it cannot tell."""
+    """A metric outside the topics would be missing from the generated reference."""
     registry = CollectorRegistry()
     topics = ServiceMetrics(registry, version="").topics
     told = {family.name.removesuffix("_total") for topic in topics for family in topic.families}

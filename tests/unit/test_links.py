@@ -17,7 +17,7 @@ LINK = re.compile(r"\]\((?!https?:|mailto:)([^)\s]*)\)")
 
 
 def anchors(page: Path) -> set[str]:
-    """As GitHub makes them: lower case, without punctuation, blanks as dashes."""
+    """Return the page's anchors as GitHub derives them: lower case, no punctuation, dashes."""
     text = re.sub(r"^```.*?^```", "", page.read_text(), flags=re.DOTALL | re.MULTILINE)
     headings = re.findall(r"^#+ (.+)$", text, re.MULTILINE)
     named = set(re.findall(r'<a (?:id|name)="([^"]+)"', text))

@@ -25,7 +25,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def packed(path: str, mode: Literal["w:", "w:xz"]) -> bytes:
-    """A tar with another file before the program."""
+    """Return a tar archive in which another file precedes the program."""
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode=mode) as tar:
         for name, content in (("LICENSE", b"text"), (path, SCRIPT)):
@@ -36,7 +36,7 @@ def packed(path: str, mode: Literal["w:", "w:xz"]) -> bytes:
 
 
 def deb(file: Path) -> str:
-    """As dpkg writes it; an odd size shows whether padding is known."""
+    """Write a .deb and return the program's path in it. An odd member size exercises padding."""
     members = {"debian-binary": b"2.0", "data.tar.xz": packed("./usr/bin/toy", "w:xz")}
     with file.open("wb") as archive:
         archive.write(b"!<arch>\n")

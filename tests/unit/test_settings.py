@@ -149,7 +149,7 @@ class TestValues:
 
 
 class TestForeignVariables:
-    """What others set for every program of a machine or a namespace."""
+    """Variables that may be set for every program on a host or in a namespace."""
 
     @pytest.mark.parametrize(
         "name",
@@ -217,7 +217,7 @@ class TestForeignVariables:
 
 
 class TestSingleNode:
-    """What a node is of whom nothing, or not everything, was said."""
+    """The defaults of a node with missing or partial configuration."""
 
     def test_nothing_at_all_is_a_node_alone_with_the_timing_of_the_examples(self) -> None:
         settings = load_settings(None, {}, name_in=lambda directory: f"in-{directory}")

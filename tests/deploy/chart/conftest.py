@@ -16,7 +16,7 @@ def _render(case: Case) -> list[helm.Manifest]:
 
 @pytest.fixture(scope="session")
 def renders() -> Mapping[str, list[helm.Manifest]]:
-    """The matrix: name of the case → what Kubernetes would get."""
+    """Render every case of the matrix and return the manifests by case name."""
     with ThreadPoolExecutor(4) as helms:
         return dict(zip(CASES, helms.map(_render, CASES.values()), strict=True))
 

@@ -85,7 +85,7 @@ def _lists(objects: Sequence[Manifest]) -> dict[str, Any]:
 
 @contextmanager
 def kubernetes(*objects: Manifest) -> Iterator[str]:
-    """The URL of an API that has these objects, on a free port of this machine."""
+    """Serve ``objects`` from a fake Kubernetes API on a free local port, and yield its URL."""
     objects = (AUTHORITIES, *objects)
     answers = _discovery() | _lists(objects) | {_path(each): each for each in objects}
     server = ThreadingHTTPServer(("127.0.0.1", 0), _handler(answers))
@@ -116,6 +116,6 @@ def _handler(answers: Mapping[str, Any]) -> type[BaseHTTPRequestHandler]:
             self.wfile.write(body)
 
         def log_request(self, code: object = "-", size: object = "-") -> None:
-            """Requests are nobody's news."""
+            """Suppress the access log."""
 
     return Handler

@@ -140,7 +140,7 @@ def is_foreign(manifest: dict[str, Any]) -> bool:
 
 
 def check(manifest: dict[str, Any]) -> None:
-    """Raises jsonschema_rs.ValidationError."""
+    """Validate a custom resource. Raises jsonschema_rs.ValidationError."""
     spec = SPECS[manifest["apiVersion"], manifest["kind"]]
     metadata = _object("name namespace", name=_TEXT, namespace=_TEXT, labels=_LABELS)
     metadata["properties"]["annotations"] = _LABELS

@@ -20,11 +20,11 @@ Manifest = dict[str, Any]
 
 
 class Refused(Exception):
-    """What helm said."""
+    """A failed helm command. The message is its standard error."""
 
 
 def helm(*arguments: str) -> str:
-    """Standard output; raises Refused with what helm said otherwise. It knows no cluster."""
+    """Run helm without a kubeconfig and return its output. Raises Refused if it fails."""
     with tempfile.TemporaryDirectory() as home:  # what it finds out about a cluster, it keeps there
         done = subprocess.run(
             [str(HELM), *arguments],
@@ -61,7 +61,7 @@ def template(
 
 
 def manifests(text: str) -> list[Manifest]:
-    """What Kubernetes would get."""
+    """Parse helm's output into its non-empty YAML documents."""
     documents = yaml.load_all(text, Loader=yaml.CSafeLoader)  # safe, and ten times as quick
     return [document for document in documents if document]
 
@@ -73,13 +73,13 @@ def render(
 
 
 def notes(values: Mapping[str, object] | None = None, *, files: Sequence[Path] = ()) -> str:
-    """What `helm install` would print at its end."""
+    """Return the notes that `helm install` prints."""
     where = ("prod", str(CHART), f"--namespace={NAMESPACE}", "--dry-run=client")
     return helm("install", *where, *options(values, files)).partition("NOTES:\n")[2]
 
 
 def one(found: Sequence[Manifest], kind: str, name: str | None = None) -> Manifest:
-    """The only manifest of this kind (and name)."""
+    """Return the only manifest with this kind and, if given, this name."""
     wanted = [
         manifest
         for manifest in found

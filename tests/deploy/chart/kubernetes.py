@@ -21,7 +21,10 @@ class Kubernetes:
         self._validators: dict[str, Validator] = {}
 
     def check(self, manifest: dict[str, Any]) -> None:
-        """Raises jsonschema_rs.ValidationError; FileNotFoundError if there is no such kind."""
+        """Validate a manifest against the schema of its kind.
+
+        Raises jsonschema_rs.ValidationError, or FileNotFoundError if the kind is unknown.
+        """
         group, _, version = manifest["apiVersion"].rpartition("/")
         parts = [manifest["kind"].lower(), group.split(".")[0], version]
         name = "-".join(part for part in parts if part)

@@ -46,7 +46,7 @@ def test_clients_can_be_kept_near(near: str) -> None:
 
 
 def test_further_objects_know_the_release() -> None:
-    """As they are, or as text, for what is no YAML before it is a template."""
+    """Extra manifests may be objects, or strings that become YAML only after templating."""
     head = {"apiVersion": "v1", "kind": "Secret"}
     name = '{{ include "kvorum.fullname" . }}-more'
     text = (

@@ -15,7 +15,7 @@ WITH_CLASS: dict[str, object] = {
 
 
 def installed(values: dict[str, object]) -> list[Manifest]:
-    """What a look-up finds of a release with these values, with what Kubernetes adds."""
+    """Return what Helm's `lookup` finds of a release, including server-side defaults."""
     found = render(values)
     sets = sorted(
         (each for each in found if each["kind"] == "StatefulSet"),

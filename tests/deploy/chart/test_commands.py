@@ -13,7 +13,7 @@ PATTERN = "prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001"
 
 
 def understood(pod: Manifest) -> Namespace:
-    """Raises SystemExit if the command line refuses."""
+    """Parse the pod's arguments with the real CLI. Raises SystemExit if they are invalid."""
     container = pod["spec"]["containers"][0]
     told = {name: value for name, value in environment(container).items() if isinstance(value, str)}
     return parse(container["args"], told)

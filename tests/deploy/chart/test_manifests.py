@@ -38,7 +38,7 @@ def test_helm_lints_without_a_warning(file: str) -> None:
 
 @pytest.fixture(scope="module", params=["1.27", "1.37"])
 def kubernetes(request: pytest.FixtureRequest) -> Kubernetes:
-    """The oldest that the chart admits, and the newest that there are schemas of."""
+    """Load the schemas of the oldest supported and the newest available Kubernetes version."""
     return Kubernetes(request.param)
 
 
@@ -252,7 +252,7 @@ def test_a_route_can_belong_to_what_is_no_gateway() -> None:
 
 
 def test_prometheus_finds_the_headless_service(full: list[Manifest]) -> None:
-    """That of this release alone, also where Argo CD has put its application's name on all."""
+    """The selector matches only this release, even if Argo CD rewrites the instance label."""
     monitor = one(full, "ServiceMonitor")["spec"]
     marked = {"app.kubernetes.io/instance": "application"}
     found = [

@@ -37,7 +37,7 @@ def blocks(text: str) -> list[str]:
 
 
 def made(tmp_path: Path, *scripts: str) -> list[Manifest]:
-    """The pods that the scripts of the page would make."""
+    """Run the scripts with a fake kubectl and return the pods that they would create."""
     kept = tmp_path / "made.yaml"
     done = subprocess.run(
         ["bash", "-eu", "-c", "\n".join([KUBECTL, *scripts])],
@@ -51,7 +51,7 @@ def made(tmp_path: Path, *scripts: str) -> list[Manifest]:
 
 
 def told(script: str, fake: str = "") -> list[list[str]]:
-    """The words of each call of kubectl; ``fake`` answers some calls, and returns."""
+    """Return the arguments of each kubectl call. ``fake`` is shell code that intercepts calls."""
     fake = f"""kubectl() {{ {fake} printf '%s\\0' "$@"; echo; }}"""
     done = subprocess.run(
         ["bash", "-eu", "-c", f"{fake}\n{script}"],
@@ -73,7 +73,7 @@ def procedures(tmp_path: Path) -> list[Manifest]:
 
 @pytest.fixture(scope="module")
 def stateful_sets() -> dict[str, Manifest]:
-    """By their names: that of the voters, and that of the read replicas."""
+    """Render the StatefulSets of the voters and the read replicas, by name."""
     found = render({"readReplicas": 2}, release="kvorum")
     return {each["metadata"]["name"]: each for each in found if each["kind"] == "StatefulSet"}
 
@@ -84,7 +84,7 @@ def container(pod: Manifest) -> dict[str, Any]:
 
 
 def settings(pod: Manifest, default: list[Manifest]) -> dict[str, str]:
-    """As the container gets them, of a release `kvorum` in a namespace of that name."""
+    """Return the container's environment for a release `kvorum` in the namespace `kvorum`."""
     told: dict[str, str] = one(default, "ConfigMap", "prod-kvorum")["data"]
     named = yaml.safe_dump(told).replace("prod-kvorum", "kvorum").replace(".data.", ".kvorum.")
     own = {each["name"]: each["value"] for each in container(pod)["env"]}
@@ -232,9 +232,9 @@ def chapter(title: str) -> str:
 def test_every_volume_is_kept_until_a_survivor_is_chosen(
     stateful_sets: dict[str, Manifest],
 ) -> None:
-    """Also those of read replicas, which Kubernetes deletes with their pods by default.
+    """This includes read replicas, whose PVCs are deleted with their pods by default.
 
-    The sets are found by their names: Argo CD may change their labels.
+    The StatefulSets are selected by name, because Argo CD may change their labels.
     """
     keep, stop, *_ = blocks(chapter("Offline maintenance"))
     found = 'if [ "$3" = get ]; then echo "$5" "$6"; return; fi;'
@@ -307,7 +307,7 @@ def test_both_authorities_get_into_both_secrets() -> None:
 
 @pytest.mark.parametrize("page", RUNBOOKS, ids=lambda page: str(page.stem))
 def test_logs_of_many_pods_are_not_cut(page: Path) -> None:
-    """With a selector kubectl shows the last ten lines, unless told otherwise."""
+    """Given a selector, kubectl shows only the last ten lines by default."""
     for line in page.read_text(encoding="utf-8").splitlines():
         if "kubectl" in line and " logs " in line and " -l " in line:
             assert "--tail=-1" in line, line
@@ -336,7 +336,7 @@ def test_commands_name_the_namespace() -> None:
 
 
 def test_nothing_is_left_after_an_uninstall_but_backups() -> None:
-    """What Helm keeps, the page's command deletes: by kind, release and component."""
+    """The documented command deletes the objects that Helm keeps, except for the backup PVC."""
     (command,) = (block for block in blocks(PAGE) if "kubectl -n kvorum delete pvc," in block)
     kinds = shlex.split(command)[4].split(",")
     switches = ("auth.enabled", "backup.enabled", "backup.persistence.enabled")

@@ -94,5 +94,5 @@ def test_the_hooks_remove_those_that_go() -> None:
 
 
 def test_a_release_without_them_uses_no_new_argument() -> None:
-    """So that images of earlier releases can still be used."""
+    """Images of earlier releases do not accept the argument."""
     assert "--read-replicas" not in _rollout(render(), "pre-upgrade")

@@ -290,7 +290,7 @@ def test_a_quantity_is_what_kubernetes_takes(quantity: object) -> None:
 
 
 def test_maps_and_lists_may_be_blank() -> None:
-    """As where every line below `config:` is a comment."""
+    """YAML yields null when every line below a key such as `config:` is a comment."""
     blank = ("config", "resources", "backup.extraVolumes", "certificates.extraDnsNames")
     backup = {"backup.enabled": True, "backup.persistence.enabled": True}
 

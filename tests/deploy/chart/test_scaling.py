@@ -34,7 +34,7 @@ def live(
     files: Sequence[Path] = (),
     chart: Path = CHART,
 ) -> list[Manifest]:
-    """As `helm upgrade` renders: it asks a cluster which has these objects."""
+    """Render like `helm upgrade`, against a fake cluster that contains ``objects``."""
     with kubernetes(*map(_installed, objects)) as url:
         server = ("--dry-run=server", f"--kube-apiserver={url}", "--disable-openapi-validation")
         more = ("--is-upgrade", *server)
@@ -42,7 +42,7 @@ def live(
 
 
 def _installed(manifest: Manifest) -> Manifest:
-    """With the marks that helm leaves on what it has installed."""
+    """Return the manifest with Helm's ownership annotations added."""
     metadata = manifest["metadata"]
     marks = {
         "meta.helm.sh/release-name": metadata["labels"]["app.kubernetes.io/instance"],
@@ -93,7 +93,7 @@ def test_an_install_is_founded_by_all_its_pods(replicas: int) -> None:
 
 @pytest.mark.parametrize("replicas", [1, 5])
 def test_an_upgrade_scales_and_changes_nothing_else(replicas: int) -> None:
-    """With the founding size from the live StatefulSet, as helm looks it up."""
+    """Helm looks up the initial cluster size in the live StatefulSet."""
     installed = render()
     scaled = live({"replicaCount": replicas}, stateful_set(installed))
 
@@ -115,7 +115,7 @@ def test_scaling_twice_keeps_the_founders() -> None:
 
 @pytest.mark.parametrize("replicas", [3, 5])
 def test_a_founder_that_was_alone_founds_no_second_cluster(replicas: int) -> None:
-    """With an empty volume it would be a majority of one; two new pods would be one of three."""
+    """Alone with an empty volume, pod 0 would be a quorum. So would two new pods of three."""
     installed = render({"replicaCount": 1})
     scaled = live({"replicaCount": replicas}, stateful_set(installed))
     again = live({"replicaCount": 1}, stateful_set(scaled))
@@ -136,7 +136,7 @@ def test_scaling_everything_that_can_be_switched_on(full: list[Manifest]) -> Non
 
 
 def test_without_a_cluster_and_the_value_the_template_depends_on_the_count() -> None:
-    """What `helm template` has to be told; the values say so."""
+    """`helm template` cannot look up `foundingReplicas`, so users must set it."""
     templates = [stateful_set(render({"replicaCount": n}))["spec"]["template"] for n in (3, 5)]
 
     assert templates[0] != templates[1]
@@ -164,7 +164,7 @@ def test_the_founding_size_cannot_be_changed() -> None:
 
 
 def claims(count: int) -> list[Manifest]:
-    """Those that a release of so many nodes leaves behind."""
+    """Return the PVCs that a release of ``count`` nodes leaves behind."""
     labels = {"app.kubernetes.io/instance": "prod"}
     return [
         {

@@ -22,7 +22,7 @@ def settings(manifests: list[Manifest]) -> dict[str, str]:
 
 
 def expanded(manifests: list[Manifest], ordinal: int = 0) -> dict[str, str]:
-    """A node's environment as the kubelet makes it."""
+    """Return a node's environment with references expanded, as the kubelet would."""
     name = one(manifests, "StatefulSet")["metadata"]["name"]
     facts = {"POD_NAME": f"{name}-{ordinal}", "POD_NAMESPACE": "data", "NODE_NAME": "worker"}
     told = dict(settings(manifests))

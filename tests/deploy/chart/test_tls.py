@@ -19,7 +19,7 @@ def environment(container: Manifest) -> dict[str, str]:
 
 
 def is_named(host: str, names: list[str]) -> bool:
-    """By a certificate, where a star stands for the first part of a name."""
+    """Return whether a certificate's names, which may be wildcards, match ``host``."""
     return host in names or f"*.{host.partition('.')[2]}" in names
 
 
@@ -54,7 +54,7 @@ def test_where_it_is_required_everybody_speaks_it() -> None:
 
 
 def test_while_both_are_served_nobody_has_to_change() -> None:
-    """Of the pods that a hook meets some speak only the one, some only the other."""
+    """During the switch, a hook can meet both HTTPS-only and HTTP-only pods."""
     found = render(ISSUED | SCRAPED | {"tls.stage": "optional"})
     assert node_of(found)["livenessProbe"]["httpGet"]["scheme"] == "HTTPS", "it is no such client"
     assert "scheme" not in one(found, "ServiceMonitor")["spec"]["endpoints"][0]
@@ -75,9 +75,9 @@ def test_production_closes_clients_and_nodes() -> None:
     ("stage", "clients", "etcd"), [("required", "https", "https"), ("optional", "http", "tcp")]
 )
 def test_a_service_mesh_is_told_what_pods_speak(stage: str, clients: str, etcd: str) -> None:
-    """By every Service that leads to them: it goes by one for each port.
+    """Every Service declares the same protocol, because a mesh uses only one per port.
 
-    Of etcd's port it learns nothing: it would repeat writes whose outcome is unknown.
+    The etcd port is opaque, or the mesh would retry writes whose outcome is unknown.
     """
     told = {"tls.stage": stage, "tls.peers": stage, "etcd.enabled": True, "readReplicas": 1}
     services = [each["spec"] for each in render(ISSUED | told) if each["kind"] == "Service"]

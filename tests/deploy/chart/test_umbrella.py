@@ -15,7 +15,7 @@ ONE: dict[str, object] = {"kvb.enabled": False}
 
 @pytest.fixture(scope="module")
 def umbrella(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A chart with two clusters, which can be switched off."""
+    """Create a parent chart with two kvorum subcharts that can be disabled."""
     chart = tmp_path_factory.mktemp("umbrella")
     shutil.copytree(CHART, chart / "charts" / "kvorum")
     clusters = [

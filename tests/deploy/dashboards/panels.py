@@ -28,7 +28,7 @@ class Target(Struct, frozen=True):
         return f"{self.dashboard}: {self.panel} {self.query}"
 
     def filled(self, values: Mapping[str, str]) -> str:
-        """With Grafana's variables replaced."""
+        """Return the query with Grafana's variables substituted."""
         expr = self.expr
         for variable, value in values.items():
             expr = expr.replace(f"${variable}", value)
@@ -58,7 +58,7 @@ def targets() -> Iterator[Target]:
 
 
 def annotations() -> Iterator[Target]:
-    """The queries of the marks, which all dashboards share."""
+    """Yield the annotation queries of all dashboards."""
     for path in FILES:
         document = load(path)
         for mark in document["annotations"]["list"]:

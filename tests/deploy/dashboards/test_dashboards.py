@@ -82,7 +82,7 @@ def test_a_query_that_is_empty_in_health_shows_what_there_is(rare: Rare, tmp_pat
 
 
 def show(rare: Rare, tmp_path: Path) -> None:
-    """The panel shows what is expected of these series."""
+    """Check with promtool that the panel's query returns the expected samples."""
     (query,) = {one.filled(VALUES) for one in targets() if one.name == rare.query}
     samples = [{"labels": labels, "value": value} for labels, value in rare.expected.items()]
     test = {

@@ -28,7 +28,7 @@ def last_stage(found: Sequence[Instruction]) -> list[Instruction]:
 
 
 def copied_from_context(found: Sequence[Instruction]) -> list[str]:
-    """Sources of every COPY that does not copy from another stage."""
+    """Return the sources of every COPY from the build context."""
     sources = []
     for one in found:
         if one.keyword == "COPY" and "--from=" not in one.text:

@@ -14,7 +14,7 @@ NEEDED = ("bash", "dirname", "env", "sed")
 
 @pytest.fixture
 def path(tmp_path: Path) -> Path:
-    """A PATH with what the script needs and nothing else."""
+    """Create a PATH directory that contains only the programs that the script needs."""
     for program in NEEDED:
         found = shutil.which(program)
         assert found is not None, program

@@ -14,7 +14,7 @@ SCRIPT = Path(__file__).resolve().parents[3] / "deploy/image/healthcheck"
 
 @contextmanager
 def answering(host: str, answer: bytes) -> Iterator[tuple[int, list[bytes]]]:
-    """A server for one request; its port, and what it was asked."""
+    """Serve one request. Yield the port and a list that receives the request."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     asked: list[bytes] = []
     with socket.create_server((host, 0), family=family) as server:

@@ -47,7 +47,7 @@ def in_final_stage(keyword: str) -> list[str]:
 
 
 def context(directory: Path) -> Path:
-    """What the Dockerfile copies, and .dockerignore lets through."""
+    """Copy the files that the Dockerfile copies and .dockerignore allows into ``directory``."""
     for name in sent(*copied_from_context(INSTRUCTIONS)):
         target = directory / name
         target.parent.mkdir(parents=True, exist_ok=True)

@@ -42,7 +42,7 @@ def kubernetes(request: pytest.FixtureRequest) -> Kubernetes:
 
 @pytest.fixture(scope="module")
 def chart() -> list[Manifest]:
-    """Rendered as up.sh installs it."""
+    """Render the chart with the values that up.sh uses."""
     text = helm.helm(
         "template",
         "kvorum",

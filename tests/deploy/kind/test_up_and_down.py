@@ -54,7 +54,7 @@ STORY = (
 
 
 def sorted_pairs(calls: list[str]) -> list[str]:
-    """The two ends of a pipe start in any order: the writing one goes first here."""
+    """Put the writer of a pipeline before its reader, since they start in any order."""
     calls = list(calls)
     at = 0
     while at < len(calls) - 1:

@@ -107,7 +107,7 @@ def _longest_unready_s():
 
 
 def restore(_cluster):
-    """The documented restore of a release with a read replica, followed by an upgrade."""
+    """Run the documented restore on a release with a read replica, then upgrade it."""
     backup = {"enabled": True, "persistence": {"enabled": True}}
     release.install(QUICK | {"readReplicas": 1, "backup": backup})
     client = Client()
@@ -140,7 +140,7 @@ def restore(_cluster):
 
 
 def secrets(_cluster):
-    """Generated Secrets are never replaced by new ones."""
+    """Check that generated Secrets are never replaced."""
     release.set_values(QUICK)
     error = helm_error("template", "kvorum", CHART, *VALUES)
     assert "kvorum-tls" in error, error
@@ -159,7 +159,7 @@ def secrets(_cluster):
 
 
 def scale(_cluster):
-    """The documented scaling with `helm template | kubectl apply`."""
+    """Run the documented scaling procedure that uses `helm template | kubectl apply`."""
     release.set_values(QUICK)
     kubectl("create", "namespace", "kvorum")
     shell(documented("apply() {"))
@@ -179,7 +179,7 @@ def scale(_cluster):
 
 
 def rollback(cluster):
-    """A rollback to a release with an older format, and one past a broken pod."""
+    """Check a rollback to a release with an older format, and one past a broken pod."""
     load_image(f"{REPOSITORY}:{OLD_FORMAT_TAG}")
     release.install(QUICK | {"image": {"repository": REPOSITORY, "tag": OLD_FORMAT_TAG}})
     client = Client()

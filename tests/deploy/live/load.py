@@ -56,7 +56,7 @@ class Load:
             yield self._watch(client, node)
 
     async def _watch(self, client: httpx.AsyncClient, node: int) -> None:
-        """For a second, then the reader has enough."""
+        """Read a watch stream for ``WATCH_S`` seconds, then disconnect."""
         with suppress(TimeoutError):
             async with (
                 asyncio.timeout(WATCH_S),
@@ -83,7 +83,7 @@ def _transaction(node: int) -> Mapping[str, Any]:
 
 
 async def prepare(url: str, now_s: float) -> None:
-    """A lease, and what ``kvorum backup`` leaves behind."""
+    """Grant a lease and write the status key that ``kvorum backup`` leaves."""
     backup = {"time": now_s, "revision": 1, "bytes": 1000, "name": "test"}
     async with httpx.AsyncClient(base_url=url, timeout=10.0) as client:
         answers = [

@@ -108,7 +108,7 @@ class Prometheus:
     # --- asking ------------------------------------------------------------------------
 
     async def query(self, expr: str) -> list[Series]:
-        """As it is now; scalars and NaN are left out."""
+        """Run an instant query, omitting scalars and NaN."""
         found = await self._ask("query", {"query": expr})
         return [
             Series(one["metric"], samples) for one in found if (samples := _samples([one["value"]]))
@@ -124,7 +124,7 @@ class Prometheus:
         ]
 
     async def number(self, expr: str) -> float | None:
-        """The value of the only series; None without one."""
+        """Return the value of the query's first series, or None if there is none."""
         found = await self.query(expr)
         return found[0].samples[0][1] if found else None
 
@@ -133,7 +133,7 @@ class Prometheus:
         return now.samples[0][1]
 
     async def alerts(self, state: str, start_s: float, end_s: float) -> set[Alert]:
-        """Those that were ``pending`` or ``firing`` within that time."""
+        """Return the alerts that were in ``state`` (pending or firing) during the interval."""
         expr = f'ALERTS{{alertstate="{state}"}}'
         return {
             Alert(one.labels["alertname"], one.labels["severity"])

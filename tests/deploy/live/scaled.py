@@ -33,7 +33,7 @@ def scaled(source: Path, target: Path, without: Collection[str] = ()) -> Path:
 
 
 def seconds(duration: str) -> int:
-    """Of ``90s``, ``5m``, ``1h`` or ``1d``."""
+    """Convert a duration such as ``90s``, ``5m``, ``1h`` or ``1d`` to seconds."""
     return int(duration[:-1]) * _UNITS[duration[-1]]
 
 

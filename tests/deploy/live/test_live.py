@@ -53,11 +53,11 @@ class Scene:
         self._began_s = 0.0
 
     async def begin(self) -> None:
-        """A new act."""
+        """Start a new observation period."""
         self._began_s = await self._watcher.now_s()
 
     async def fired(self) -> set[Alert]:
-        """In this act so far."""
+        """Return the alerts that have fired since :meth:`begin`."""
         return await self._watcher.alerts("firing", self._began_s, await self._watcher.now_s())
 
     async def fire(self, expected: Collection[Alert]) -> None:
@@ -84,14 +84,14 @@ class Scene:
         assert await self.fired() == set()
 
         async def nothing_is_near() -> bool:
-            """A single hiccup of the machine makes an alert pending, and is over soon."""
+            """Check that no alert is pending or firing. A load spike can make one pend briefly."""
             return not await self._watcher.query("ALERTS")
 
         await eventually("no alert is pending", nothing_is_near)
         assert await self.fired() == set()
 
     async def marked(self, name: str) -> None:
-        """The mark of that name stands on the dashboards, from this act on."""
+        """Wait until the query of the named dashboard annotation returns data."""
         (query,) = {mark.filled(VALUES) for mark in annotations() if mark.panel == name}
 
         async def is_there() -> bool:

@@ -32,7 +32,7 @@ _KINDS: Mapping[str, Mapping[str, str]] = {
 
 
 def _discovery() -> dict[str, Any]:
-    """The answers that tell of it, by path."""
+    """Return the API discovery responses by path."""
     groups = [version.split("/") for version in _KINDS if "/" in version]
     told: dict[str, Any] = {
         "/version": _VERSION,

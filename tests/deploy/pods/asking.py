@@ -14,7 +14,7 @@ Members = dict[str, str]
 
 
 def access(cluster: Cluster, *, user: str = "root", name: str = "kvorum") -> Access:
-    """Of one of the users that the chart makes, as its notes tell; none where it makes none."""
+    """Return the CA and credentials of a user that the chart generates, if it generates any."""
     if not cluster.has("Secret", f"{name}-users"):
         return Access()
     authority = cluster.content("Secret", f"{name}-tls")["ca.crt"]
@@ -25,13 +25,13 @@ def access(cluster: Cluster, *, user: str = "root", name: str = "kvorum") -> Acc
 
 
 class Nodes:
-    """Of one StatefulSet, by ordinal."""
+    """A REST client for the pods of one StatefulSet, addressed by ordinal."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
 
     async def ask(self, ordinal: int, path: str) -> dict[str, Any] | None:
-        """The JSON of an answer; None: there is none."""
+        """GET ``path`` from a pod and return the JSON body, or None if there is no response."""
         pod = self._cluster.stateful_set.pods.get(ordinal)
         if pod is None or not pod.ip:
             return None
@@ -57,13 +57,13 @@ class Nodes:
         return int(name.rpartition("-")[2])
 
     async def term(self) -> int:
-        """The leader's: it grows by one for every election that was won, and some that were not."""
+        """Return the leader's term, which counts all won elections and some failed ones."""
         info = await self.ask(await self.leader(), "/cluster/info")
         assert info is not None, "the leader does not answer"
         return int(info["info"]["currentTerm"])
 
     async def members(self) -> Members:
-        """As the leader knows them."""
+        """Return each member's role, as listed by the leader."""
         found = await self.ask(await self.leader(), "/cluster/members")
         assert found is not None, "the leader does not answer"
         return {member["name"] or member["address"]: member["role"] for member in found["members"]}
@@ -83,10 +83,10 @@ class Nodes:
 
 
 def readers(count: int, *, name: str = "kvorum") -> Members:
-    """The first ``count`` read replicas."""
+    """Return the expected member list for ``count`` read replicas."""
     return {f"{name}-read-{ordinal}": "learner" for ordinal in range(count)}
 
 
 def voters(count: int, *, name: str = "kvorum") -> Members:
-    """The first ``count`` pods, all of them voters."""
+    """Return the expected member list for ``count`` voters."""
     return {f"{name}-{ordinal}": "voter" for ordinal in range(count)}

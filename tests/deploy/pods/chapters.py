@@ -25,7 +25,7 @@ async def selftest(stage: Stage) -> None:
 
 
 async def scale_up(stage: Stage) -> None:
-    """New members come as learners before their pods, and vote in the end; nobody restarts."""
+    """Scale to five nodes and check that all become voters and no pod restarts."""
     before = stage.pids()
     async with stage.chapter(f"scale {len(before)} to 5") as chapter:
         await stage.upgrade(replicaCount=5)
@@ -75,7 +75,7 @@ async def read_replicas(stage: Stage) -> None:
 
 
 async def roll(stage: Stage) -> None:
-    """A changed setting: one pod at a time from the highest on, the leader last."""
+    """Change a setting and check that pods restart in order, from the highest ordinal down."""
     pods = stage.pods()
     count = len(pods)
     stage.cluster.stateful_set.created.clear()
@@ -173,7 +173,7 @@ async def refused_upgrade(stage: Stage) -> None:
 
 
 async def bad_upgrade(stage: Stage) -> None:
-    """New pods do not start: the first of them stops the upgrade, and a rollback ends it."""
+    """Check that a crashing pod halts an upgrade, and that a rollback recovers from it."""
     last = len(stage.pods()) - 1
     old, before = stage.cluster.pod(last), stage.pids()
     async with stage.chapter("bad upgrade, rolled back") as chapter:

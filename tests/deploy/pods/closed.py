@@ -33,7 +33,7 @@ _PIECE = re.compile(r"go-template=\{\{(?:index )?\.data[ .]\"?([\w.]+)\"? \| bas
 
 
 def commands() -> list[str]:
-    """Those that `helm install` tells of, in their order."""
+    """Return the commands in the notes of `helm install`, in order."""
     path = CHART / "values-production.yaml"
     told = helm(
         *("install", "kvorum", str(CHART), "--namespace=shop", "--dry-run=client"),
@@ -44,7 +44,7 @@ def commands() -> list[str]:
 
 
 def piece_of_secret(cluster: Cluster, words: Sequence[str]) -> str:
-    """What `kubectl get secret NAME --output go-template=…` prints."""
+    """Emulate `kubectl get secret NAME --output go-template=…`."""
     name, template = words[words.index("secret") + 1], words[words.index("--output") + 1]
     found = _PIECE.fullmatch(template)
     assert found is not None, f"the harness does not know {template}"
@@ -52,7 +52,7 @@ def piece_of_secret(cluster: Cluster, words: Sequence[str]) -> str:
 
 
 async def scrape(cluster: Cluster, manifests: Sequence[Manifest]) -> list[httpx.Response]:
-    """Of each pod, as Prometheus' operator reads the ServiceMonitor."""
+    """Scrape each pod as the Prometheus operator would, following the ServiceMonitor."""
     spec = the(manifests, "ServiceMonitor")["spec"]
     (endpoint,) = spec["endpoints"]
     chosen = [

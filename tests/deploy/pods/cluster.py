@@ -128,11 +128,11 @@ class Cluster:
         return next((each.manifest for each in self._sets() if each.name == name), None)
 
     def has(self, kind: str, name: str) -> bool:
-        """A ConfigMap or Secret."""
+        """Return whether the ConfigMap or Secret exists."""
         return name in self._tables[kind]
 
     def content(self, kind: str, name: str) -> dict[str, str]:
-        """Of a ConfigMap or Secret that is there."""
+        """Return the decoded data of an existing ConfigMap or Secret."""
         return text_of(self._tables[kind][name])
 
     def _sets(self) -> list[StatefulSet]:
@@ -163,7 +163,7 @@ class Cluster:
         return self._stateful
 
     def apply(self, manifests: Sequence[Manifest]) -> None:
-        """What a release consists of; what is missing now is removed."""
+        """Apply the manifests of a release, and remove objects that it no longer contains."""
         for kind, table in self._tables.items():
             kept = {
                 name: each for name, each in table.items() if annotation(each, _POLICY) == "keep"
@@ -191,7 +191,7 @@ class Cluster:
             raise Refused("the harness has two StatefulSets: voters and read replicas")
 
     async def settled(self, *, within_s: float = 60.0) -> None:
-        """As `helm upgrade --wait` waits: the pods are all there, new and available."""
+        """Wait until all pods are updated and available, like `helm upgrade --wait`."""
 
         async def settled() -> bool:
             self.check()
@@ -214,7 +214,7 @@ class Cluster:
                 raise failure
 
     async def delete_set(self) -> None:
-        """With its pods; claims stay or go as the manifest says."""
+        """Delete the StatefulSet and wait for its pods. PVCs follow the retention policy."""
         gone = self.stateful_set
         gone.delete()
 
@@ -228,7 +228,7 @@ class Cluster:
     # --- what people and machines do ----------------------------------------------------
 
     def evict(self, ordinal: int) -> None:
-        """As `kubectl drain` asks for it. Raises :class:`Refused` if a budget forbids it."""
+        """Evict a pod like `kubectl drain`. Raises :class:`Refused` if a PDB forbids it."""
         pod = self.pod(ordinal)
         for budget in self._budgets:
             if selects(budget["spec"]["selector"]["matchLabels"], pod.labels):
@@ -250,7 +250,7 @@ class Cluster:
             raise Refused(f"evicting {pod.name} would leave {left} of {wanted} pods")
 
     async def lose_claim(self, ordinal: int) -> None:
-        """The machine and its disk are gone: pod and claim are made anew."""
+        """Simulate the loss of a machine and its disk. The pod and its PVC are then recreated."""
         pod = self.pod(ordinal)
         self.held.add(ordinal)
         await pod.kill()
@@ -262,7 +262,7 @@ class Cluster:
     # --- jobs --------------------------------------------------------------------------
 
     async def run_pod(self, manifest: Manifest) -> tuple[int, str]:
-        """A pod to its end: exit code and log."""
+        """Run a pod to completion and return its exit code and log."""
         manifest = copy.deepcopy(manifest)
         manifest["metadata"]["namespace"] = self.habits.namespace
         pod = Pod({**manifest, "kind": "Pod"}, self._around)
@@ -291,7 +291,7 @@ class Cluster:
 
 
 def _owned(manifest: Manifest, namespace: str) -> Manifest:
-    """As Helm marks what it made: it takes over nothing else."""
+    """Return a copy with the ownership metadata without which Helm does not adopt an object."""
     owned = copy.deepcopy(manifest)
     metadata = owned["metadata"]
     metadata.setdefault("annotations", {}).update(

@@ -26,7 +26,7 @@ def why_no_pods() -> str:
 
 @pytest.fixture(scope="session")
 def image(pytestconfig: pytest.Config) -> Image:
-    """What the Dockerfile says, where containers can be started at all."""
+    """Read the image's settings from the Dockerfile, or skip if this host cannot run pods."""
     if reason := why_no_pods():
         pytestconfig.stash.setdefault(MISSED, []).append(reason)
         pytest.skip(reason)  # the summary says so loudly

@@ -51,7 +51,7 @@ class Container:
             os.kill(self.pid, number)
 
     def send_to_program(self, number: signal.Signals) -> None:
-        """To the children of its PID 1: what runs below the init."""
+        """Send a signal to the children of the container's init process."""
         for pid in _children(self.pid):
             os.kill(pid, number)
 
@@ -65,7 +65,7 @@ class Container:
         return (await self.told(command))[0]
 
     async def told(self, command: Sequence[str]) -> tuple[int, str]:
-        """As `kubectl exec`, in the container's environment: exit code and output."""
+        """Run a command like `kubectl exec` and return its exit code and output."""
         given = ["env", "-i", *_environment(self.pid)]
         words = enter_command(self.pid, [*given, *command], self._security)
         process = await asyncio.create_subprocess_exec(

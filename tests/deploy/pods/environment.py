@@ -18,7 +18,7 @@ _SUBSCRIPT = re.compile(r"metadata\.(labels|annotations)\['([^']+)'\]")
 
 
 class Sources(Struct, frozen=True):
-    """What a pod's environment is made from."""
+    """The inputs from which a pod's environment is built."""
 
     config_maps: Mapping[str, Manifest]
     secrets: Mapping[str, Manifest]
@@ -38,7 +38,10 @@ def expand(text: str, defined: Mapping[str, str]) -> str:
 
 
 def environment(container: Manifest, sources: Sources) -> dict[str, str]:
-    """Raises :class:`Refused` where a pod would stay in CreateContainerConfigError."""
+    """Build a container's environment from ``env``, ``envFrom`` and the Service links.
+
+    Raises :class:`Refused` where a real pod would stay in CreateContainerConfigError.
+    """
     defined = dict(sources.links)
     for source in container.get("envFrom") or ():
         defined.update(_all_of(source, sources))
@@ -102,7 +105,7 @@ def _content(reference: Manifest, tables: Mapping[str, Manifest]) -> dict[str, s
 
 
 def text_of(table: Manifest) -> dict[str, str]:
-    """Of a ConfigMap or Secret."""
+    """Return the decoded data of a ConfigMap or Secret."""
     encoded = table.get("data") or {}
     if table["kind"] == "ConfigMap":
         return {name: _text(value, name) for name, value in encoded.items()}
@@ -111,14 +114,14 @@ def text_of(table: Manifest) -> dict[str, str]:
 
 
 def _text(value: object, name: str) -> str:
-    """The API server takes nothing else."""
+    """Reject a ConfigMap value that is not a string, as the API server does."""
     if not isinstance(value, str):
         raise Refused(f"ConfigMap: {name} must be a string, not {value!r}")
     return value
 
 
 def fields(pod: Manifest, *, ip: str, node: str) -> Callable[[str], str]:
-    """The downward API of a pod."""
+    """Return a function that resolves the pod's downward API field paths."""
 
     def field(path: str) -> str:
         if subscript := _SUBSCRIPT.fullmatch(path):
@@ -139,9 +142,9 @@ def fields(pod: Manifest, *, ip: str, node: str) -> Callable[[str], str]:
 
 
 def service_links(services: Iterable[Manifest], ip_of: Callable[[str], str]) -> dict[str, str]:
-    """The variables that tell of a namespace's Services, in the manner of Docker's links.
+    """Return the Docker-style link variables that Kubernetes sets for each Service.
 
-    A Service called kvorum makes KVORUM_PORT and more, which a program may mistake for settings.
+    A Service named kvorum yields KVORUM_PORT and others, which a program may mistake for settings.
     """
     links = {}
     for service in services:

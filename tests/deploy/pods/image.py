@@ -20,7 +20,7 @@ class Image(Struct, frozen=True):
 
 
 def compile_package() -> None:
-    """As the image's build does: a read-only root leaves no other chance to keep bytecode."""
+    """Precompile the package as the image build does, since containers have a read-only root."""
     compileall.compile_dir(ROOT / "service", quiet=1)
 
 

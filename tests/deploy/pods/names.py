@@ -71,7 +71,7 @@ class Names(asyncio.DatagramProtocol):
     # --- one question ------------------------------------------------------------------
 
     def answer(self, query: bytes) -> bytes:
-        """A message of RFC 1035 for one with a single question."""
+        """Return the DNS response (RFC 1035) to a query with a single question."""
         number, flags, questions, *_ = _HEADER.unpack_from(query)
         if questions != 1:
             return _HEADER.pack(number, _RESPONSE | REFUSED, 0, 0, 0, 0)
@@ -100,7 +100,7 @@ class Names(asyncio.DatagramProtocol):
         return b"\xc0\x0c" + struct.pack("!HHIH", A, ANY_CLASS, self._seconds, len(data)) + data
 
     def _start_of_authority(self) -> bytes:
-        """With it a resolver knows how long it may keep a negative answer (RFC 2308)."""
+        """Return the SOA record that sets the TTL of negative responses (RFC 2308)."""
         data = b"\0\0" + struct.pack("!5I", 1, 60, 60, 60, self._seconds)
         return b"\0" + struct.pack("!HHIH", _SOA_TYPE, ANY_CLASS, self._seconds, len(data)) + data
 
@@ -110,7 +110,7 @@ class Names(asyncio.DatagramProtocol):
 
 
 def _name(query: bytes) -> tuple[str, int]:
-    """The question's name, and where it ends."""
+    """Return the queried name and the offset after it."""
     labels, at = [], _HEADER.size
     while length := query[at]:
         labels.append(query[at + 1 : at + 1 + length].decode("ascii").lower())

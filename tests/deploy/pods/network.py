@@ -50,7 +50,7 @@ class Network:
         return address
 
     def plug_in(self) -> tuple[str, str]:
-        """For a new pod: its address and its namespace."""
+        """Create a network namespace for a new pod, and return its address and its name."""
         address = self._free_address()
         name = f"{NAMESPACE_PREFIX}{os.getpid()}-{self._serial}"
         outer = f"{LINK_PREFIX}{os.getpid():x}n{self._serial}"
@@ -87,7 +87,7 @@ class Network:
 
 
 def remove_leftovers(temporary: Path) -> list[str]:
-    """Of harnesses whose process is gone: their processes, namespaces, bridges, directories."""
+    """Remove the processes, namespaces, bridges and directories left by dead test runs."""
     return [*_namespaces(), *_bridges(), *_directories(temporary)]
 
 

@@ -26,7 +26,7 @@ def of_kind(manifests: Iterable[Manifest], kind: str) -> list[Manifest]:
 
 
 def the(manifests: Iterable[Manifest], kind: str, name: str = "") -> Manifest:
-    """The only one of that kind, or the one with that name."""
+    """Return the only manifest with this kind and, if given, this name."""
     found = [each for each in of_kind(manifests, kind) if not name or name_of(each) == name]
     assert len(found) == 1, f"{len(found)} objects of kind {kind} {name}"
     return found[0]

@@ -31,7 +31,7 @@ _NODE = "node-1"
 
 
 class Surroundings(Struct, frozen=True):
-    """What pods of a cluster share. ``pace``: factor for probes' periods and pauses."""
+    """The resources that all pods share. ``pace`` scales probe periods and delays."""
 
     image: Image
     network: Network
@@ -102,14 +102,14 @@ class Pod:
     # --- life --------------------------------------------------------------------------
 
     def start(self) -> None:
-        """It gets an address, and its container is kept running."""
+        """Assign the pod an address and start the task that runs its container."""
         self.ip, self.network = self._around.network.plug_in()
         self.log.parent.mkdir(parents=True, exist_ok=True)
         self._life = asyncio.create_task(self._live(), name=self.name)
         self._around.changed()
 
     async def run_once(self) -> int:
-        """A pod of a Job: the exit code of its container."""
+        """Run a Job's pod and return the exit code of its container."""
         self.start()
         assert self._life is not None
         await self._life
@@ -187,7 +187,7 @@ class Pod:
     # --- end ---------------------------------------------------------------------------
 
     def terminate(self) -> None:
-        """As `kubectl delete pod`: goes on by itself until the pod is gone."""
+        """Start a graceful termination in the background, like `kubectl delete pod`."""
         if not self.is_terminating:
             self.is_terminating = True
             self._around.changed()
@@ -224,7 +224,7 @@ class Pod:
                 raise Refused(f"preStop: the harness does not know {other}")
 
     async def kill(self) -> None:
-        """As when its machine is gone: nothing is told, and nothing is saved."""
+        """Kill the pod without a graceful shutdown, as if its machine were lost."""
         self.is_terminating = True
         if self.container is not None:
             self.container.send(signal.SIGKILL)
@@ -269,7 +269,7 @@ class Pod:
         )
 
     def _hosts(self) -> str:
-        """A pod of a StatefulSet knows its own full name without DNS."""
+        """Return the pod's /etc/hosts, which has its own full name if it is in a StatefulSet."""
         subdomain = self.manifest["spec"].get("subdomain")
         space = self.manifest["metadata"]["namespace"]
         full = f"{self.name}.{subdomain}.{space}.svc.{self._around.domain}\t" if subdomain else ""
@@ -277,7 +277,7 @@ class Pod:
 
 
 def security(spec: Manifest, container: Manifest, image: Image) -> Security:
-    """A container's security context goes before its pod's, and that before the image's."""
+    """Merge the security settings. The container overrides the pod, which overrides the image."""
     context = {**(spec.get("securityContext") or {}), **(container.get("securityContext") or {})}
     user = context.get("runAsUser", image.user)
     if context.get("runAsNonRoot") and user == 0:

@@ -26,7 +26,7 @@ class Probe(Struct, frozen=True):
     successes: int
 
     async def ask(self, ip: str, execute: Execute) -> bool:
-        """True: 200 to 399, or exit code 0."""
+        """Probe once, and return True for a status from 200 to 399 or exit code 0."""
         try:
             async with asyncio.timeout(self.timeout_s):
                 if self.command:
@@ -40,7 +40,7 @@ class Probe(Struct, frozen=True):
 
 
 def _any() -> ssl.SSLContext:
-    """A kubelet looks at no certificate."""
+    """Return a TLS context that skips certificate verification, like the kubelet."""
     context = ssl.create_default_context()
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -48,7 +48,10 @@ def _any() -> ssl.SSLContext:
 
 
 async def http_status(ip: str, port: int, path: str, *, tls: ssl.SSLContext | None = None) -> int:
-    """Of a GET; OSError, EOFError, ValueError if there is no answer, or no HTTP."""
+    """Send a GET and return its status.
+
+    Raises OSError, EOFError or ValueError if there is no valid HTTP response.
+    """
     reader, writer = await asyncio.open_connection(ip, port, ssl=tls)
     try:
         writer.write(f"GET {path} HTTP/1.1\r\nHost: {ip}\r\nConnection: close\r\n\r\n".encode())
@@ -103,7 +106,7 @@ async def watch(
     ask: Callable[[Probe], Awaitable[bool]],
     on_change: Callable[[bool], Awaitable[None]],
 ) -> None:
-    """For ever: tell each time when enough answers in turn say something new."""
+    """Probe indefinitely, calling ``on_change`` when enough consecutive results flip the state."""
     await asyncio.sleep(probe.delay_s)
     known: bool | None = None
     agreeing, last = 0, False

@@ -65,21 +65,21 @@ class Release:
         self.rendered: Sequence[Manifest] = ()
 
     async def install(self, values: Values, *, within_s: float = 60.0) -> None:
-        """As `helm install --wait`."""
+        """Emulate `helm install --wait`."""
         await self._roll_out(await self._render(values, upgrade=False), "install", within_s)
 
     async def upgrade(
         self, values: Values, *, within_s: float = 60.0, event: str = "upgrade", wait: bool = True
     ) -> None:
-        """As `helm upgrade --wait`, or without. Raises :class:`JobFailed` where a hook refuses.
+        """Emulate `helm upgrade`. Raises :class:`JobFailed` if a hook fails.
 
-        ``event="rollback"``: as `helm rollback` to the revision that had these values.
+        With ``event="rollback"``, emulate `helm rollback` to the revision that had these values.
         """
         rendered = await self._render(values, upgrade=True)
         await self._roll_out(rendered, event, within_s, wait=wait)
 
     async def manifests(self, values: Values) -> list[Manifest]:
-        """Of an installation, without its hooks."""
+        """Render the manifests of an installation, without its hooks."""
         rendered = await self._render(values, upgrade=False)
         return [each for each in rendered if not annotation(each, _HOOK)]
 
@@ -104,7 +104,7 @@ class Release:
         await self._run_hooks(f"post-{event}")
 
     def hooks(self, event: str) -> list[Manifest]:
-        """In the order in which they run: by weight, then name."""
+        """Return the hooks for ``event`` in execution order: by weight, then by name."""
         hooks = [each for each in self.rendered if event in annotation(each, _HOOK).split(",")]
         return sorted(hooks, key=lambda each: (int(annotation(each, _WEIGHT) or 0), name_of(each)))
 
@@ -113,7 +113,7 @@ class Release:
             self.said[event] = await self._cluster.run_job(job)
 
     async def test(self) -> str:
-        """As `helm test`: what its pods printed. Raises :class:`JobFailed`."""
+        """Emulate `helm test` and return the output of its pods. Raises :class:`JobFailed`."""
         printed = []
         for pod in of_kind(self.hooks("test"), "Pod"):
             code, log = await self._cluster.run_pod(pod)

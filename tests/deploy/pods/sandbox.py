@@ -33,7 +33,7 @@ class Mount(Struct, frozen=True):
 
 
 class Security(Struct, frozen=True):
-    """What of a pod's and a container's security context a process can have."""
+    """The parts of a Kubernetes security context that can be applied to a process."""
 
     user: int
     group: int
@@ -44,7 +44,7 @@ class Security(Struct, frozen=True):
 
 
 class Box(Struct, frozen=True):
-    """What a container is started with. ``etc``: text of files there, by name."""
+    """The specification of a container. ``etc`` maps file names in /etc to their content."""
 
     hostname: str
     network: str  # name of a network namespace
@@ -56,9 +56,10 @@ class Box(Struct, frozen=True):
 
 
 def start_command(box: Box, workplace: Path) -> list[str]:
-    """Starts the container; it dies with whoever runs the command, and ends as its PID 1 does.
+    """Return the command that runs the container.
 
-    ``workplace``: an empty directory for the root's mount point and the files of /etc.
+    The container dies with the process that runs the command, and exits when its PID 1 does.
+    ``workplace`` is an empty directory for the root mount point and the files of /etc.
     """
     root, etc = workplace / "root", workplace / "etc"
     root.mkdir(parents=True)
@@ -76,7 +77,7 @@ def start_command(box: Box, workplace: Path) -> list[str]:
 
 
 def enter_command(pid: int, command: Sequence[str], security: Security) -> list[str]:
-    """Runs ``command`` inside the container whose PID 1 is ``pid``, as `kubectl exec` does."""
+    """Wrap ``command`` to run in the container whose init is ``pid``, like `kubectl exec`."""
     spaces = ("--mount", "--pid", "--net", "--uts", "--ipc", "--root", "--wd")
     return ["nsenter", "--target", str(pid), *spaces, *_privileges(security), *command]
 
@@ -116,7 +117,7 @@ def _system(root: Path) -> Iterator[str]:
 
 
 def _python(root: Path) -> Iterator[str]:
-    """The interpreter, its environment and the package, where they are on this machine."""
+    """Yield commands that mount the interpreter, venv and package at their host paths."""
     base = Path(sys.base_prefix).resolve()
     for path in (base, VENV, ROOT / "service"):
         if not path.is_relative_to("/usr"):

@@ -43,7 +43,7 @@ _PATIENCE_S = 10.0
 
 
 def ports(pid: int) -> set[int]:
-    """At which the network of that process is listened to, but for loopback, which is its own."""
+    """Return the ports that listen in the process's network namespace, except on loopback."""
     found = set()
     for protocol, listens in _LISTENS.items():
         for line in Path(f"/proc/{pid}/net/{protocol}").read_text().splitlines()[1:]:
@@ -56,14 +56,14 @@ def ports(pid: int) -> set[int]:
 
 
 def rest_requests() -> list[Asked]:
-    """Of the route table and the OpenAPI document, by every method of HTTP."""
+    """Return every HTTP method for every path in the route table and the OpenAPI document."""
     document = msgspec.json.decode((ROOT / "api/swagger.json").read_bytes())
     paths = {*ROUTES, *document["paths"], "/nowhere"}
     return [(method, _filled(path)) for path in sorted(paths) for method in METHODS]
 
 
 def etcd_requests() -> list[Asked]:
-    """What that port has for clients of HTTP."""
+    """Return requests for the HTTP endpoints of the etcd port."""
     probes = ("health", "livez", "readyz", "version", "metrics", "debug/vars", "nowhere")
     return [*(("GET", f"/{path}") for path in probes), *(("POST", path) for path in GATEWAY)]
 
@@ -79,7 +79,7 @@ def _filled(path: str) -> str:
 
 
 def stranger() -> ssl.SSLContext:
-    """Who asks for no particular name."""
+    """Return a client TLS context that neither presents nor verifies a certificate."""
     context = ssl.create_default_context()
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -90,7 +90,7 @@ def stranger() -> ssl.SSLContext:
 async def ask_all(
     ip: str, port: int, asked: Iterable[Asked], tls: ssl.SSLContext | None
 ) -> Answers:
-    """Raises ``httpx.TimeoutException`` for one that gets no answer."""
+    """Send all requests concurrently. Raises ``httpx.TimeoutException`` if one times out."""
     url = f"{'https' if tls else 'http'}://{ip}:{port}"
     places = httpx.Limits(max_connections=_AT_ONCE)
     patience = httpx.Timeout(_PATIENCE_S, pool=None)
@@ -137,7 +137,7 @@ def _paths(file: Any) -> Iterator[str]:
 async def call_all(
     ip: str, port: int, tls: ssl.SSLContext | None
 ) -> dict[str, bytes | CallFailed | None]:
-    """What each method says first; None: it ends without a word."""
+    """Call every gRPC method and return its first message or error, or None if it sends none."""
     async with connect(ip, port, tls=tls) as client:
         return {path: await _call(client, path, request) for path, request in calls()}
 

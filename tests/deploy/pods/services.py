@@ -26,7 +26,7 @@ class Forwarder:
         self._follow = asyncio.Lock()
 
     async def lead_to(self, targets: Sequence[tuple[str, int]]) -> None:
-        """From the next connection on; those that are open stay."""
+        """Forward new connections to ``targets``. Open connections are unaffected."""
         async with self._follow:
             self._targets = targets
             if targets and self._server is None:
@@ -113,7 +113,7 @@ class Services:
     # --- following the pods ------------------------------------------------------------
 
     def pods_changed(self, pods: Sequence[Pod]) -> None:
-        """What they are now is known to clients after the delay."""
+        """Update DNS records and forwarding targets after the propagation delay."""
         records = self._records_of(pods)
         targets = {key: tuple(found) for key, found in self._targets_of(pods)}
         task = asyncio.create_task(self._announce(records, targets))
@@ -171,7 +171,7 @@ class Services:
 
 
 def search_path(namespace: str, domain: str, dns: str) -> str:
-    """A pod's resolv.conf under the policy ClusterFirst."""
+    """Return a pod's resolv.conf for the DNS policy ClusterFirst."""
     return (
         f"search {namespace}.svc.{domain} svc.{domain} {domain}\n"
         f"nameserver {dns}\noptions ndots:5\n"

@@ -32,7 +32,7 @@ HASTY: Values = {
 
 
 class Row(Struct, frozen=True):
-    """What is told of a chapter. ``elections``: by how much the term grew."""
+    """The result of one chapter. ``elections`` is the increase of the term."""
 
     chapter: str
     seconds: float
@@ -61,13 +61,13 @@ class Stage:
         self.cluster.access = access(self.cluster)
 
     async def upgrade(self, *, wait: bool = True, **values: object) -> None:
-        """With these values from now on."""
+        """Upgrade the release with changed values, and remember them if the upgrade succeeds."""
         wanted = {**self.values, **values}
         await self.release.upgrade(wanted, within_s=120.0, wait=wait)
         self.values = wanted
 
     async def roll_back(self) -> None:
-        """To the values of the last upgrade that came to its end."""
+        """Roll back to the values of the last completed upgrade."""
         await self.release.upgrade(self.values, within_s=120.0, event="rollback")
 
     async def let_write(self) -> None:
@@ -131,12 +131,12 @@ class Stage:
     # --- what chapters compare ---------------------------------------------------------
 
     def pods(self) -> Sequence[Pod]:
-        """By ordinal."""
+        """Return the existing pods, sorted by ordinal."""
         pods = sorted(self.cluster.stateful_set.pods.items())
         return [pod for _, pod in pods if not pod.is_gone]
 
     def pids(self) -> list[int]:
-        """Of the containers' first processes: one that was started again has another."""
+        """Return the PID of each pod's container, which changes when it restarts."""
         return [pod.container.pid if pod.container else 0 for pod in self.pods()]
 
     async def gone(self, pod: Pod) -> None:
@@ -174,7 +174,7 @@ async def staged(
 
 
 async def _silence(traffic: Traffic) -> None:
-    """A failure is on its way: what the writers say comes second."""
+    """Stop the writers and ignore their errors, so that they do not mask the original failure."""
     await asyncio.gather(traffic.stop(), return_exceptions=True)
 
 

@@ -45,7 +45,7 @@ class StatefulSet:
         return 0 if self._is_deleted else int(self._manifest["spec"].get("replicas", 1))
 
     def apply(self, manifest: Manifest) -> None:
-        """Raises :class:`Refused` where the API server forbids the change."""
+        """Update the manifest. Raises :class:`Refused` if an immutable field changes."""
         fixed = ("podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates")
         for field in fixed:
             if manifest["spec"].get(field) != self._manifest["spec"].get(field):
@@ -55,7 +55,7 @@ class StatefulSet:
         self._templates[self._update] = manifest["spec"]["template"]
 
     def delete(self) -> None:
-        """The next sync ends all pods."""
+        """Mark the StatefulSet as deleted, so that the next sync terminates all pods."""
         self._is_deleted = True
 
     @property
@@ -166,7 +166,7 @@ class StatefulSet:
     # --- claims ------------------------------------------------------------------------
 
     def _release_claims(self, pod: str) -> None:
-        """Of a pod that is gone for good; the default keeps them."""
+        """Delete a removed pod's PVCs if the retention policy says so. The default keeps them."""
         policy = self._manifest["spec"].get("persistentVolumeClaimRetentionPolicy") or {}
         if policy.get("whenDeleted" if self._is_deleted else "whenScaled", "Retain") == "Delete":
             for claim in self._manifest["spec"].get("volumeClaimTemplates") or ():

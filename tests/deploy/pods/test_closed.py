@@ -105,7 +105,7 @@ async def test_prometheus_is_let_in(stage: Stage) -> None:
 
 
 async def test_the_notes_commands_work(stage: Stage, tmp_path: Path) -> None:
-    """Those of kubectl are done here as it does them, and curl runs as it is told."""
+    """The kubectl commands are emulated, and curl really runs."""
     cluster, said = stage.cluster, {}
     password = ""
     for command in closed.commands():
@@ -144,7 +144,7 @@ async def test_the_runbooks_commands_work(stage: Stage) -> None:
 
 
 def _in_a_pod(command: str) -> list[str]:
-    """What kubectl is to run there, in a shell that is set up as the runbooks say."""
+    """Return the command that the runbooks' `kvorum` shell function runs inside a pod."""
     (setup,) = re.findall(r"^```sh\n(NS=.*?)^```", RUNBOOKS.read_text(), re.DOTALL | re.MULTILINE)
     script = f"kubectl() {{ printf '%s\\n' \"$@\"; }}\n{setup}\nkvorum {command}"
     done = subprocess.run(["bash", "-euc", script], capture_output=True, text=True, check=True)
@@ -152,7 +152,7 @@ def _in_a_pod(command: str) -> list[str]:
 
 
 async def _forwarded(pod: Pod, command: str, directory: Path) -> tuple[int, str]:
-    """As through `kubectl port-forward`: to localhost of the pod."""
+    """Run a shell command in the pod's network, which emulates `kubectl port-forward`."""
     process = await asyncio.create_subprocess_exec(
         *("nsenter", f"--net=/run/netns/{pod.network}", "sh", "-c", command),
         cwd=directory,

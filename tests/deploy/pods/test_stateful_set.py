@@ -76,7 +76,7 @@ class Controller:
         self.set.sync()
 
     def end(self) -> None:
-        """What is terminating is gone, and the controller has seen it."""
+        """Remove the terminating pods and let the controller sync."""
         for pod in self.pods().values():
             pod.is_gone = pod.is_terminating
         self.set.sync()

@@ -53,7 +53,7 @@ async def rollout(pod: Pod, when: str, replicas: int) -> None:
 
 
 def on_volume() -> str:
-    """The page's function, without the call below it."""
+    """Return the documented `on_volume` shell function, without the call that follows it."""
     (block,) = (block for block in blocks(PAGE) if "on_volume() {" in block)
     return block.partition("\n}\n")[0] + "\n}\n"
 

@@ -20,9 +20,10 @@ _LISTED = 1000
 
 
 class Tally(Struct):
-    """Of a span of time. ``errors``: what requests ended with that did not succeed, by kind.
+    """Request statistics for one period.
 
-    All of them were repeated: an error is what a client sees that does not.
+    ``errors`` counts failed attempts by kind. All were retried, so only a client without retries
+    would see them.
     """
 
     acknowledged: int = 0
@@ -61,7 +62,7 @@ class Traffic:
         ]
 
     async def stop(self) -> None:
-        """Writes that nobody knows the outcome of are no promise to anybody."""
+        """Stop the writers and raise their errors. Writes in flight remain unacknowledged."""
         for task in self._tasks:
             task.cancel()
         for ended in await asyncio.gather(*self._tasks, return_exceptions=True):
@@ -69,7 +70,7 @@ class Traffic:
                 raise ended
 
     def take(self) -> Tally:
-        """What happened since the last call; raises what ended a writer."""
+        """Return the tally since the last call. Raise the exception of any failed writer."""
         for task in self._tasks:
             if task.done() and not task.cancelled():
                 task.result()
@@ -119,7 +120,7 @@ class Traffic:
             self.problems.append(f"{key}: {answer.status} {answer.text}")
 
     async def verdict(self, address: str, port: int) -> list[str]:
-        """Of a quiet store: read it all, linearizably, at that node; what is wrong."""
+        """Read the idle store linearizably from one node, and list lost or altered writes."""
         with RestClient({0: (address, port)}, self.access) as client:
             stored = await _everything(client)
         problems = list(self.problems)

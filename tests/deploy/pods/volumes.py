@@ -30,7 +30,7 @@ class Claims:
 
 
 def claim_name(template: Manifest, pod: str) -> str:
-    """Of a StatefulSet's pod, as its controller names it."""
+    """Return the name that the StatefulSet controller gives a pod's PVC."""
     return f"{name_of(template)}-{pod}"
 
 
@@ -41,9 +41,10 @@ def mounts(
     tables: Mapping[str, Mapping[str, Manifest]],
     directory: Path,
 ) -> Iterator[Mount]:
-    """Of a container; ``directory`` holds what lives as long as the pod.
+    """Prepare and yield the volume mounts of a container.
 
-    ``tables``: ConfigMaps and Secrets by kind and name.
+    ``directory`` holds the volumes that are deleted with the pod. ``tables`` holds the ConfigMaps
+    and Secrets by kind and name.
     """
     volumes = {volume["name"]: volume for volume in pod["spec"].get("volumes") or ()}
     group = pod["spec"].get("securityContext", {}).get("fsGroup")
@@ -67,7 +68,7 @@ def _source(
     tables: Mapping[str, Mapping[str, Manifest]],
     directory: Path,
 ) -> tuple[Path, bool]:
-    """The directory, and whether pods may write to it."""
+    """Return the volume's host directory and whether it is writable."""
     match volume:
         case {"persistentVolumeClaim": {"claimName": name}}:
             return claims.directory(name), True
@@ -100,6 +101,6 @@ def _files(tables: Mapping[str, Manifest], name: str, source: Manifest, director
 
 
 def _give(directory: Path, group: int) -> None:
-    """What ``fsGroup`` asks for: it is the group's, and so is what will be made there."""
+    """Apply ``fsGroup``: give the directory, and files created in it later, to the group."""
     os.chown(directory, -1, group)
     directory.chmod(directory.stat().st_mode | 0o2070)

@@ -43,7 +43,7 @@ def rules(path: Path = RULES) -> list[Rule]:
 
 
 def promtool(*arguments: str | Path) -> str:
-    """What it printed; fails with that."""
+    """Run promtool and return its output. Fail with the output if it fails."""
     done = subprocess.run(["promtool", *arguments], capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"promtool {arguments}:\n{done.stdout}{done.stderr}"
     return done.stdout

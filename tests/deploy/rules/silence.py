@@ -43,7 +43,7 @@ _QUIET_COUNTERS = (
 
 
 def node(name: str, gauges: dict[str, float], *, samples: int, busy: bool) -> Series:
-    """``samples`` scrapes of one node."""
+    """Return the series of one healthy node over ``samples`` scrapes."""
     series = {_with(f"kvorum_{key}", name): f"{value}x{samples}" for key, value in gauges.items()}
     series[_with('kvorum_build_info{version="0.1.0"}', name)] = f"1x{samples}"
     series[_with("up", name)] = f"1x{samples}"

@@ -35,7 +35,7 @@ def basic(user: str, password: str) -> dict[str, str]:
 
 @pytest.mark.parametrize("wanted", ["false", "true"])
 def test_reads_are_told_if_they_are_to_be(node: NodeProcess, tmp_path: Path, wanted: str) -> None:
-    """With the trace that they belong to; renewals of leases count as reads."""
+    """Audited reads carry their trace ID. Lease renewals count as reads."""
     file, etcd = tmp_path / "audit.jsonl", f"localhost:{free_port()}"
     with otlp_receiver() as collector:
         node.start(

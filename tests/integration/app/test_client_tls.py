@@ -42,7 +42,7 @@ def start(node: NodeProcess, authority: Authority, **changes: str) -> str:
 
 
 def client_urls(address: str, authority: Authority | None) -> list[str]:
-    """As a client of etcd is told them, by TLS if there is an ``authority``."""
+    """Return the client URLs from MemberList, using TLS if a CA is given."""
     method = METHODS["MemberList"]
     if authority is None:
         channel = grpc.insecure_channel(address)
@@ -58,7 +58,7 @@ def client_urls(address: str, authority: Authority | None) -> list[str]:
 
 
 def serial_number(node: NodeProcess) -> str:
-    """Of the certificate that a new connection is shown."""
+    """Return the serial number of the certificate that the node presents to a new connection."""
     host, port = node.environ["REST_ADDRESS"].split(":")
     assert node.tls is not None
     with (
@@ -102,7 +102,7 @@ def test_changes_are_watched_over_grpc(node: NodeProcess, authority: Authority) 
 
 
 def test_a_certificate_is_a_user(node: NodeProcess, authority: Authority) -> None:
-    """At both ports: what its name may do, and no more."""
+    """A client certificate grants exactly its user's permissions, on both ports."""
     address = start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
     root = {"password": "correct horse battery", "roles": ["root"]}
     assert node.request("PUT", "/auth/users/root", json=root).status_code == 201
@@ -333,7 +333,7 @@ def test_a_node_warns_if_its_certificate_is_for_another_host(
 
 
 def refusal(node: NodeProcess, authority: Authority, shown: PairFiles | None) -> str:
-    """What a client is told that shows this certificate; empty: it is served."""
+    """Write with a client certificate and return the error message, or "" on success."""
     certificate, key = shown or (None, None)
     url = f"https://{node.environ['REST_ADDRESS']}"
     with Client(

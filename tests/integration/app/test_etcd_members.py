@@ -31,7 +31,7 @@ class EtcdCluster:
         self.clients[number] = Server(address)
 
     def leader(self) -> int:
-        """The number that all nodes name."""
+        """Wait until all nodes report the same leader, and return its member ID."""
 
         def agreed() -> int | None:
             named = {c.call("Status", pb.EmptyRequest()).leader for c in self.clients.values()}
@@ -40,7 +40,7 @@ class EtcdCluster:
         return eventually("all name one leader", agreed)
 
     def hashes(self) -> set[int]:
-        """Of the keys at one revision, on all nodes."""
+        """Return the distinct HashKV results of all nodes at one revision."""
         revision = 0
         for client in self.clients.values():
             now = client.call("Range", pb.RangeRequest(key=b"a")).header.revision  # it caught up

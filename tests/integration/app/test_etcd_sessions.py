@@ -27,7 +27,7 @@ def address(node: NodeProcess) -> str:
 
 @pytest.fixture
 def channel(address: str) -> Iterator[grpc.Channel]:
-    """It connects anew as soon as there is a node again."""
+    """Open a channel that reconnects quickly after the node restarts."""
     options = (("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 200))
     with grpc.insecure_channel(address, options=options) as channel:
         yield channel

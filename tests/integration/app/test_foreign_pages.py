@@ -39,7 +39,7 @@ document.body.append(frame);
 
 @pytest.fixture
 def site(tmp_path: Path) -> Iterator[int]:
-    """The port of a web server with a page of its own."""
+    """Serve a page from another origin and yield the server's port."""
     (tmp_path / "index.html").write_text("<!doctype html><title>another site</title><body>")
     handler = partial(SimpleHTTPRequestHandler, directory=str(tmp_path))
     with ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
@@ -55,7 +55,7 @@ def browser(tmp_path: Path) -> Iterator[Chrome]:
 
 
 def attempt(browser: Chrome, page: str, key: str, *, framed: bool = False) -> list[str]:
-    """What a page is told that writes in every way, and then reads."""
+    """Try every write method and then a read from ``page``, and return what the page sees."""
     browser.get(page)
     script = (FRAMED, ASK) if framed else (ASK,)
     ways = ("POST", "PUT", "DELETE", "GET")
@@ -79,7 +79,7 @@ def test_they_neither_write_nor_read(browser: Chrome, node: NodeProcess, site: i
 
 
 def test_a_name_that_was_pointed_here_is_no_way_in(browser: Chrome, node: NodeProcess) -> None:
-    """To the browser node and page are one site then, so it lets the page read and write."""
+    """After DNS rebinding, the browser treats the page and the node as the same origin."""
     node.start()
     node.put("colour", "green")
     port = node.environ["REST_ADDRESS"].rpartition(":")[2]

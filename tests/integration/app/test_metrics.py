@@ -28,7 +28,7 @@ _FOREIGN = ("process_", "python_")
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    """A cluster that has done everything that is counted."""
+    """Start a cluster and run a workload that exercises every metric."""
     directory = tmp_path_factory.mktemp("five")
     pair = Authority(directory).node()
     cluster = LocalCluster(

@@ -110,7 +110,7 @@ def root(node: NodeProcess) -> Iterator[Client]:
 
 
 def new_user(root: Client, name: str, chance: Random) -> tuple[list[Permission], str]:
-    """What the user may do, and a token."""
+    """Create a user with random permissions, and return them with a token for the user."""
     permissions = {some_keys(chance): chance.choice((READ, WRITE, BOTH)) for _ in range(4)}
     root.users.roles.add(name)
     for keys, access in permissions.items():

@@ -10,7 +10,7 @@ from tests.support.wait import eventually
 
 
 def test_nodes_that_speak_plain_text_by_distrust_say_so(tmp_path: Path) -> None:
-    """With PEER_TLS_MODE=required they would not find each other any more."""
+    """These nodes would lose contact if PEER_TLS_MODE were changed to required."""
     with PodCluster(tmp_path, 2) as nodes:
         for number in range(2):
             authority = Authority(tmp_path, f"ca-{number}")
@@ -31,7 +31,7 @@ def test_nodes_that_speak_plain_text_by_distrust_say_so(tmp_path: Path) -> None:
 def test_a_read_replica_with_a_certificate_of_its_own_waits_for_an_operator(
     tmp_path: Path,
 ) -> None:
-    """That certificate might be any program's: whoever joins by himself reads everything."""
+    """Any program might hold such a certificate, and a member can read all data."""
     authority = Authority(tmp_path)
     with PodCluster(tmp_path, 3) as nodes:
 

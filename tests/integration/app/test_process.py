@@ -40,7 +40,7 @@ def test_a_signal_stops_it_although_a_client_stays(
 
 
 def test_sighup_ends_no_node(node: NodeProcess) -> None:
-    """As a rule of logrotate sends it, also while the node starts."""
+    """A logrotate rule may send SIGHUP at any time, including during start-up."""
     node.launch()
     status = Path(f"/proc/{node.process.pid}/status")
     eventually("SIGHUP is caught", lambda: _catches(status.read_text(), signal.SIGHUP))
@@ -61,7 +61,7 @@ def test_a_node_ends_with_the_terminal_that_it_was_started_in(node: NodeProcess)
 
 
 def test_a_node_outlives_its_terminal_if_it_is_to(node: NodeProcess) -> None:
-    """As by ``nohup``."""
+    """The node inherits an ignored SIGHUP, as under ``nohup``."""
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     try:
         terminal, node.terminal = os.openpty()
@@ -239,7 +239,7 @@ def test_a_damaged_log_is_named_and_left_alone(node: NodeProcess) -> None:
 
 
 def test_a_torn_tail_is_cut_with_a_warning(node: NodeProcess) -> None:
-    """As after a power cut in the middle of a write: the last record's second half is missing."""
+    """The second half of the last record is missing, as after a power cut during a write."""
     node.start()
     node.put("kept", "x" * 3000)
     node.put("torn", "y" * 3000)

@@ -88,7 +88,7 @@ def test_a_replica_that_lost_its_disk_comes_back(nodes: PodCluster) -> None:
 
 
 def test_a_replica_can_outlive_all_voters(nodes: PodCluster) -> None:
-    """What only it still has becomes a new cluster."""
+    """`kvorum recover` creates a new cluster from the replica's data."""
     nodes.start(REPLICA, READ_REPLICA="true")
     nodes.await_ready([REPLICA])
     kvorum = CommandLine(nodes.url(REPLICA))

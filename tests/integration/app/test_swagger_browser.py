@@ -34,7 +34,7 @@ def browser(tmp_path: Path) -> Iterator[Chrome]:
 
 
 class Page:
-    """What a person does with the page."""
+    """A page object for Swagger UI."""
 
     def __init__(self, browser: Chrome, origin: str) -> None:
         self.browser = browser
@@ -59,7 +59,7 @@ class Page:
         self.browser.execute_cdp_cmd("Input.insertText", {"text": text})
 
     def put(self, key: str, body: str) -> str:
-        """By "Try it out"; the status of the answer."""
+        """Write a key with "Try it out" and return the displayed status."""
         operation = "#operations-keys-putKey"
         self.click(f"{operation} .opblock-summary-control")
         self.click(f"{operation} .try-out__btn")
@@ -84,7 +84,7 @@ class Page:
 
 
 def operations_of(document: dict[str, Any]) -> set[str]:
-    """As the page names their elements."""
+    """Return the element IDs that Swagger UI gives the document's operations."""
     return {
         f"operations-{operation['tags'][0]}-{operation['operationId']}"
         for item in document["paths"].values()

@@ -45,7 +45,7 @@ class Place:
 
 
 async def close(leader: Place) -> str:
-    """The token of root; Ann can sign in."""
+    """Create root and ann, enable authentication, and return a token for root."""
     root: dict[str, Any] = {"password": PASSWORD, "roles": ["root"]}
     assert (await leader.ask("PUT", "/auth/users/root", root)).status == 201
     assert (await leader.ask("PUT", "/auth/users/ann", {"password": ANNS})).status == 201

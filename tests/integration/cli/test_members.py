@@ -167,7 +167,7 @@ class TestEndpoints:
 
 @contextmanager
 def answering(answer: bytes) -> Iterator[str]:
-    """A server that reads one request a connection, sends ``answer`` and closes."""
+    """Run a server that reads one request per connection, sends ``answer`` and closes."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
 
         def serve() -> None:

@@ -178,7 +178,7 @@ def test_an_interrupted_restore_does_not_start(tmp_path: Path) -> None:
 
 
 def test_serve_without_settings_is_a_node_for_clients(tmp_path: Path) -> None:
-    """But for its ports, which are not its own to choose here."""
+    """Only the addresses are set, because the default ports may be in use."""
     process = subprocess.Popen(
         [sys.executable, "-m", "kvorum.cli.main", "serve"],
         cwd=tmp_path,

@@ -185,7 +185,7 @@ def test_a_second_rotation_says_that_it_ends_the_first_secret(node: NodeProcess)
 
 
 def test_a_permission_may_be_for_a_range(node: NodeProcess) -> None:
-    """As `etcdctl role grant-permission jobs read a m` grants one."""
+    """This is the equivalent of `etcdctl role grant-permission jobs read a m`."""
     node.start()
     run = command_line(node)
     run("role", "add", "jobs")
@@ -259,7 +259,7 @@ def test_a_new_cluster_can_begin_closed(node: NodeProcess, tmp_path: Path) -> No
 
 
 def test_the_owner_is_let_in_where_tls_is_required(node: NodeProcess, tmp_path: Path) -> None:
-    """As by `kubectl exec` in a closed installation: the pod's variables name the secret port."""
+    """Under `kubectl exec` in a secured cluster, the pod's variables point to the TLS port."""
     users = tmp_path / "users"
     users.mkdir()
     secret(users, "root", ROOT)

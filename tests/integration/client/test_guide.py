@@ -38,7 +38,7 @@ def commands(block: str) -> list[tuple[str, str]]:
 
 
 def run(command: str, environ: dict[str, str]) -> str:
-    """What it prints, both streams together, and its exit code unless that is 0."""
+    """Run a command and return its combined output, followed by its exit code if not 0."""
     if command.startswith("kvorum ") and not _NEEDS_A_SHELL.search(command):
         printed, code = CommandLine(environ["KVORUM_ENDPOINT"]).shown(*shlex.split(command)[1:])
     else:
@@ -155,7 +155,7 @@ def test_an_application_connects_as_documented(tmp_path: Path) -> None:
 
 @pytest.fixture
 def recipes(tmp_path: Path) -> Iterator[tuple[NodeProcess, dict[str, Any]]]:
-    """A node, and what the recipes of the guide define, with a client of it."""
+    """Start a node, run the tutorial's Python blocks, and yield the node and their namespace."""
     node = NodeProcess(tmp_path)
     try:
         node.start()

@@ -221,7 +221,7 @@ def lock_token(shown: Any) -> int:
 async def test_a_claim_that_comes_after_its_withdrawal_holds_nothing(
     client: Any, area: str
 ) -> None:
-    """As from a node that hung when the caller gave up."""
+    """This happens when a node stalls until after the caller has given up."""
     name = area + "late"
     async with entered(client.lease(10)) as lease:
         plan = ClaimPlan(Kind.LOCK, name, ttl_s=10, lease=lease.id, clock=lease_clock)

@@ -60,7 +60,7 @@ async def _read(changes: Any, seen: list[int], until: int) -> None:
 
 
 async def _count(client: Any, name: str, enough: threading.Event) -> int:
-    """The last number that it wrote."""
+    """Increment a key until ``enough`` is set, and return the last value written."""
     if isinstance(client, Client):
         return await asyncio.to_thread(_count_in_thread, client, name, enough)
     await client.put(name, number := 1)

@@ -52,7 +52,7 @@ class ClosedNode:
         self.tokens[name] = (await users.create_token(name, "test")).text
 
     async def prepare(self) -> None:
-        """A key that is bound to the lease, and nothing else."""
+        """Reset the node to a single lease with one key attached."""
         own, number = self.auth.internal, lease_id(LEASE)
         await own.write(own.new_request_id(), (), ())
         for lease in own.leases(limit=99):
@@ -61,13 +61,13 @@ class ClosedNode:
         await own.put(own.new_request_id(), b"jobs/1", b"1", lease=number)
 
     def stream(self, name: str, user: str) -> tuple[FakeStreamCall, "asyncio.Task[None]"]:
-        """A call that goes on, and what serves it."""
+        """Start a streaming call as ``user``, and return it with the task that serves it."""
         path = METHODS[name].path
         call = FakeStreamCall(path, {"token": self.tokens[user]})
         return call, asyncio.create_task(self.handlers.stream[path](call))
 
     async def ask(self, name: str, user: str, request: Message) -> Message:
-        """The first answer. Raises ``CallFailed``."""
+        """Call a method as ``user`` and return the first response. Raises ``CallFailed``."""
         method = METHODS[name]
         unary = self.handlers.unary.get(method.path)
         if unary is not None:
@@ -91,7 +91,7 @@ class ClosedNode:
 async def closed_node(
     mode: Mode = Mode.ON, audit: Audit | None = None, /, **options: int
 ) -> AsyncIterator[ClosedNode]:
-    """With the user ``root``."""
+    """Run a one-node cluster with the user ``root`` and the given authentication mode."""
     async with cluster_of(1, None, audit, **options) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)

@@ -34,7 +34,7 @@ class Counting:
         self.is_over = False
 
     async def client(self, *, by_value: bool) -> None:
-        """Of any member that runs, a new one each time."""
+        """Increment the counter until the test is over, each time through a random running node."""
         while not self.is_over:
             await asyncio.sleep(self._random.uniform(0, 0.01))
             node = self._random.choice(sorted(self._cluster.running))
@@ -45,7 +45,7 @@ class Counting:
                     raise
 
     async def read(self, node: NodeId) -> pb.KeyValue:
-        """The counter; without a value if there is none."""
+        """Read the counter from ``node``. Return an empty KeyValue if it does not exist."""
         handlers = node_services(self._cluster[node].service)
         request = pb.RangeRequest(key=KEY)
         answer = await ask(handlers, "/etcdserverpb.KV/Range", request, pb.RangeResponse)

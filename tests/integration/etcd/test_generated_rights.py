@@ -79,7 +79,7 @@ class Chance:
                 return pb.RequestOp(request_txn=txn), needs
 
     def txn(self, depth: int) -> tuple[pb.TxnRequest, list[Need]]:
-        """With one operation in each branch; a comparison decides which is taken."""
+        """Generate a transaction with one operation per branch, and the permissions it needs."""
         key, end = self.span()
         compare = pb.Compare(key=key, range_end=end, target=pb.Compare.VERSION, version=1)
         (success, first), (failure, second) = self.operation(depth), self.operation(depth)

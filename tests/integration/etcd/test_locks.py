@@ -49,7 +49,7 @@ class Clients:
             await self._ask("/v3lockpb.Lock/Unlock", unlock, pb.HeaderResponse)
 
     async def _ask(self, path: str, request: Message, answer_type: type[_Answer]) -> _Answer:
-        """Of any member, until one answers; some clients give up and ask another one."""
+        """Send a request to random nodes, with random timeouts, until one responds."""
         while True:
             node = self._random.choice(sorted(self._cluster.running))
             handlers = node_services(self._cluster[node].service)

@@ -13,7 +13,7 @@ CLIENTS = 150
 
 @in_virtual_time
 async def test_each_gets_its_turn() -> None:
-    """Of all that are tried at the same time only one can succeed."""
+    """Only one concurrent attempt can succeed, so the others must be retried."""
     put = "/etcdserverpb.KV/Put"
     async with cluster_of(3) as cluster:
         await cluster.leader()

@@ -33,7 +33,7 @@ def is_news(node: NodeId, message: PeerMessage) -> bool:
 
 
 async def write_twice(cluster: NodeCluster, leader: NodeId) -> None:
-    """With the second one the nodes' logs say that the first one is committed."""
+    """Write twice, so that every node's log records the first write as committed."""
     for request_id in ("first", "second"):
         await write(cluster, leader, KEY, b'"old"', request_id)
     await cluster.level()
@@ -41,7 +41,7 @@ async def write_twice(cluster: NodeCluster, leader: NodeId) -> None:
 
 @asynccontextmanager
 async def restarted() -> AsyncIterator[tuple[NodeCluster, Handlers]]:
-    """A node that hears a leader, and gets what it missed once the network releases it."""
+    """Restart a lagging follower that hears the leader while its missed entries are held back."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await write_twice(cluster, leader)
@@ -56,7 +56,7 @@ async def restarted() -> AsyncIterator[tuple[NodeCluster, Handlers]]:
 
 
 async def read(handlers: Handlers) -> bytes:
-    """As Patroni does."""
+    """Do a serializable read, as Patroni does."""
     request = pb.RangeRequest(key=KEY, serializable=True)
     found = await ask(handlers, "/etcdserverpb.KV/Range", request, pb.RangeResponse)
     return found.kvs[0].value

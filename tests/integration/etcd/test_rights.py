@@ -23,9 +23,9 @@ R, W = Access.READ, Access.WRITE
 
 
 class Row(NamedTuple):
-    """What a request needs: permissions, or a fixed role; neither: any user may.
+    """A request and the permissions or built-in role that it requires.
 
-    ``is_open``: strangers may, too.
+    If it requires neither, any user may send it. With ``is_open``, unauthenticated clients may too.
     """
 
     request: Message
@@ -39,7 +39,7 @@ def may(access: Access, keys: KeyRange = KEY) -> Permission:
 
 
 def nested(op: pb.RequestOp) -> pb.TxnRequest:
-    """In the branch that is not taken, two levels down."""
+    """Wrap ``op`` two levels deep in a transaction branch that is not taken."""
     inner = pb.TxnRequest(failure=[op])
     never = pb.Compare(key=b"jobs/1", target=pb.Compare.VERSION, version=99)
     return pb.TxnRequest(compare=[never], success=[pb.RequestOp(request_txn=inner)])
@@ -187,7 +187,7 @@ def is_refusal(failure: CallFailed) -> bool:
 
 
 def neighbour_of(row: Row) -> Row:
-    """The same right to other keys, or another role."""
+    """Return the row with the same access to different keys, or with a different role."""
     others = prefix_range(b"jobt/")
     return row._replace(
         permissions=[Permission(each.access, others) for each in row.permissions],

@@ -133,7 +133,7 @@ async def test_each_change_is_told_once_and_in_order(seed: int) -> None:
 
 
 async def put_first(cluster: NodeCluster, leader: NodeId) -> None:
-    """So that everybody has seen something."""
+    """Write a key, so that every watcher receives a first event."""
     request = pb.PutRequest(key=b"a")
     await ask(
         node_services(cluster[leader].service), "/etcdserverpb.KV/Put", request, pb.PutResponse

@@ -47,7 +47,7 @@ async def _chat(call: StreamCall) -> None:
 
 
 async def _count(call: StreamCall) -> None:
-    """As many messages of 10,000 bytes as the client asks for."""
+    """Stream the requested number of 10,000-byte messages."""
     count = await call.receive()
     for number in range(int(count or b"0")):
         await call.send(str(number).encode().rjust(10_000))

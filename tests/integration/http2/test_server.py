@@ -105,7 +105,7 @@ async def test_a_connection_that_says_nothing_ends(monkeypatch: pytest.MonkeyPat
 
 
 async def test_a_client_that_does_not_read_is_not_read_either(server: Running) -> None:
-    """What it asks for would pile up. Once it reads, it gets all."""
+    """Responses would otherwise pile up. All of them arrive once the client reads."""
     count, body = 2000, bytes(16_000)
     async with connected(server.port) as (reader, writer):
         writer.write(PREFACE + frames.window_update(0, 1 << 30))

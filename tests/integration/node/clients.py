@@ -12,7 +12,7 @@ from tests.support.node_cluster import NodeCluster
 
 
 async def value(cluster: NodeCluster, node: NodeId, key: bytes) -> bytes | None:
-    """A linearizable read that is repeated while there is no leader."""
+    """Read a key linearizably, retrying while the request is rejected."""
     async with asyncio.timeout(10):
         while True:
             try:
@@ -26,7 +26,7 @@ async def value(cluster: NodeCluster, node: NodeId, key: bytes) -> bytes | None:
 async def write(
     cluster: NodeCluster, node: NodeId, key: bytes, new: bytes, request_id: str
 ) -> Outcome:
-    """A write that is repeated under its id until its outcome is known."""
+    """Write a key, retrying with the same request ID until the outcome is known."""
     async with asyncio.timeout(20):
         while True:
             try:

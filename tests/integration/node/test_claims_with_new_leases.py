@@ -16,7 +16,7 @@ from tests.support.virtual_time import in_virtual_time
 
 
 async def taken_lock(cluster: NodeCluster) -> tuple[NodeId, NodeId]:
-    """The leader and a follower; the lease ``holder`` has the lock."""
+    """Acquire the lock with the lease ``holder``, and return the leader and a follower."""
     leader = await cluster.leader()
     await cluster[leader].service.grant_lease("grant", "holder", 3_600_000)
     assert (await cluster[leader].service.locks.acquire("n", "holder", wait_s=0)).is_held
@@ -97,7 +97,7 @@ async def test_a_node_that_dies_renews_nothing() -> None:
 
 
 async def cut_off(cluster: NodeCluster) -> tuple[NodeId, "Task[QueueEntry]"]:
-    """The leader, and who waits for the lock at a node that hears no others any more."""
+    """Queue for the lock on a follower and isolate it. Return the leader and the waiting task."""
     leader, follower = await taken_lock(cluster)
     asking = ask(cluster, follower, ttl_s=600)
     await asyncio.sleep(1)

@@ -40,7 +40,7 @@ ALL = "on everything"
 
 
 class Waiter:
-    """Of whoever waits without a future."""
+    """A stub for the waiter that callers pass in place of a future."""
 
     def done(self) -> bool:
         return False
@@ -113,7 +113,7 @@ ELSEWHERE = frozenset(("previous", "txn_result"))
 
 
 async def is_refused(call: Call, service: KvService) -> bool:
-    """For lack of a right; whatever else becomes of it does not matter."""
+    """Return whether the call raises PermissionDenied. Other request errors are ignored."""
     try:
         result = call(service)
         if isinstance(result, Awaitable):

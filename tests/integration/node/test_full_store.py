@@ -21,7 +21,7 @@ AGAIN = "the store accepts writes again"
 
 
 def told(caplog: pytest.LogCaptureFixture) -> list[tuple[int, str]]:
-    """What was said about it since the last call."""
+    """Return the quota messages logged since the last call, with their levels."""
     records = [r for r in caplog.records if r.getMessage().startswith((FULL, AGAIN))]
     caplog.clear()
     return [(record.levelno, record.getMessage()) for record in records]

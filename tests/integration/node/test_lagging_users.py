@@ -43,7 +43,7 @@ from tests.unit.rest.asgi import call
 
 
 async def keys_of_lease(service: KvService) -> object:
-    """As front ends ask for them."""
+    """Catch up and then read the lease's keys, as the front ends do."""
     await service.catch_up()
     return service.lease("l", keys_max=9)
 

@@ -100,7 +100,7 @@ async def test_client_addresses_are_recorded_once_every_member_supports_them() -
 
 
 def told(caplog: pytest.LogCaptureFixture) -> list[int]:
-    """The levels that nodes said the cluster went over to, since the last call."""
+    """Return the format versions logged as raised since the last call."""
     records = [r for r in caplog.records if "format version was raised" in r.getMessage()]
     caplog.clear()
     return [r.__dict__["level"] for r in records]
@@ -143,7 +143,7 @@ async def test_a_new_member_does_not_tell_what_was_before_it(
 
 
 async def added(cluster: NodeCluster, leader: NodeId) -> NodeId:
-    """A learner that does not run yet."""
+    """Add a learner without starting it, and return its ID."""
     view = await cluster[leader].service.change_members(AddLearner("n9"))
     [new] = [m.member for m in view.members if m.member != leader]
     return NodeId(new)

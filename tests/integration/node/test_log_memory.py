@@ -28,7 +28,7 @@ async def overwrite(cluster: NodeCluster, node: NodeId, count: int, *, tag: str 
 
 
 async def fill(cluster: NodeCluster, node: NodeId, count: int, *, tag: str, first: int = 0) -> None:
-    """So many keys, from the one with that number on."""
+    """Write ``count`` large values to keys numbered from ``first``."""
     for number in range(first, first + count):
         await write(cluster, node, b"large%d" % number, VALUE, f"{tag}{number}")
 

@@ -17,7 +17,7 @@ from tests.support.virtual_time import in_virtual_time
 
 
 async def add(cluster: NodeCluster, asked: NodeId, address: str) -> NodeId:
-    """A new learner that runs."""
+    """Add and start a learner, and return its ID."""
     view = await cluster[asked].service.change_members(AddLearner(address))
     [member] = [m for m in view.members if m.address == address]
     assert member.role == "learner"
@@ -27,7 +27,7 @@ async def add(cluster: NodeCluster, asked: NodeId, address: str) -> NodeId:
 
 
 async def promote(cluster: NodeCluster, asked: NodeId, node: NodeId) -> None:
-    """As soon as it has caught up."""
+    """Promote the learner, retrying until it has caught up."""
     async with asyncio.timeout(10):
         while True:
             try:

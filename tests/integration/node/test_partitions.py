@@ -73,7 +73,7 @@ async def test_a_node_that_has_yet_to_reach_its_leader_is_not_ready_for_a_moment
 
 
 def _submitted(cluster: NodeCluster, node: NodeId) -> "Future[ReadResult]":
-    """A read that may be refused at once."""
+    """Submit a read, turning an immediate NoLeader into a failed future."""
     try:
         return cluster[node].service.get("late", b"k")
     except NoLeader as error:

@@ -15,7 +15,7 @@ ASKS_EVERY_S = 5.0
 
 
 def told(caplog: pytest.LogCaptureFixture) -> list[tuple[str, str]]:
-    """What was said about one since the last call."""
+    """Return the messages about read replicas logged since the last call, with their levels."""
     records = [r for r in caplog.records if "read replica" in r.getMessage()]
     caplog.clear()
     return [(record.levelname, record.getMessage()) for record in records]

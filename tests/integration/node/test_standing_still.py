@@ -77,7 +77,7 @@ async def test_a_follower_whose_disk_hangs_is_unready_and_everybody_hears_of_it(
 
 @in_virtual_time
 async def test_large_writes_to_slow_disks_leave_the_leader_in_office() -> None:
-    """With the time-outs that nodes are shipped with: no save takes as long as an election."""
+    """Under the default timeouts, no single save may last as long as an election timeout."""
     async with cluster_of(
         3,
         tick_s=0.01,
@@ -186,7 +186,7 @@ async def test_a_node_that_is_found_right_while_it_stops_takes_no_requests_again
 
 
 async def _write_until(cluster: NodeCluster, node: NodeId, condition: Callable[[], object]) -> None:
-    """The log's time goes on with writes, and replicas compare their states by it."""
+    """Write until ``condition`` holds. Writes advance the log time that drives hash checks."""
     async with asyncio.timeout(10):
         while not condition():
             await write(cluster, node, b"k", b"1", f"until-{next(_numbers)}")

@@ -66,7 +66,7 @@ class NodeSpans(RecordedSpans):
 def put(
     cluster: NodeCluster, spans: ClusterSpans, node: NodeId, name: str
 ) -> "asyncio.Future[Outcome]":
-    """A sampled write."""
+    """Submit a write inside a sampled trace."""
     with spans.of[node].of_request():
         return cluster[node].service.put(name, name.encode(), b"1")
 

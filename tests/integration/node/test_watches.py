@@ -110,7 +110,7 @@ async def told(watch: Watch, upto: int) -> list[int]:
 
 
 async def fall_behind(cluster: NodeCluster, writes: int) -> tuple[NodeId, NodeId, Watch]:
-    """A follower that has missed so much that it needs a snapshot, and a watch there."""
+    """Isolate a follower until it needs a snapshot. Return the leader, it, and a watch on it."""
     leader = await cluster.leader()
     late = cluster.others(leader)[0]
     await write(cluster, late, b"first", b"1", "first")
@@ -168,7 +168,7 @@ async def test_a_node_that_gives_up_its_requests_ends_its_watches() -> None:
 
 
 async def watched(cluster: NodeCluster) -> tuple[NodeId, list[NodeId], list[Watch]]:
-    """The leader, both followers, and a watch at each of these, which has had everything."""
+    """Return the leader, the followers, and an up-to-date watch on each follower."""
     leader = await cluster.leader()
     await write(cluster, leader, b"k", b"1", "w1")
     await cluster.level()

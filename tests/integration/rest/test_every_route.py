@@ -152,7 +152,7 @@ class Front:
         self._anns = ""  # the id of a token
 
     async def token(self, *has: Right) -> str:
-        """Of a user with this and nothing else."""
+        """Return a token for a user with exactly these permissions and roles."""
         name = repr(has)
         if name not in self._tokens:
             user = f"user {len(self._tokens)}"
@@ -176,7 +176,7 @@ class Front:
         return await call(self._app, row.method, target.encode(), headers=headers, body=body)
 
     async def prepare(self) -> None:
-        """A lease that holds the key, and a token: calls may have ended them."""
+        """Recreate the lease, its key and ann's token, which earlier requests may have removed."""
         root = await self.token("root")
         await self.ask(Row("DELETE", "/auth/tokens?user=ann"), root)
         made = await self.ask(Row("POST", "/auth/tokens", body={"name": "a", "user": "ann"}), root)
@@ -195,7 +195,7 @@ async def fronted() -> AsyncIterator[Front]:
 
 
 def neighbours(right: Right) -> tuple[tuple[Right, ...], ...]:
-    """Those that do not help."""
+    """Return sets of permissions that come close to ``right`` but do not include it."""
     if isinstance(right, str):
         others: list[Right] = [one for one in (OPERATOR, BACKUP) if one != right]
         return ((*others, (BOTH, EVERYTHING)),)

@@ -89,7 +89,7 @@ def map_body(_context: Any, body: Any) -> Any:
 
 @schema.hook
 def map_headers(context: Any, headers: Any) -> Any:
-    """A request id belongs to one kind of request: else most would get another one's outcome."""
+    """Prefix request IDs with the operation, so that operations do not share cached outcomes."""
     name = "Idempotency-Key"
     if headers and _REQUEST_ID.fullmatch(str(headers.get(name, ""))) and '"' not in headers[name]:
         operation = context.operation.definition.raw["operationId"]
@@ -118,7 +118,7 @@ def session() -> Iterator[requests.Session]:
 
 @pytest.fixture
 def furnished(base_url: str) -> None:
-    """What the document's examples name is there, whatever the operation before did."""
+    """Create the lease, lock, election and key that the OpenAPI examples refer to."""
     with httpx.Client(base_url=base_url) as client:
         client.post("/leases", json={"ttlSeconds": 3600, "id": "worker-7"})
         for path in ("/locks/reports", "/elections/scheduler"):
@@ -147,7 +147,7 @@ def test_answers_are_as_documented(case: AnyCase, base_url: str, session: reques
 @bounded
 @pytest.mark.usefixtures("furnished")
 def test_streams_begin_as_documented(case: AnyCase, base_url: str) -> None:
-    """Of an answer that does not end the first event is read."""
+    """The response is an endless stream, so only its first event is read."""
     answer = case.call_and_validate(base_url=base_url, checks=CHECKS)
     if answer.status_code == 200:
         assert re.match(rb"retry: \d+\n(id: \d+\n)?event: (opened|leader)\n", answer.content)

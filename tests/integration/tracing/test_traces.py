@@ -28,7 +28,7 @@ CLOCK_NS = 5_000_000
 
 
 def new_trace() -> tuple[str, dict[str, str]]:
-    """An id, and the header of a client who wants that trace."""
+    """Return a new trace ID and a sampled ``traceparent`` header for it."""
     trace_id = secrets.token_hex(16)
     return trace_id, {"traceparent": f"00-{trace_id}-{CLIENTS_SPAN}-01"}
 

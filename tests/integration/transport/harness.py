@@ -140,7 +140,7 @@ class Node:
         *,
         tls: PeerTls | None = None,
     ) -> None:
-        """With ``tls`` it listens to nobody else."""
+        """Create the transport. With ``tls``, it requires a certificate from its peers."""
         self.address = options.self_address
         self.member = options.member_id
         self.own_node = own_node or FakeOwnFacts()
@@ -185,7 +185,7 @@ class Node:
                 self.on_message(message)
 
     def set_members(self, index: int, *members: NodeId, commit: int | None = None) -> None:
-        """As the node's driver tells it, by default with the entry committed."""
+        """Set the members as the driver would. By default, their entry counts as committed."""
         self.own_node.commit = index if commit is None else commit
         self.transport.set_members(Index(index), members)
 

@@ -32,7 +32,7 @@ class Proxy:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     def silence(self) -> None:
-        """Connections stay open, but no byte passes any more."""
+        """Stop forwarding data but keep the connections open."""
         self._flowing.clear()
 
     def resume(self) -> None:

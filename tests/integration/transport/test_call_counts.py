@@ -94,7 +94,7 @@ async def test_streams_count_while_they_are_open(node: Node, channel: aio.Channe
 
 
 async def test_streams_of_others(node: Node, channel: aio.Channel) -> None:
-    """Of a service that generates answers, and of one that writes them."""
+    """Reflection yields its responses, whereas the health service writes them."""
     stub_of: Any = reflection_pb2_grpc.ServerReflectionStub
     reflection = stub_of(channel)
     call = reflection.ServerReflectionInfo()

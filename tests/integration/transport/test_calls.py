@@ -50,7 +50,7 @@ def peer_of(node: Node) -> str:
 
 
 def answer_like_a_core(node: Node) -> None:
-    """A follower that grants every vote and accepts every append."""
+    """Make the node grant every vote and accept every append."""
 
     def answer(message: Message) -> None:
         to, me, term = message.sender, NodeId(node.address), message.term

@@ -139,7 +139,7 @@ async def test_a_returning_peer_is_dialled_at_once(cluster: Cluster) -> None:
 
 
 async def test_a_silent_peer_is_noticed_and_found_again(cluster: Cluster) -> None:
-    """As when its process is paused (SIGSTOP) or the network swallows everything."""
+    """The peer's process is paused (SIGSTOP), or the network drops all packets."""
     address_one, listen_two = free_addresses(2)
     fast = {
         "keepalive_interval_ms": 200,
@@ -181,14 +181,14 @@ async def test_a_peer_that_hangs_up_is_dialled_on(cluster: Cluster) -> None:
 
 
 class HangingUp(asyncio.Protocol):
-    """As soon as somebody calls."""
+    """A server that closes every connection immediately."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         transport.close()
 
 
 async def test_a_peer_that_does_not_read_is_cut_off(cluster: Cluster) -> None:
-    """What waits for it is bounded until then."""
+    """Its send queue stays bounded until the disconnect."""
     one, two = await cluster.start_linked(
         2, keepalive_interval_ms=100, keepalive_timeout_ms=300, queue_bytes_max=4 << 20
     )

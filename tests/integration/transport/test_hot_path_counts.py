@@ -105,7 +105,7 @@ class Machine:
 
 @asynccontextmanager
 async def three_machines(directory: Path) -> AsyncIterator[list[Machine]]:
-    """The first one leads, and its term's first entry is committed."""
+    """Run three nodes, with the first one as the leader and its no-op committed."""
     addresses = free_addresses(3)
     async with AsyncExitStack() as stack:
         machines: list[Machine] = []
@@ -133,7 +133,7 @@ async def _elect(machine: Machine, sender: NodeId) -> None:
 
 
 class Clients:
-    """So many at once, each puts again as soon as it is answered, until ``PUTS`` are."""
+    """Concurrent closed-loop clients that make ``PUTS`` puts in total."""
 
     def __init__(self, machine: Machine, count: int) -> None:
         self._service = machine.member.service
@@ -161,7 +161,7 @@ class Clients:
 
 
 class Counts:
-    """What happens in this process from now on."""
+    """Counters of this process's syncs, tasks, iterations and frames, starting at creation."""
 
     def __init__(self, machines: Sequence[Machine], patch: pytest.MonkeyPatch) -> None:
         self.syncs: list[str] = []
@@ -198,7 +198,7 @@ class Counts:
         return Task(work, loop=loop, **named)
 
     def frames(self, sender: int, receiver: int) -> int:
-        """From one machine to another."""
+        """Return the number of frames sent from ``sender`` to ``receiver``."""
         to = self._machines[receiver].id
         return self._machines[sender].frames.frames_sent[to] - self._frames_before[sender][to]
 

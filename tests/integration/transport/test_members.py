@@ -24,7 +24,7 @@ from tests.unit.transport.fakes import FakeOwnFacts
 
 
 def options_with_id(addresses: list[str], number: int, member: NodeId) -> TransportOptions:
-    """Of a node that has taken the id that the cluster gave it: it knows nobody."""
+    """Return the options of a node that has its assigned member ID but knows no members."""
     return msgspec.structs.replace(node_options(addresses, number), member_id=member, members=())
 
 

@@ -45,7 +45,7 @@ async def stub(node: Node) -> AsyncIterator[Any]:
 
 @pytest.fixture
 async def etcd_stub(node: Node) -> AsyncIterator[Any]:
-    """The same service, as it is reached at ETCD_ADDRESS."""
+    """Yield a Watch stub that connects through the server behind ETCD_ADDRESS."""
     server = Server(Handlers({}, node.transport.for_clients))
     listener = await asyncio.get_running_loop().create_server(server, "127.0.0.1", 0)
     port = listener.sockets[0].getsockname()[1]
@@ -62,7 +62,7 @@ async def read(call: Call) -> pb.WatchResponse:
 
 
 async def opened(stub: Any, request: Request) -> Call:
-    """The call, once the node has answered that it watches."""
+    """Start a watch and return the call once the node has confirmed it."""
     call = stub.Watch(request)
     assert (await read(call)).WhichOneof("response") == "opened"
     return call
@@ -76,7 +76,7 @@ async def refusal(stub: Any, request: Request) -> tuple[grpc.StatusCode, str, di
 
 
 async def read_all(call: Call) -> tuple[int, pb.WatchCancelled]:
-    """The last revision, of changes without a gap from the first one on, and the end."""
+    """Read gapless changes until cancellation. Return the last revision and the cancellation."""
     seen = 0
     while (response := await read(call)).WhichOneof("response") == "change":
         assert response.change.revision == seen + 1
@@ -290,7 +290,7 @@ async def test_watches_do_not_use_up_the_calls_of_peers(cluster: Cluster) -> Non
 
 
 async def test_many_clients_that_come_at_once_are_all_answered(node: Node, stub: Any) -> None:
-    """As when another node has died: more than gRPC itself would let wait."""
+    """After another node dies, more calls can arrive than gRPC queues by default."""
     calls = [stub.Watch(Request(prefix=b"")) for _ in range(1500)]
     codes = Counter[object]()
     for call in calls:

@@ -75,7 +75,7 @@ def _lost_argument(name: str, then: Described, now: Described | None) -> Iterato
 
 
 def lost_metrics(then: Described, now: Described) -> Iterator[str]:
-    """Queries and alerts name a family and its labels."""
+    """Yield each metric family that was removed or changed, which breaks queries and alerts."""
     for name, family in then.items():
         if name not in now:
             yield f"{name} is gone"

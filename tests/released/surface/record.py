@@ -75,7 +75,7 @@ def _names() -> Iterator[tuple[str, Any]]:
 
 
 def _own_names(module: ModuleType) -> list[str]:
-    """Defined there, not imported, or named by ``__all__``."""
+    """Return the public names that the module defines or lists in ``__all__``."""
     names = set(getattr(module, "__all__", ()))
     for node in ast.parse(inspect.getsource(module)).body:
         match node:
@@ -104,7 +104,7 @@ def _takes(thing: object) -> dict[str, Any]:
 
 
 def _bases(thing: type) -> list[str]:
-    """By which it can be caught or recognised."""
+    """Return the names of the public base classes, which callers may catch or test for."""
     return [base.__name__ for base in thing.__mro__[1:-1] if not base.__name__.startswith("_")]
 
 
@@ -119,7 +119,7 @@ def _members(thing: type) -> set[str]:
 
 
 def _attributes(thing: type) -> Iterator[str]:
-    """What ``__init__`` sets, unless it was generated: from fields, which are found without it."""
+    """Yield the public attributes that ``__init__`` sets, unless it is generated from fields."""
     initialise = vars(thing).get("__init__")
     if not inspect.isfunction(initialise) or initialise.__code__.co_filename.startswith("<"):
         return
@@ -131,7 +131,7 @@ def _attributes(thing: type) -> Iterator[str]:
 
 
 def _parameters(thing: Any) -> list[dict[str, str]]:
-    """In their order; ``default`` is missing if one must be given."""
+    """Describe the parameters in order. Required ones have no ``default``."""
     try:
         signature = inspect.signature(thing)
     except ValueError:  # some built-in bases tell none
@@ -146,7 +146,7 @@ def _parameters(thing: Any) -> list[dict[str, str]]:
 
 
 def _text(value: object) -> str:
-    """The same in every process and release: of a structure its type, whose own defaults count."""
+    """Return a stable representation of a default. Structs and objects appear as their type."""
     text = repr(value)
     is_structure = isinstance(value, Struct) or " at 0x" in text
     return type(value).__name__ if is_structure else text

@@ -46,7 +46,7 @@ class Document:
 
 
 class Comparison:
-    """Of two documents, part by part; ``at`` says where a part is."""
+    """A comparison of the schemas in two documents. ``at`` arguments locate a schema."""
 
     def __init__(self, then: Mapping[str, Any], now: Mapping[str, Any]) -> None:
         self.then = Document(then)
@@ -128,12 +128,12 @@ def _types(schema: Mapping[str, Any]) -> frozenset[str]:
 
 
 def _is_as_open(then: Any, now: Any) -> bool:
-    """Of two schemas: what values must not be."""
+    """Return whether the constraint ``now`` is unchanged or excludes no more than ``then``."""
     return then == now or (isinstance(then, Mapping) and _refused(now) <= _refused(then))
 
 
 def _refused(schema: Mapping[str, Any]) -> frozenset[str]:
-    """The texts of a pattern ``^(one|another)$``, or else the schema as a whole."""
+    """Return the alternatives of a pattern ``^(one|another)$``, or else the schema's repr."""
     pattern = schema.get("pattern", "")
     texts = pattern.removeprefix("^(").removesuffix(")$")
     if len(schema) == 1 and pattern == f"^({texts})$" and "(" not in texts:
@@ -142,7 +142,7 @@ def _refused(schema: Mapping[str, Any]) -> frozenset[str]:
 
 
 def _narrower_value(then: Mapping[str, Any], now: Mapping[str, Any], at: str) -> Iterator[str]:
-    """By what a schema says of a value as a whole."""
+    """Yield each way in which the type, enum, bounds or pattern narrowed or the default changed."""
     if not _types(then) <= _types(now) and "enum" not in then:
         yield f"{at} took {sorted(_types(then))}, and takes {sorted(_types(now))}"
     if "enum" in now and not all(value in now["enum"] for value in then.get("enum", [at])):

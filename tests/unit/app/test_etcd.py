@@ -119,7 +119,7 @@ async def test_during_a_drain_calls_go_on_and_later_ones_need_another_connection
 
 
 async def call_until_led_away(listening: socket.socket, service: FakeService) -> None:
-    """A watch and a write outlast it."""
+    """Hold a watch and a write open until the server drains, and check that both complete."""
     async with connect(*listening.getsockname()) as client:
         watching = client.stream(METHODS["Watch"].path)
         watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))

@@ -74,7 +74,7 @@ async def test_few_requests_are_parsed_ahead_and_no_more_is_read(request_sent: b
 async def test_a_request_behind_others_is_not_blamed_for_being_late(
     before: int, arrived: int
 ) -> None:
-    """What it was told would be taken for the answer to the first of them."""
+    """The client would mistake the timeout error for the response to its first request."""
     service = FakeService()
     protocol, transport = client_of(service)
     protocol.REQUEST_TIMEOUT_S = 0.001

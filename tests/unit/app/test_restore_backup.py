@@ -94,7 +94,7 @@ def restored(
 
 
 def started(fs: MemoryFileSystem, address: str = "a:1") -> tuple[DataDirectory, StateMachine]:
-    """As the process does it."""
+    """Open the data directory and load its state, as a starting node does."""
 
     async def start() -> tuple[DataDirectory, StateMachine]:
         directory = DataDirectory.open(

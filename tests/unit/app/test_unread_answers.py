@@ -81,7 +81,7 @@ async def test_a_stream_waits_until_those_who_take_nothing_are_cut_off() -> None
 
 
 class Behind(MemoryTransport):
-    """Of a client that reads nothing."""
+    """The transport of a client that never reads."""
 
     protocol: HttpProtocol
 

@@ -58,7 +58,7 @@ def test_an_address_of_another_machine_is_named(host: str) -> None:
 
 
 async def _echo_size(scope: Scope, receive: Receive, send: Send) -> None:
-    """Reads the whole body, if the client lets it."""
+    """Read the request body and respond with its size, unless the client disconnects."""
     size, more = 0, True
     while more:
         message = await receive()
@@ -80,7 +80,7 @@ async def _impatient(
     connections_max: int = 100,
     idle_s: int = 75,
 ) -> AsyncIterator[int]:
-    """A server that waits so long for a request, and for a client to read; its port."""
+    """Run a server with the given request and unread-response timeouts, and yield its port."""
     patience = {"REQUEST_TIMEOUT_S": patience_s, "UNREAD_S": unread_s}
     impatient = type("Impatient", (HttpProtocol,), patience)
     server = WebServer(app, connections_max=connections_max, protocol=impatient)
@@ -175,7 +175,7 @@ class _Client:
 
 
 async def _status(port: int, path: str = "/") -> int:
-    """Of a request on a new connection, which the server ends by itself or not."""
+    """Send a request on a new connection and return the response status."""
     client = _Client(port)
     reader = await client.connect()
     client.ask(path)

@@ -46,7 +46,7 @@ def connected(
     limiter: ConnectionLimiter | None = None,
     transport: MemoryTransport | None = None,
 ) -> tuple[HttpProtocol, MemoryTransport]:
-    """A client that just came; feed the protocol with ``data_received``."""
+    """Open an in-memory connection. Send requests with the protocol's ``data_received``."""
     config = uvicorn.Config(app, ws="none", lifespan="off", access_log=False, log_config=None)
     config.load()
     protocol = HttpProtocol(

@@ -20,7 +20,7 @@ DIALECTS = (KvorumDialect(), EtcdDialect())
 
 
 def parts(request: bytes) -> tuple[str, str, Any]:
-    """Method, path and JSON, after the length was checked."""
+    """Check a request's Content-Length and return its method, path and JSON body."""
     head, _, body = request.partition(b"\r\n\r\n")
     lines = head.decode().split("\r\n")
     method, path, version = lines[0].split(" ")

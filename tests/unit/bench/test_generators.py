@@ -60,7 +60,7 @@ def test_a_file_holds_lengths_and_requests() -> None:
 
 
 def message_of(name: str, fields: tuple[str, ...]) -> type[Message]:
-    """As etcd's rpc.proto numbers them: in this order, all bytes."""
+    """Build a message type with bytes fields numbered in order, as in etcd's rpc.proto."""
     file = descriptor_pb2.FileDescriptorProto(name=f"{name}.proto", syntax="proto3")
     message = file.message_type.add(name=name)
     for number, field in enumerate(fields, start=1):

@@ -18,7 +18,7 @@ def certs(directory: Path, *words: str, code: int = 0) -> Ran:
 
 
 def handshake(server: ssl.SSLContext, client: ssl.SSLContext, name: str) -> ssl.SSLObject:
-    """The server's side; raises what either side does not like."""
+    """Do an in-memory handshake and return the server's side. Raise either side's error."""
     one, other = ssl.MemoryBIO(), ssl.MemoryBIO()
     ours = server.wrap_bio(one, other, server_side=True)
     theirs = client.wrap_bio(other, one, server_hostname=name)

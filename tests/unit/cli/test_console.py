@@ -12,7 +12,7 @@ KVORUM = f"{sys.executable} -m kvorum.cli.main"
 
 
 def kvorum(line: str, *, buffered: bool = True) -> "subprocess.CompletedProcess[str]":
-    """By a shell, for its redirections."""
+    """Run a command line through bash, so that it can use redirections."""
     environ = {**os.environ, "PYTHONUNBUFFERED": "" if buffered else "1"}
     return subprocess.run(
         ["bash", "-c", f"set -o pipefail; {KVORUM} {line}"],

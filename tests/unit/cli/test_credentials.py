@@ -22,7 +22,7 @@ ENDPOINT = "https://localhost:1"
 
 @pytest.fixture
 def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
-    """Of a node's machine."""
+    """Return the environment of a host that runs a node and has its admin socket."""
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     (tmp_path / ADMIN_SOCKET).touch()
     return {"DATA_DIR": str(tmp_path), "KVORUM_ENDPOINT": ENDPOINT}
@@ -61,7 +61,7 @@ def test_the_socket_is_only_for_the_nodes_own_port(
 def test_the_file_of_a_user_is_not_sent_for_another_one(
     environ: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As with the variables of `kvorum dev --users`."""
+    """`kvorum dev --users` suggests such variables."""
     monkeypatch.setattr(credentials, "prompt_password", lambda question: f"typed: {question}")
     sent: list[bytes] = []
 
@@ -125,7 +125,7 @@ def test_a_login_counts_beside_the_certificate_that_it_was_made_with(
 
 
 def test_a_file_that_the_shell_has_emptied_is_told(tmp_path: Path) -> None:
-    """As by `kvorum token rotate ID > token`."""
+    """This happens with `kvorum token rotate ID > token`."""
     file = tmp_path / "token"
     words = [sys.executable, "-m", "kvorum.cli.main", "token", "list", "--token-file", str(file)]
     for output, is_told in ((file, True), (tmp_path / "other", False)):

@@ -15,7 +15,7 @@ ATTEMPT_S = 10.0
 
 
 def exported(monkeypatch: pytest.MonkeyPatch, outage_s: float, *options: str, code: int) -> Ran:
-    """The cluster has no leader for that long after the first page."""
+    """Run an export in which the cluster has no leader for ``outage_s`` after the first page."""
     skipped_s, back_s = 0.0, 0.0
 
     def clock() -> float:

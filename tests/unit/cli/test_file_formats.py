@@ -131,7 +131,7 @@ class TestLines:
     @pytest.mark.parametrize("indent", [None, 2])
     @pytest.mark.parametrize("form", ["json", "jsonl"])
     def test_what_etcdctl_prints(self, form: str, indent: int | None) -> None:
-        """As json what `jq .kvs` makes of it."""
+        """The json format reads the output of `jq .kvs`."""
         pairs = {"YQ==": "aGVsbG8=", "w6k=": "eyJhIjogMX0=", "Yg==": "IDE=", "/w==": "MQ=="}
         notes: dict[str, object] = {"create_revision": 2, "mod_revision": 3, "version": 1}
         kvs = [{"key": key, "value": value} | notes for key, value in pairs.items()]
@@ -202,7 +202,7 @@ ENTRIES = [{"key": "a", "value": {"b": [1, '}\\"']}}, {"key": "b", "value": [], 
 
 
 class TestPrinted:
-    """What `kvorum export | jq` makes of it."""
+    """Input that was reformatted by `kvorum export | jq`."""
 
     @pytest.mark.parametrize("indent", [None, 0, 2, "\t"])
     @pytest.mark.parametrize("form", ["json", "jsonl"])

@@ -10,7 +10,7 @@ OPENED = b"HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\nkvorum-revision
 
 
 def refusing(status: int, kind: str) -> bytes:
-    """A node's own answer, which names the problem."""
+    """Return a raw error response with a kvorum problem type."""
     body = b'{"type":"urn:kvorum:problem:%b","detail":"why"}' % kind.encode()
     return b"HTTP/1.1 %d No\r\ncontent-length: %d\r\n\r\n%b" % (status, len(body), body)
 

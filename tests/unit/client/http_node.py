@@ -30,7 +30,7 @@ class Node(ThreadingHTTPServer):
 
 @contextmanager
 def running_node() -> Iterator[Node]:
-    """In a thread."""
+    """Run the fake node in a thread."""
     with Node() as server:
         thread = threading.Thread(target=server.serve_forever, daemon=True)
         thread.start()

@@ -33,7 +33,7 @@ def make_client(
 
 
 async def settled(value: Any) -> Any:
-    """The result of either client's call."""
+    """Return the result of a sync or async client call, awaiting it if necessary."""
     return await value if inspect.isawaitable(value) else value
 
 
@@ -45,7 +45,7 @@ async def listed(items: Any) -> list[Any]:
 
 
 async def first_of(items: Any) -> Any:
-    """The next item of either client's iterator, None at its end; does not hold up the loop."""
+    """Return the next item of a sync or async iterator, or None, without blocking the loop."""
     if hasattr(items, "__anext__"):
         return await anext(items, None)
     return await asyncio.to_thread(next, items, None)

@@ -52,7 +52,7 @@ async def test_a_lock_stays_held(node: Node) -> None:
 async def test_a_name_that_is_not_resolved_keeps_no_other_host_waiting(
     node: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As while a name server does not answer."""
+    """The lookup hangs, as it does when a name server is down."""
     is_over, resolve = threading.Event(), socket.getaddrinfo
 
     def hang(host: str, *args: Any, **options: Any) -> Any:

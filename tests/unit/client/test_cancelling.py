@@ -54,7 +54,7 @@ async def client(network: Network) -> AsyncIterator[AsyncClient]:
 
 
 async def give_up(task: asyncio.Task[None]) -> None:
-    """As a scope of anyio does: it cancels the task again at each of its awaits."""
+    """Cancel the task again at each of its awaits, as an anyio cancel scope does."""
     while not task.done():
         await asyncio.sleep(0)
         task.cancel()

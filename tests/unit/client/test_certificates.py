@@ -73,7 +73,7 @@ async def test_calls_and_watches_show_the_new_one(
 async def test_a_name_may_end_with_a_dot(
     kind: str, node: Node, authority: Authority, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Which says that no domain is to be added; certificates have none."""
+    """A trailing dot disables the DNS search list. Names in certificates never have one."""
     look_up = socket.getaddrinfo
     monkeypatch.setattr(
         socket, "getaddrinfo", lambda _host, *rest, **more: look_up("localhost", *rest, **more)
@@ -102,7 +102,7 @@ async def test_a_certificate_of_an_ordinary_recipe_is_trusted(
 
 
 async def test_a_watch_needs_no_thread_of_the_application(node: Node, authority: Authority) -> None:
-    """Those of anyio's pool may all be busy."""
+    """All threads in anyio's pool may be busy."""
     node.socket = server_context(authority).wrap_socket(node.socket, server_side=True)
     cert, key = authority.user("alice")
     url = node.url.replace("http:", "https:")
@@ -117,7 +117,7 @@ async def test_a_watch_needs_no_thread_of_the_application(node: Node, authority:
 
 
 def shown(context: ssl.SSLContext, authority: Authority) -> str:
-    """The serial number of the certificate that a new connection shows."""
+    """Return the serial number of the client certificate that a new connection presents."""
     there, here = ssl.MemoryBIO(), ssl.MemoryBIO()
     server = server_context(authority).wrap_bio(there, here, server_side=True)
     client = context.wrap_bio(here, there, server_hostname="localhost")

@@ -42,7 +42,7 @@ class Answering(httpx.BaseTransport, httpx.AsyncBaseTransport):
 
 
 def in_fork(work: Callable[[], Any]) -> Any:
-    """What a forked copy of this process makes of it."""
+    """Run ``work`` in a forked child and return its result, or the repr of its exception."""
     reading, writing = os.pipe()
     child = os.fork()
     if child == 0:
@@ -116,7 +116,7 @@ make, msgspec.json.Decoder = msgspec.json.Decoder, slow
 
 
 def said_by(program: str, node: Node) -> str:
-    """What a new interpreter prints, which has imported nothing yet."""
+    """Run ``program`` in a fresh interpreter and return its output."""
     command = [sys.executable, "-c", program, node.url]
     return subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
 

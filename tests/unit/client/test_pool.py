@@ -204,7 +204,7 @@ async def test_silence_has_a_limit(kind: str, start: Any) -> None:
 async def test_an_answer_may_take_longer_than_silence(
     kind: str, start: Any, over_httpx: bool
 ) -> None:
-    """As over a slow link."""
+    """The response trickles in, as over a slow link."""
     transports = {"sync": httpx.HTTPTransport, "async": httpx.AsyncHTTPTransport}
     options = {"transport": transports[kind]()} if over_httpx else {}
     pieces = [WHOLE[:-10], *(bytes([byte]) for byte in WHOLE[-10:])]
@@ -265,7 +265,7 @@ async def test_an_endless_answer_is_given_up(
 
 @pytest.fixture
 def deaf() -> Iterator[Any]:
-    """An address that takes no connections: its queue is full, so the next one waits for ever."""
+    """Yield an address whose accept queue is full, so that connecting to it hangs."""
     with socket.socket() as full, socket.socket() as first, socket.socket() as second:
         full.bind(("127.0.0.1", 0))
         full.listen(0)

@@ -12,7 +12,7 @@ THREADS, SHAPES = 6, 60
 
 
 def shapes() -> list[type[Struct]]:
-    """New ones, nested, that nobody has decoded yet."""
+    """Create new nested Struct types that have never been decoded."""
     made = [defstruct("Inner", [("x", int, 0)])]
     for number in range(SHAPES):
         made.append(defstruct(f"Outer{number}", [("inner", made[-1] | None, None), ("y", str, "")]))

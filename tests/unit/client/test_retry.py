@@ -411,7 +411,7 @@ class TestRefusedCertificates:
 
 
 class TestOneRound:
-    """For commands, which rather say what is wrong than wait for it to pass."""
+    """The single-round mode, in which the CLI reports an error instead of waiting it out."""
 
     @pytest.mark.parametrize("failure", [REFUSED, NO_LEADER, BROKEN])
     def test_each_endpoint_is_asked_once(self, failure: Reply) -> None:
@@ -512,7 +512,7 @@ def test_one_that_failed_rests_longer_each_time() -> None:
 
 
 def test_calls_that_break_together_are_one_failure() -> None:
-    """As behind a load balancer, when one of its nodes ends."""
+    """This happens behind a load balancer when one of its nodes stops."""
     chosen = router("a")
     for _ in range(20):
         chosen.failed("a", 0.0)

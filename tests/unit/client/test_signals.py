@@ -46,7 +46,7 @@ def is_reached(line: int, handler: Callable[[], None], work: Callable[[], object
 
 
 def read_twice(client: Client) -> None:
-    """The second time over the connection of the first."""
+    """Read a key twice, so that the second read reuses the connection."""
     for _ in range(2):
         client.value("k")
 

@@ -27,7 +27,7 @@ def authorities() -> int:
 def test_a_variable_that_names_nothing_takes_no_trust_away(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As environments leave them behind."""
+    """Environments often contain a stale SSL_CERT_FILE."""
     usual = authorities()
     assert usual > 1
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "gone.pem"))

@@ -90,7 +90,7 @@ def test_all_keys_are_deleted_only_if_somebody_says_so() -> None:
 
 
 def test_bytes_are_the_text_that_they_encode() -> None:
-    """As in the calls for single keys, not Base64."""
+    """Bytes keys are UTF-8, as in single-key calls, and not Base64."""
     name: Any = "größe".encode()
     assert put(name, 1) == put("größe", 1)
     assert delete(name) == delete("größe")

@@ -215,7 +215,7 @@ def test_granting_disturbs_nobody() -> None:
 
 
 def test_a_write_that_nobody_checked_counts_only_while_users_do_not() -> None:
-    """Of a node that does not know yet that users count."""
+    """Such a write comes from a node that does not yet know that authentication is enabled."""
     bench = UsersBench()
     bench.enable()
     assert bench.apply(Put("p", b"k", b"1"), checked_index=0) == []

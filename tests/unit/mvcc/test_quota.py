@@ -47,7 +47,7 @@ def apply(machine: StateMachine) -> Apply:
 
 
 def text(size_kb: int) -> bytes:
-    """With it a key of one letter counts a kB more than that."""
+    """Return a value that, with a one-letter key, counts as ``size_kb`` + 1 kB."""
     return b'"%s"' % (b"x" * (1000 * size_kb + 999 - KEY_BYTES - 2))
 
 

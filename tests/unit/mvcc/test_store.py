@@ -145,7 +145,7 @@ def test_digest_is_that_of_what_is_left() -> None:
 
 
 def forgetting(store: Store) -> Store:
-    """As in the next batch: none forgets what it made itself."""
+    """Start a new batch, because a batch cannot compact the revisions that it created."""
     store.begin(store.time_ms)
     return store
 
@@ -310,7 +310,7 @@ def test_evicting_keeps_what_each_limit_allows() -> None:
 
 
 def rewind(store: Store, step: int) -> None:
-    """The steps of ``small_store``, one by one."""
+    """Replay a single step of ``small_store``."""
     match step:
         case 1 | 3:
             store.put(b"a", b"1")

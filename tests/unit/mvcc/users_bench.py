@@ -37,7 +37,7 @@ class UsersBench:
         return self.machine.users
 
     def apply(self, *commands: Command, checked_index: int | None = None) -> list[Outcome]:
-        """As of now, unless ``checked_index`` says otherwise."""
+        """Apply a batch that was authorized at ``checked_index`` (default: the applied index)."""
         index = self.machine.applied_index
         if checked_index is None:
             checked_index = index

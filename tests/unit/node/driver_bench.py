@@ -89,7 +89,7 @@ class DriverBench:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        """The test has looked at the task's end if that is what it was about."""
+        """Cancel the driver and ignore its result. Tests that care about it check it themselves."""
         self.task.cancel()
         await asyncio.wait([self.task])
 
@@ -110,13 +110,13 @@ class DriverBench:
         await settle()
 
     async def put(self, request_id: str, value: bytes = b"1") -> "Future[Outcome]":
-        """A write that has come as far as it can by itself."""
+        """Submit a write and run the loop until it needs the disk or a peer."""
         writing = self.service.put(request_id, b"k", value)
         await settle()
         return writing
 
     async def saved(self) -> None:
-        """The write that is out becomes durable."""
+        """Complete the pending log write and let the driver react."""
         self.log.complete()
         await settle()
 

@@ -60,7 +60,7 @@ OPTIONS = msgspec.structs.replace(
 
 
 def options(**changes: object) -> NodeOptions:
-    """The usual options with ``changes``."""
+    """Return the default test options with ``changes`` applied."""
     return msgspec.structs.replace(OPTIONS, **changes)
 
 
@@ -110,7 +110,7 @@ class ManualLog:
         return self.future is not None
 
     def complete(self) -> None:
-        """The write that is out becomes durable."""
+        """Complete the pending write."""
         assert self.future is not None
         self.future.set_result(None)
         self.future = None
@@ -234,7 +234,7 @@ class Bench:
 
 
 def introduced() -> StateMachine:
-    """An empty state that knows this node, so that it need not introduce itself."""
+    """Return an empty state machine in which this node has already introduced itself."""
     machine = StateMachine()
     machine._members.introduce(SELF, Introduction(OPTIONS.uid, OPTIONS.node_id))
     return machine
@@ -245,7 +245,7 @@ def put_command(request_id: str, value: bytes = b"1") -> bytes:
 
 
 def batch(*request_ids: str) -> bytes:
-    """An entry's data: one write per id."""
+    """Encode a batch with one put per request ID."""
     return encode_batch([put_command(request_id) for request_id in request_ids], STAMP)
 
 

@@ -136,7 +136,7 @@ async def test_one_write_is_out_at_a_time_and_messages_are_handled_meanwhile() -
 
 
 async def test_a_follower_acknowledges_an_entry_before_it_applies_the_one_before_it() -> None:
-    """As long as nobody waits for that here."""
+    """This holds only while no local request is waiting for the earlier entry."""
     async with DriverBench() as bench:
         await bench.follow()
         await bench.deliver(append_from(OTHER, entry(1, 1), term=1))

@@ -117,7 +117,7 @@ async def test_an_unapplied_round_does_not_delay_the_next() -> None:
 
 
 async def test_while_a_round_is_out_no_wait_begins() -> None:
-    """Those who were answered gather anyway; a wait that nobody notices would count as in vain."""
+    """Served readers batch up anyway, and an unnoticed delay would count as ineffective."""
     bench = Bench()
     first = [submit(bench) for _ in range(3)]
     answer(bench, ask(bench), 3)

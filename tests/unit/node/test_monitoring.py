@@ -246,7 +246,7 @@ async def test_a_leader_times_commits_and_round_trips() -> None:
 
 
 async def test_a_peer_that_comes_back_does_not_count_as_slow() -> None:
-    """What was out when it went away is on_response when it returns."""
+    """Entries sent before the outage are acknowledged late, and must not count as round trips."""
     async with DriverBench() as bench:
         await bench.lead()
         trips = bench.metrics.replication.round_trips(OTHER)

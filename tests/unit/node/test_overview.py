@@ -57,7 +57,7 @@ class Cluster(DriverBench):
         await self.deliver(StatusNote(to=SELF, sender=sender, term=Term(1), report=report))
 
     async def look(self, **answers: MemberReport) -> Overview:
-        """With what ``other`` and ``third`` answer; the clock goes on to the next round before."""
+        """Advance to the next round and collect an overview with the given peer reports."""
         self.clock.advance(ROUND_S)
         looking = await self.begin()
         for name, report in answers.items():

@@ -402,7 +402,7 @@ async def test_after_a_rejection_slow_receipts_do_not_raise_what_is_handed_over(
 
 
 class CountingPermissions(Permissions):
-    """Of a token that may have ended; counts how often it is asked."""
+    """Permissions that count their checks and can simulate an expired token."""
 
     def __init__(self, *, has_ended: bool = False) -> None:
         super().__init__()
@@ -444,7 +444,7 @@ async def test_a_revoked_permission_rechecks_each_write() -> None:
 
 
 def send(bench: Bench) -> tuple[Ticket, bytes]:
-    """The one batch that waits, handed to the core."""
+    """Take the only queued batch, as the driver does to propose it."""
     [sent] = bench.proposals.take_batches(STAMP)
     return sent
 
@@ -658,7 +658,7 @@ async def test_a_write_that_was_expired_is_not_proposed() -> None:
 
 
 async def test_writes_given_up_on_do_not_pile_up_while_no_batch_is_taken() -> None:
-    """As on a leader whose disk hangs: only those who wait may take memory."""
+    """On a leader whose disk hangs, only writes that still have a waiter may use memory."""
     bench = Bench()
     for number in range(5):
         _ = bench.submit(f"r{number}", put_command("r"))

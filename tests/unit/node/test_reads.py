@@ -40,7 +40,7 @@ def apply(bench: ServiceBench, *commands: Command) -> None:
 
 @pytest.mark.parametrize("stale", [False, True])
 async def test_a_long_count_yields_to_the_event_loop(bench: ServiceBench, *, stale: bool) -> None:
-    """What they change or compact meanwhile does not matter."""
+    """Concurrent deletes and compaction do not change the result."""
     asked = asyncio.ensure_future(bench.service.count("r", EVERYTHING, revision=3, stale=stale))
     if not stale:
         await asyncio.sleep(0)
@@ -71,7 +71,7 @@ async def test_of_many_long_counts_one_takes_a_step_at_a_time(
 async def test_only_so_many_long_counts_wait(
     bench: ServiceBench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Those whose clients have gone away do not count."""
+    """Cancelled requests do not count against the limit."""
     monkeypatch.setattr(linearizable, "LONG_COUNTS_MAX", 2)
 
     def ask() -> asyncio.Task[KeyCount]:

@@ -64,7 +64,7 @@ from tests.unit.storage.test_open_storage import directory
 
 
 def blocks_at(index: int) -> list[bytes]:
-    """The state after so many entries."""
+    """Return the snapshot blocks of the state after ``index`` entries."""
     frozen = machine_at(index).freeze()
     blocks = list(frozen.blocks())
     frozen.close()
@@ -156,7 +156,7 @@ class Bench:
         return self.registry.get_sample_value("kvorum_snapshot_failures_total") or 0.0
 
     async def send(self, snapshot: Snapshot, content: bytes) -> list[int]:
-        """As a leader does that sends what the answers ask for; the answers."""
+        """Send the chunks that the receiver asks for, and return the offsets in its responses."""
         offset, answers = 0, []
         while True:
             data = content[offset : offset + CHUNK_BYTES]
@@ -481,7 +481,7 @@ async def test_disk_time_counts_as_a_pause() -> None:
 
 @asynccontextmanager
 async def serving(bench: DriverBench) -> AsyncIterator[Backups]:
-    """The backups of a node, which are made until the end of the block."""
+    """Run the node's backup task for the duration of the block."""
     backups = bench.member._backups
     task = asyncio.create_task(backups.run())
     yield backups

@@ -101,7 +101,7 @@ def service_behind_snapshot(entries: Sequence[Entry]) -> KvService:
 
 
 def page_of(service: KvService, first_index: int, limit: int) -> LogPage:
-    """Of the whole log, as for ``root``."""
+    """Return an unfiltered page of the log, as ``root`` would see it."""
     return log_page(service._core.state.log, first_index, limit)
 
 

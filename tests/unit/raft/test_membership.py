@@ -21,7 +21,7 @@ def change(index: int, voters: int) -> Entry:
 
 
 def three() -> MembershipHistory:
-    """Of 1, 2 and 3 voters since the entries 4 (the base), 6 and 9."""
+    """Return a history with 1, 2 and 3 voters from entries 4 (the base), 6 and 9."""
     entries = [entry(1, 5), change(6, 2), entry(1, 7), entry(1, 8), change(9, 3)]
     return MembershipHistory(Index(4), voters_up_to(1), entries)
 

@@ -26,7 +26,7 @@ class Reply(Struct):
 def http_scope(
     method: str, target: bytes, headers: Iterable[tuple[bytes, bytes]] = ()
 ) -> HTTPScope:
-    """As uvicorn makes it: ``raw_path`` as sent, ``path`` decoded."""
+    """Build a scope as uvicorn does, with ``raw_path`` as sent and ``path`` decoded."""
     raw_path, _, query = target.partition(b"?")
     scope = {
         "type": "http",

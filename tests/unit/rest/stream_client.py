@@ -75,25 +75,25 @@ class StreamClient:
         self._left.set()
 
     def stop_reading(self) -> None:
-        """What the server sends from now on waits."""
+        """Block the server's further sends."""
         self._reading.clear()
 
     def read_on(self) -> None:
         self._reading.set()
 
     async def begin(self) -> None:
-        """The answer has begun, or there will be none."""
+        """Wait until the response has started or the application has returned."""
         async with asyncio.timeout(PATIENCE_S), self._news:
             await self._news.wait_for(lambda: self.status or self.task.done())
 
     async def received(self) -> bytes:
-        """What has come and was not read yet; something at least."""
+        """Wait for unread data and return it without consuming it."""
         async with asyncio.timeout(PATIENCE_S), self._news:
             await self._news.wait_for(lambda: self._received)
         return self._received
 
     async def event(self) -> StreamEvent:
-        """The next event or comment."""
+        """Read the next event or comment."""
         async with asyncio.timeout(PATIENCE_S), self._news:
             await self._news.wait_for(lambda: b"\n\n" in self._received or self.is_complete)
         assert b"\n\n" in self._received, f"the stream ended: {self._received!r}"
@@ -101,14 +101,14 @@ class StreamClient:
         return _parsed(block.decode())
 
     async def end(self) -> bytes:
-        """What comes until the answer is complete."""
+        """Wait for the response to complete and return its unread data."""
         async with asyncio.timeout(PATIENCE_S), self._news:
             await self._news.wait_for(lambda: self.is_complete)
         await self.task
         return self._received
 
     async def done(self) -> None:
-        """The server has nothing more to do for this request."""
+        """Wait until the application has finished handling the request."""
         async with asyncio.timeout(PATIENCE_S):
             await self.task
 
@@ -130,7 +130,7 @@ def _parsed(block: str) -> StreamEvent:
 async def streaming(
     app: ASGIApp, target: bytes, *headers: tuple[bytes, bytes]
 ) -> AsyncIterator[StreamClient]:
-    """A GET whose answer has begun; the client leaves at the end, and the server notices."""
+    """Start a streaming GET. On exit, disconnect and wait for the handler to finish."""
     client = StreamClient(app, "GET", target, headers=headers)
     try:
         await client.begin()

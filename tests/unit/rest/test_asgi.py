@@ -87,7 +87,7 @@ def change(revision: int, *keys: bytes) -> Change:
 
 
 def read(stream: bytes) -> list[tuple[str, str, str]]:
-    """As a client library reads it; without what carries nothing."""
+    """Parse the stream with an SSE client library, omitting events without data."""
     answer = httpx.Response(200, headers={"content-type": "text/event-stream"}, content=stream)
     events = EventSource(answer).iter_sse()
     return [(event.event, event.data, event.id) for event in events if event.data]
@@ -226,7 +226,7 @@ def test_a_part_that_is_full_is_not_all() -> None:
 
 
 class Client:
-    """What a server's ``receive`` tells of it."""
+    """A fake ASGI ``receive`` that reports a disconnect or an error on demand."""
 
     def __init__(self) -> None:
         self.left = asyncio.Event()

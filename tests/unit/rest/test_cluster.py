@@ -268,7 +268,7 @@ async def test_a_node_that_was_removed_says_so(app: ASGIApp, service: FakeServic
 
 
 class Snatched(FakeService):
-    """What is added is removed again before the answer is made."""
+    """A service in which an added member is removed again before the response is built."""
 
     async def change_members(self, change: Change) -> MembersView:
         return self.members()

@@ -175,7 +175,7 @@ def test_more_heads_than_are_remembered_do_no_harm() -> None:
 
 
 class _Seen:
-    """What the parser of the general way makes of it."""
+    """Callbacks that record what the regular HTTP parser finds in a request."""
 
     def __init__(self) -> None:
         self.url = self.body = b""
@@ -319,7 +319,7 @@ async def test_a_refusal_is_a_result() -> None:
 
 
 async def test_an_id_that_a_client_had_guessed_is_answered_to_both() -> None:
-    """As if both had chosen it; neither waits in vain, and nothing is counted for ever."""
+    """Both get the outcome, as if they had chosen the same ID, and no pending bytes leak."""
     bench, answers = Bench(), list[FastRequest]()
     guessed = bench.submit("r", put_command("r"))
     waiting = waiting_at(answers)

@@ -223,7 +223,7 @@ def flags(operation: dict[str, Any]) -> list[str]:
 
 
 async def answer(app: ASGIApp, path: str, method: str, flag: str, *, explicit: bool) -> Reply:
-    """To the document's example, with ``flag`` on."""
+    """Send the operation's example request with ``flag`` set, and return the response."""
     operation = DOCUMENT["paths"][path][method]
     query: dict[str, Any] = {}
     for parameter in map(resolved, operation.get("parameters", [])):

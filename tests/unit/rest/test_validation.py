@@ -25,7 +25,7 @@ def target(path: str, query: str = "") -> bytes:
 
 
 async def ask(app: ASGIApp, path: str, method: str, query: str = "", *headers: Any) -> Reply:
-    """With the document's example of a body."""
+    """Send a request with the example body from the OpenAPI document."""
     contents = DOCUMENT["paths"][path][method].get("requestBody", {}).get("content", {})
     body = msgspec.json.encode(contents["application/json"]["example"]) if contents else b""
     return await call(app, method.upper(), target(path, query), headers=[JSON, *headers], body=body)

@@ -181,7 +181,7 @@ async def test_a_stream_can_begin_in_the_past(app: ASGIApp, service: FakeService
 async def test_short_changes_that_wait_are_sent_together(
     app: ASGIApp, service: FakeService
 ) -> None:
-    """Also around a long one, and if they are many."""
+    """There are many short changes, on both sides of a long one."""
     sizes = [1_000] * 100 + [100_000] + [1_000] * 100
     for size in sizes:
         put(service, "k", b'"%b"' % (b"x" * size))

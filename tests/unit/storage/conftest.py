@@ -12,7 +12,7 @@ from kvorum.storage.worker import ThreadWorker, Worker
 
 @pytest.fixture
 def wal_path(tmp_path: Path) -> Path:
-    """A real directory with a new log of small segments."""
+    """Create a real directory with an empty log that uses small segments."""
     path = tmp_path / "wal"
     path.mkdir()
     create_log(OsFileSystem(), path, segment_bytes=4096)
@@ -21,7 +21,7 @@ def wal_path(tmp_path: Path) -> Path:
 
 @pytest.fixture
 async def worker() -> AsyncIterator[Worker]:
-    """A thread, closed at the end."""
+    """Provide a worker thread and close it after the test."""
     thread = ThreadWorker("kvorum-test")
     yield thread
     await thread.close()

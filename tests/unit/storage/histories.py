@@ -42,6 +42,6 @@ def histories(draw: st.DrawFn, *, max_batches: int = 12) -> list[Batch]:
 
 
 def recorded_commit(batches: list[Batch]) -> int:
-    """The commit index of the last hard state written."""
+    """Return the commit index of the last hard state written."""
     states = [batch.hard_state for batch in batches if batch.hard_state is not None]
     return states[-1].commit if states else 0

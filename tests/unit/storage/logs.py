@@ -26,7 +26,7 @@ class Batch(Struct, frozen=True):
 
 
 class Content(Struct, frozen=True):
-    """What a log says."""
+    """The hard state and entries that a log contains."""
 
     hard_state: HardState
     entries: list[Entry]
@@ -46,7 +46,7 @@ def state(term: int, vote: str | None = None, commit: int = 0) -> HardState:
 
 
 def contents(batches: Sequence[Batch]) -> list[Content]:
-    """What the log says before the first batch, and after each."""
+    """Return the log's expected content before the first batch and after each batch."""
     found = [Content(HardState(), [])]
     for one in batches:
         entries = found[-1].entries
@@ -81,7 +81,7 @@ def append(
 
 
 def release(fs: FileSystem, index: int, *, base: EntryId = ORIGIN) -> None:
-    """Of a log that holds entry ``index``."""
+    """Open the log and release the segments that a snapshot at ``index`` makes obsolete."""
     writer = continue_log(fs, recover(fs, WAL, base), segment_bytes=SEGMENT_BYTES)
     while writer.release_one(Index(index)):
         pass
@@ -119,7 +119,7 @@ class PowerCut(Exception):
 
 
 def cut_after(operations: int) -> Callable[[str, Path], None]:
-    """A fault: the power goes when that many operations are done, reads aside."""
+    """Return a fault that cuts the power after ``operations`` operations other than reads."""
     left = iter(range(operations))
 
     def fault(operation: str, _path: Path) -> None:

@@ -57,7 +57,7 @@ async def file_of(store: Snapshots, snapshot: Snapshot) -> bytes:
 def a_snapshot(
     index: int, blocks: Sequence[bytes] = BLOCKS, *, term: int = 1, cluster_id: str = CLUSTER
 ) -> tuple[Snapshot, bytes]:
-    """A snapshot of another node, and its file."""
+    """Return a snapshot taken on another node, and the content of its file."""
 
     async def make() -> tuple[Snapshot, bytes]:
         store = opened(new_fs(), cluster_id=cluster_id)
@@ -70,7 +70,7 @@ def a_snapshot(
 async def received(
     store: Snapshots, snapshot: Snapshot, content: bytes, *, chunk_bytes: int = 100
 ) -> int:
-    """What is missing comes; how many bytes are here then."""
+    """Receive the missing part of the snapshot and return the number of bytes now stored."""
     here = await store.received(snapshot)
     while here < len(content):
         here = await store.receive(snapshot, here, content[here : here + chunk_bytes])
@@ -78,7 +78,7 @@ async def received(
 
 
 async def adopted(store: Snapshots, snapshot: Snapshot, content: bytes) -> None:
-    """It comes from another node, and takes its place among those kept."""
+    """Receive, complete and adopt a snapshot from another node."""
     await received(store, snapshot, content)
     await store.complete(snapshot)
     await store.adopt(snapshot)
@@ -103,7 +103,7 @@ def fails_with(number: int, operation: str, suffix: str = "") -> Fault:
 
 
 def bad_sector(name: str) -> Fault:
-    """Of the snapshot with that name the head can be read, and nothing behind it."""
+    """Return a fault that fails reads beyond the header of the named snapshot."""
     reads = 0
 
     def fault(operation: str, path: Path) -> None:

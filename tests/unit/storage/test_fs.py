@@ -108,7 +108,7 @@ def test_short_reads_are_continued(
 def test_many_who_read_one_file_read_little_more_than_they_get(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, readers: int
 ) -> None:
-    """As followers do that are sent one snapshot, each in its time."""
+    """This happens when several followers receive one snapshot, each at its own pace."""
     part, distance = 256 << 10, 5 << 20
     content = random.Random(2).randbytes((readers + 1) * distance)
     (tmp_path / "f").write_bytes(content)
@@ -137,7 +137,7 @@ def test_what_cannot_be_read_does_not_look_like_the_end(
 
 
 def refuses_direct(_fd: int, command: int, flags: int = 0) -> int:
-    """As file systems in memory do."""
+    """Reject O_DIRECT, as in-memory file systems do."""
     if (command, flags) == (fcntl.F_SETFL, os.O_DIRECT):
         raise OSError(errno.EINVAL, "Invalid argument")
     return 0

@@ -191,7 +191,7 @@ async def test_a_snapshot_received_in_part_gives_its_room_to_a_new_format_level(
 async def test_room_that_somebody_else_made_is_used(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker], number: int
 ) -> None:
-    """As by a snapshot that has met the full disk, too, and is gone when the log asks for room."""
+    """A snapshot that also hit the full disk may be deleted before the log asks for space."""
     disk, filling = SmallDisk(tmp_path, number), tmp_path / "filling"
     (tmp_path / "wal").mkdir()
     create_log(disk, tmp_path / "wal", segment_bytes=SEGMENT)
@@ -211,7 +211,7 @@ def _opened(
     base: EntryId = ORIGIN,
     use_level: UseLevel = any_level,
 ) -> tuple[Wal, Snapshots]:
-    """As a node does at its start."""
+    """Open the log and the snapshot store on a small disk, as a starting node does."""
     disk, files, wal = SmallDisk(path), SpaceReclaimer(), path / "wal"
     snapshots = open_snapshots(disk, path / "snapshots", workers[1], CLUSTER, reclaimer=files)
     if not wal.exists():
@@ -236,7 +236,7 @@ async def _fill(log: Wal, indexes: range) -> None:
 
 
 async def _write_until_refused(sink: SnapshotSink) -> OSError:
-    """As whoever takes a snapshot does."""
+    """Write until the sink fails, then abort it as a real caller would and return the error."""
     while True:
         try:
             await sink.write(b"x")

@@ -271,7 +271,7 @@ class TestOfARunningNode:
 
 
 def whenever(wanted: str, act: Callable[[], None]) -> Fault:
-    """That is done to a segment, the node acts."""
+    """Return a hook that calls ``act`` whenever ``wanted`` is done to a log segment."""
     acts = False
 
     def fault(operation: str, path: Path) -> None:

@@ -243,7 +243,7 @@ async def test_the_snapshot_that_counts_stays_until_it_is_copied(
 
 
 def restored() -> MemoryFileSystem:
-    """From a backup: all that it has is in one snapshot."""
+    """Return a file system restored from a backup, with all its state in one snapshot."""
     fs = MemoryFileSystem()
     identity = Identity(2, "Node-1", "localhost:8001", "u1", "c1", ())
     head = Head("c1", at(20), MEMBERSHIP)
@@ -301,7 +301,7 @@ async def test_a_full_disk_is_told_and_can_be_tried_again() -> None:
 async def test_a_log_that_was_cut_short_is_taken_by_nobody_else(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """What is interrupted before the new cluster exists leaves it as it was: still refused."""
+    """If recovery is interrupted before the new cluster exists, the log is still rejected."""
     fs = await survivor()
     last = WAL_PATH / segments(fs)[-1]
     fs.replace(last, fs.read(last)[:-512])

@@ -182,7 +182,7 @@ def failing_sync(operation: str, path: Path) -> None:
 
 
 def test_after_a_failed_sync_nothing_is_built_on_the_page_cache() -> None:
-    """What is acknowledged after the start survives the machine."""
+    """Writes acknowledged after the restart must survive a power cut."""
     fs = after_a_failed_sync()
     more = [batch(entry(i, term=2)) for i in (4, 5)]
     append(fs, recover(fs, WAL), more)
@@ -252,7 +252,7 @@ def test_zeroed_record_before_the_last_is_refused() -> None:
 
 
 def test_zeroed_records_of_the_smallest_size_are_missed() -> None:
-    """As many as fit before the later one."""
+    """The zeroed gap holds the maximum number of records that can precede the later one."""
     batches = [*THREE, *[batch(state=state(2, "n"))] * 30, batch(entry(4, term=2))]
     begin, end = offsets(batches)[3], offsets(batches)[-2]
     assert end - begin == 30 * RECORD_BYTES_MIN
@@ -305,7 +305,7 @@ def header(length: int, *, chain: int, sequence: int) -> bytes:
 def torn(
     keep: slice, *, tail: bytes = b"", last: Batch = LONG, segment_bytes: int = 8192
 ) -> tuple[MemoryFileSystem, int]:
-    """A log whose fourth record reached the disk only in the sectors of ``keep``."""
+    """Return a log whose fourth record has only the sectors ``keep``, and the record's offset."""
     fs = new_log(THREE, segment_bytes=segment_bytes)
     begin = offsets(THREE)[-1]
     frame = frames([last], sequence=4, checksum=frames(THREE)[-1].checksum)[0]
@@ -472,7 +472,7 @@ def test_a_released_log_without_a_snapshot_is_refused() -> None:
 
 
 def test_stale_entries_in_a_released_log_do_no_harm() -> None:
-    """What was replaced may stand before what replaced it, and begin later."""
+    """Overwritten entries may precede their replacements and start at a higher index."""
     batches = [
         batch(entry(1, data=b"d" * 900), state=state(1, "n", 0)),
         batch(entry(2), entry(3), entry(4)),

@@ -35,7 +35,7 @@ def reinitialize(fs: MemoryFileSystem, member_id: str = NEW, uid: str = "u2") ->
 
 
 async def check_new(fs: MemoryFileSystem, member_id: str = NEW, uid: str = "u2") -> None:
-    """As an empty directory that was given the id."""
+    """Assert that the directory is empty and has the given identity."""
     data = directory(fs)
     assert data.identity == Identity(2, "Node-1", member_id, uid, "c1", ())
     data.close()
@@ -46,7 +46,7 @@ async def check_new(fs: MemoryFileSystem, member_id: str = NEW, uid: str = "u2")
 
 
 async def check_all_there(fs: MemoryFileSystem, path: Path, member_id: str = OLD) -> None:
-    """A complete data directory."""
+    """Assert that ``path`` still has its identity, its whole log and both snapshots."""
     identity = read_identity(fs, path)
     assert isinstance(identity, Identity)
     assert (identity.member_id, identity.putting_aside) == (member_id, None)

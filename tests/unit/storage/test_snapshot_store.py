@@ -138,7 +138,7 @@ async def test_the_last_two_are_kept() -> None:
 
 
 async def test_one_alone_is_not_the_older_one() -> None:
-    """As long as there is no second one, all of the log is needed if it turns out damaged."""
+    """Until a second snapshot exists, the whole log is needed in case the first is corrupt."""
     store = opened(new_fs())
     await taken(store, at(1))
     assert store.oldest is None
@@ -244,7 +244,7 @@ async def test_several_who_read_one_do_not_disturb_each_other() -> None:
 
 
 async def test_damage_found_while_loading_makes_it_unknown() -> None:
-    """So that it can be received again."""
+    """The store forgets the snapshot so that it can be received again."""
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     await adopted(store, snapshot, content)

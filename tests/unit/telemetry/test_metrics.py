@@ -377,7 +377,7 @@ def test_grpc_calls_of_two_servers(registry: CollectorRegistry) -> None:
 
 
 def labels_of(metrics: ServiceMetrics, name: str, label: str) -> set[str]:
-    """What the description of a label says that it can be."""
+    """Return the values that a label's description lists."""
     [family] = [one for topic in metrics.topics for one in topic.families if one.name == name]
     [values] = [one.values for one in family.labels if one.name == label]
     return set(re.findall(r"`([^`]*)`", values))

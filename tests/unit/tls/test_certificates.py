@@ -202,7 +202,7 @@ async def test_a_valid_certificate_is_not_replaced_by_one_that_is_not(
 
 
 async def test_an_old_authority_beside_a_new_certificate_does_not_matter(tmp_path: Path) -> None:
-    """As with chains that are signed crosswise."""
+    """Cross-signed chains can contain an expired certificate."""
     authority = Authority(tmp_path)
     ended = authority.node(days=0).certificate.read_bytes()
     pair = authority.node()
@@ -226,7 +226,7 @@ async def test_the_least_bad_of_ended_certificates_is_the_new_one(tmp_path: Path
 async def test_a_nodes_own_certificate_has_to_be_for_its_address(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """As other nodes check it."""
+    """The node checks its certificate the same way that its peers do."""
     authority = Authority(tmp_path)
 
     def of(host: str) -> Files:
@@ -257,7 +257,7 @@ async def test_a_nodes_own_certificate_has_to_be_for_its_address(
 async def test_a_nodes_own_certificate_has_to_be_by_an_authority_of_the_nodes(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """Also while there are two, as when one takes the other's place."""
+    """This includes a CA rotation, during which two CAs are trusted."""
     old, new = Authority(tmp_path, "old"), Authority(tmp_path, "new")
     authorities = tmp_path / "ca.crt"
     authorities.write_bytes(old.ca.read_bytes())

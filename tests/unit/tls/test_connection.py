@@ -60,7 +60,7 @@ class Client(asyncio.Protocol):
 
 
 class Port:
-    """What a test looks at."""
+    """A listening port, with its gate and the connections that it has accepted."""
 
     def __init__(self, number: int, gate: Gate, made: list[Echo], counted: list[bool]) -> None:
         self.number = number

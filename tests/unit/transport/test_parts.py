@@ -80,7 +80,7 @@ def test_known_names_start_with_this_node() -> None:
 
 
 def test_an_id_moves_to_the_next_member_at_its_address() -> None:
-    """That is a replacement; both names are known until the replaced one has left."""
+    """During a replacement, both members have the name until the old one has left."""
     names = KnownNames(ONE, "Node-1")
     successor = NodeId(f"{TWO}#1f")
     names.learn(TWO, "Node-2")

@@ -23,7 +23,7 @@ NOTES = [
 
 
 class Taken:
-    """What is told of incoming frames."""
+    """A recorder of the trace notes in incoming frames."""
 
     def __init__(self) -> None:
         self.notes: list[tuple[NodeId, TraceNote]] = []

@@ -43,7 +43,7 @@ def base_archive(scratch: Path) -> Path:
 
 
 def build(podman: Podman, image: str, options: list[str]) -> None:
-    """From nothing, so that no layer is another build's."""
+    """Build the image without the layer cache."""
     script = str(ROOT / "deploy/image/build.sh")
     own = ["--isolation=chroot", "--no-cache", "--build-arg", f"BASE={BASE}"]
     environ = {**podman.environ, "ENGINE": "buildah", "IMAGE": image}
@@ -51,7 +51,7 @@ def build(podman: Podman, image: str, options: list[str]) -> None:
 
 
 def compressed_bytes(podman: Podman, image: str, scratch: Path) -> int:
-    """What a registry would store."""
+    """Return the compressed size of the image, as a registry would store it."""
     pushed = scratch / "pushed"
     shutil.rmtree(pushed, ignore_errors=True)
     podman("push", "--quiet", "--compress", image, f"dir:{pushed}")

@@ -35,7 +35,7 @@ CONFINED = {
 
 
 def check_image(podman: Podman, image: str) -> Iterator[str]:
-    """Yields what was seen to be right."""
+    """Check the image's configuration and content, yielding a description of each passed check."""
 
     def inside(*command: str, entrypoint: str, user: int = 10001) -> str:
         options = ["--rm", "--network=none", *hardening(), f"--user={user}:{user}"]

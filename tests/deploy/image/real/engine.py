@@ -14,7 +14,7 @@ CGROUP2 = Path("/sys/fs/cgroup/unified")
 
 
 def run(command: Sequence[str], *, env: Mapping[str, str] | None = None) -> str:
-    """Standard output; a failure shows what the program said."""
+    """Run a command and return its standard output. Fail with its output if it fails."""
     environ = {**os.environ, **(env or {})}
     done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
     if done.returncode != 0:
@@ -59,7 +59,7 @@ class Podman:
         return run(["podman", *arguments], env=self.environ)
 
     def refused(self, *arguments: str) -> str:
-        """What was said by a command that must fail."""
+        """Run a podman command that must fail, and return its standard error."""
         command = ["podman", *arguments]
         environ = {**os.environ, **self.environ}
         done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
@@ -76,7 +76,7 @@ class Podman:
 
 
 def hardening() -> list[str]:
-    """As the chart runs it: no root, no capabilities, nothing writable but data and /tmp."""
+    """Return options matching the chart: non-root, no capabilities, read-only root."""
     files = min(65_536, resource.getrlimit(resource.RLIMIT_NOFILE)[1])
     return [
         "--read-only",

@@ -33,7 +33,7 @@ class Nodes:
         return f"kvorum-image-test-{node}"
 
     def start(self, node: int) -> None:
-        """A new container over the node's volume."""
+        """Start a new container on the node's volume."""
         volume = self._volumes / str(node)
         if not volume.exists():
             volume.mkdir(parents=True)

@@ -101,6 +101,6 @@ def bucket(server: S3Server) -> TestBucket:
 
 @pytest.fixture
 def small_parts(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The smallest that S3 takes."""
+    """Use the smallest part size that S3 accepts."""
     for module in ("s3", "backup_s3"):
         monkeypatch.setattr(f"kvorum.cli.{module}.PART_BYTES", 5 << 20)

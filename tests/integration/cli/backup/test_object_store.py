@@ -220,7 +220,7 @@ def test_a_session_token_is_sent(
 def test_the_role_of_a_service_account(
     kvorum: CommandLine, bucket: TestBucket, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """What a platform gives to a pod: the file of a token, which is changed for credentials."""
+    """The pod's web identity token file is exchanged for credentials through STS."""
     token = tmp_path / "token"
     token.write_text(TOKEN)
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"):
@@ -243,7 +243,7 @@ def test_the_role_of_a_service_account(
 def test_a_role_that_has_no_credentials(
     what: str, words: str, server: S3Server, tmp_path: Path, node: NodeProcess
 ) -> None:
-    """As a process: nothing may show on its standard error either."""
+    """The command runs as a process, to check that the token stays out of standard error."""
     token = tmp_path / "token"
     if what != "unreadable":
         token.write_text(TOKEN)

@@ -27,7 +27,7 @@ def kvorum(node: NodeProcess) -> CommandLine:
 
 @pytest.fixture
 def own() -> str:
-    """A prefix that no other test uses."""
+    """Return a key prefix that no other test uses."""
     return f"{uuid4().hex[:8]}/"
 
 

@@ -31,7 +31,7 @@ while True:
 
 @pytest.fixture
 def name(own: str) -> str:
-    """A slash in it is part of the name."""
+    """Return a unique name that contains a slash."""
     return own + "x"
 
 
@@ -40,7 +40,7 @@ def python(program: str) -> Sequence[str]:
 
 
 def holder_of(kvorum: CommandLine, kind: str, name: str) -> str | None:
-    """The lease that holds it."""
+    """Return the lease that holds the lock or election, or None."""
     prefix = f"_{kind}/{name.replace('/', '%2F')}/"
     found = kvorum("ls", prefix, "-o", "json").json_lines
     return found[0]["lease"] if found else None
@@ -130,7 +130,7 @@ class TestLock:
         assert tokens[0] < tokens[1]
 
     def test_one_after_the_other(self, kvorum: CommandLine, name: str, tmp_path: Path) -> None:
-        """Who waits is served when the holder is done."""
+        """A waiter acquires the lock when the holder releases it."""
         log = tmp_path / "log"
         program = f"print('x', file=open({str(log)!r}, 'a'))"
         with kvorum.started("lock", name) as first:

@@ -22,7 +22,7 @@ from tests.support.wait import eventually
 
 
 def keys(kvorum: CommandLine, prefix: str) -> dict[str, object]:
-    """What stands under the prefix, without it."""
+    """Return the values under ``prefix``, with the prefix removed from their keys."""
     found = kvorum("ls", prefix, "-o", "json").json_lines
     return {item["key"].removeprefix(prefix): item.get("value") for item in found}
 
@@ -79,7 +79,7 @@ class TestImport:
         assert keys(kvorum, own) == expected
 
     def test_a_pipe_is_read_once(self, kvorum: CommandLine, own: str, tmp_path: Path) -> None:
-        """As `kvorum import <(zcat keys.gz)` has it."""
+        """This is the case of `kvorum import <(zcat keys.gz)`."""
         pipe = tmp_path / "pipe"
         os.mkfifo(pipe)
         with kvorum.started("import", str(pipe), "--prefix", own) as process:
@@ -192,7 +192,7 @@ class TestImport:
     def test_an_answer_of_a_node(
         self, kvorum: CommandLine, own: str, tmp_path: Path, options: list[str], indent: int | None
     ) -> None:
-        """As `curl $NODE/keys | kvorum import -` has it, or a file whose name says no format."""
+        """The input comes from `curl $NODE/keys`, piped or in a file without an extension."""
         items = [{"key": "a", "value": 1}]
         answer = {"isLeader": True, "leaderId": "Node-1", "items": items}
         text = json.dumps(answer, indent=indent).encode()
@@ -293,7 +293,7 @@ class TestInterruptedImport:
     def test_goes_on_if_some_of_the_last_keys_are_left(
         self, kvorum: CommandLine, own: str, tmp_path: Path, left: str
     ) -> None:
-        """What was not put does not count: it was refused, or has a lease."""
+        """The resume check ignores keys that were rejected or skipped for having a lease."""
         path, long = tmp_path / "a.jsonl", "k" * 3000
         lines: list[dict[str, object]] = [{"key": name, "value": 1} for name in ("a", "b", long)]
         lines += [{"key": "leased", "value": 1, "lease": "x"}, {"key": "c", "value": 1}]

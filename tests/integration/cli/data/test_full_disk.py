@@ -38,7 +38,7 @@ class Left(Struct):
 
 @pytest.fixture
 def large(kvorum: CommandLine, own: str) -> str:
-    """The prefix of a key that no small disk can hold."""
+    """Write a key that is too large for the small disk, and return its prefix."""
     kvorum("put", f"{own}large", "-", stdin=os.urandom(LARGE_BYTES))
     return own
 

@@ -30,7 +30,7 @@ class TestGetPrefix:
 
 
 class TestRequestId:
-    """What the advice after an unknown outcome asks for."""
+    """Retrying with the same request ID, as the error for an unknown outcome advises."""
 
     @pytest.mark.parametrize(
         "line",

@@ -224,7 +224,7 @@ class TestFolders:
 
 
 def pipe_without_reader() -> int:
-    """As of `kvorum del … | head`."""
+    """Return the write end of a pipe whose reader has exited, as in `kvorum del … | head`."""
     reader, writer = os.pipe()
     os.close(reader)
     return writer

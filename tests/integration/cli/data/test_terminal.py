@@ -31,7 +31,7 @@ while True:
 
 
 class Terminal:
-    """What a command shows on a terminal of its own, and keys that are pressed there."""
+    """A pseudo-terminal that records a command's output and sends it key presses."""
 
     def __init__(self, process: "subprocess.Popen[bytes]", master: int) -> None:
         self.process = process

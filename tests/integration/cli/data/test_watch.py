@@ -113,7 +113,7 @@ def test_a_forgotten_past(kvorum: CommandLine, own: str) -> None:
 
 
 def test_a_reader_that_goes(kvorum: CommandLine, own: str) -> None:
-    """As `kvorum watch … | head -1`."""
+    """This is the case of `kvorum watch … | head -1`."""
     first = revision_of(kvorum, "put", own, "1")
     with kvorum.started("watch", own, "--from-revision", str(first)) as watch:
         assert line_of(watch)

@@ -93,6 +93,6 @@ def _handler(
             answer(self)
 
         def log_message(self, *_: object) -> None:
-            """Tests look at what the command prints."""
+            """Suppress the server log, because tests check the command's output."""
 
     return Handler

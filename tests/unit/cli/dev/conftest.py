@@ -26,7 +26,7 @@ def free_ports(count: int) -> list[int]:
 
 
 class Directory:
-    """What a user's directory looks like: N.env and runN.sh."""
+    """A project directory with an N.env and a runN.sh for each node."""
 
     def __init__(self, path: Path, size: int) -> None:
         self.path = path
@@ -60,7 +60,7 @@ class Directory:
         self.write_script(number, f"exec {sys.executable} {FAKE_NODE} {port} '{leader}'")
 
     async def in_log(self, number: int, pattern: str) -> str:
-        """The match's first group, once the pattern stands in the node's log."""
+        """Wait for ``pattern`` to appear in the node's log and return its first group."""
         path = self.path / "data" / f"Node-{number}.log"
         async with asyncio.timeout(DEADLINE_S):
             while True:

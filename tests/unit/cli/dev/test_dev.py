@@ -35,7 +35,7 @@ def fakes(directory: Directory) -> Directory:
 
 @pytest.fixture
 def refused(directory: Directory, monkeypatch: pytest.MonkeyPatch) -> Callable[[int], str]:
-    """What the command says if it starts nothing, and ends with that code."""
+    """Return a function that expects `kvorum dev` to start nothing, and returns its error."""
     monkeypatch.chdir(directory.path)
 
     def run(code: int) -> str:
@@ -62,7 +62,7 @@ async def test_leader_is_announced_and_a_signal_stops_everything(
 
 
 async def test_it_outlives_its_terminal_if_it_is_to(fakes: Directory, start_dev: StartDev) -> None:
-    """As by ``nohup``."""
+    """The command inherits an ignored SIGHUP, as under ``nohup``."""
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     try:
         dev = await start_dev()

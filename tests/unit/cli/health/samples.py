@@ -19,7 +19,7 @@ STORE = {
 
 
 def member(number: int, *, leader: int = 1, role: str = "voter", **told: object) -> Member:
-    """As the leader sees it, unless told otherwise."""
+    """Return an active, caught-up member. ``told`` overrides its fields."""
     known: dict[str, object] = {"active": True, "match_index": 40, "lag": 0, **told}
     return Member(
         id=f"h:{number}",

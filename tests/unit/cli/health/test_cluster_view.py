@@ -55,7 +55,7 @@ def test_whoever_is_asked_speaks_for_himself() -> None:
 
 
 def told_later(entries: int, **changes: object) -> ClusterStatus:
-    """By Node-2, when all have committed and applied so many more."""
+    """Return Node-2's status after all members have applied ``entries`` more entries."""
     later = status(nodeId="Node-2", isLeader=False)
     moved = [
         msgspec.structs.replace(

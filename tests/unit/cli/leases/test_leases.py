@@ -22,7 +22,7 @@ ENDED = refusal(404, "lease-not-found", "there is no lease l")
 
 
 class Waiting:
-    """In place of a ``Notice``: the clock moves on instead."""
+    """A fake ``Notice`` that advances the clock instead of waiting."""
 
     def __init__(self) -> None:
         self.now_s = 1000.0

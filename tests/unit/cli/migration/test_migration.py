@@ -25,7 +25,7 @@ async def test_a_refused_login_is_no_fault_of_a_key(
 
 
 async def test_a_lease_may_be_granted_twice_at_once() -> None:
-    """By a copy that begins anew, and by what keeps leases alive."""
+    """A restarted copy and the lease keepalive can both grant it."""
 
     def node(request: httpx.Request) -> httpx.Response:
         if request.url.path.endswith("/keepalive"):

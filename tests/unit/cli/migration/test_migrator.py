@@ -23,7 +23,7 @@ MARK = b"_moves/old/"
 
 
 class Move:
-    """From ``old`` to ``new``; ``notes`` are what the user was told."""
+    """A migration from ``old`` to ``new``. ``notes`` collects the messages for the user."""
 
     def __init__(self) -> None:
         self.old = MemoryStore("old")
@@ -33,7 +33,7 @@ class Move:
         self.again()
 
     def again(self) -> None:
-        """As the same command, started anew."""
+        """Create a new migrator, as if the command had been restarted."""
         telling = Callbacks(
             note=self.notes.append,
             failure=lambda key, reason: self.notes.append(f"{key.decode()}: {reason}"),

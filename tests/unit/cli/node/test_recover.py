@@ -33,7 +33,7 @@ class Recovery:
 
 @pytest.fixture
 def fs() -> MemoryFileSystem:
-    """The data directory of a node that was started once and has stopped."""
+    """Return a file system with the data directory of a stopped node."""
     fs = MemoryFileSystem()
     open_directory(fs).close()
     return fs

@@ -31,7 +31,7 @@ def silent(number: int, role: str = "voter") -> Member:
 
 
 def to_come(number: int) -> Member:
-    """Added just now; a leader takes it for active at first."""
+    """Return a learner that was just added, which the leader initially reports as active."""
     return a_learner(number, name="", match_index=0, lag=118)
 
 

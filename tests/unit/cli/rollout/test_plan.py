@@ -147,7 +147,7 @@ def test_a_learner_that_does_not_run_yet_holds_nobody_up() -> None:
 
 
 def test_one_that_runs_is_waited_for_if_nobody_could_be_spared_otherwise() -> None:
-    """As after a lost disk: a restart of either voter would stop all writes."""
+    """After a lost disk, restarting either remaining voter would stop all writes."""
     behind = a_learner(2, lag=500)
     step = before(a_view(3, *voters(0, 1), behind))
     assert brief(step) == (

@@ -93,7 +93,7 @@ class FakeCluster:
 
 
 class Run:
-    """Of one command; ``clock_s`` goes on only by its pauses."""
+    """One run of the command, with a clock that advances only when it sleeps."""
 
     def __init__(self, *states: Members, replicas: int = 3, as_json: bool = False) -> None:
         self.cluster = FakeCluster(states)

@@ -97,7 +97,7 @@ class FakeCluster:
 
 
 async def until(condition: Any) -> None:
-    """The other side of a test that waits: a poll of it costs no connection."""
+    """Poll ``condition`` for up to 20 seconds without blocking the event loop."""
     pause = threading.Event()
     async with asyncio.timeout(20):
         while not condition():

@@ -299,12 +299,12 @@ async def test_a_lock_knows_by_its_clock_that_it_may_have_ended(
 async def test_a_lease_that_was_lost_does_not_come_back(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Who saw it lost has left it: nobody would end it."""
+    """A caller that saw the lease as lost has abandoned it and would never revoke it."""
     seen: list[bool] = []
     told = threading.Event()
 
     def suspend(request: httpx.Request) -> httpx.Response:
-        """The machine, until right after the lease's end, while a keepalive is under way."""
+        """Simulate a host suspension during a keepalive that lasts until the lease has expired."""
         if request.url.path.endswith("/keepalive") and not seen:
             later_s = lease_clock() + lease.remaining_s + 0.01
             monkeypatch.setattr(leasing, "_CLOCK", lambda: later_s)
@@ -375,7 +375,7 @@ async def test_so_is_a_claim_that_could_not_be_withdrawn(kind: str, cluster: Fak
 
 async def test_what_a_signal_interrupts_is_made_up_for_too(kind: str, cluster: FakeCluster) -> None:
     class Interrupt(BaseException):
-        """As Ctrl-C raises it."""
+        """A stand-in for KeyboardInterrupt."""
 
     interrupted: list[str] = []
 
@@ -411,7 +411,7 @@ async def test_a_late_release_takes_nothing_from_the_next_holder(
     late: list[httpx.Request] = []
 
     def node(request: httpx.Request) -> httpx.Response:
-        """Gives no answer to a release meanwhile, and carries it out later."""
+        """Time out a release while ``is_slow`` is set, and keep it to be executed later."""
         if is_slow.is_set() and request.method == "DELETE":
             late.append(request)
             raise httpx.ReadTimeout("silence", request=request)

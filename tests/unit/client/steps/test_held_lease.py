@@ -211,7 +211,7 @@ async def test_an_unexpected_end_of_the_renewals_is_told(
 async def test_a_dead_connection_to_the_only_endpoint_loses_no_lease(
     kind: str, start: Callable[..., ByteNode]
 ) -> None:
-    """As behind a load balancer, when the machine of one node dies."""
+    """This happens behind a load balancer when one node's machine dies."""
     granted, renewed = (
         whole(id="l", ttlSeconds=seconds, remainingSeconds=seconds) for seconds in (3, 60)
     )
@@ -226,7 +226,7 @@ async def test_a_dead_connection_to_the_only_endpoint_loses_no_lease(
 
 
 def whole(**fields: object) -> bytes:
-    """The answer that says so, byte by byte."""
+    """Return a raw 200 response with ``fields`` as its JSON body."""
     body = json.dumps(fields).encode()
     return b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b" % (len(body), body)
 

@@ -258,7 +258,7 @@ def test_a_refused_token_or_a_fault_costs_no_place_in_the_queue(
 @pytest.mark.parametrize("wait_s", [None, 4.0])
 @pytest.mark.parametrize("lease", ["", "mine"])
 def test_a_token_that_is_not_renewed_ends_the_wait(lease: str, wait_s: float | None) -> None:
-    """Also if the lease can be renewed meanwhile."""
+    """The wait ends even if the lease can still be renewed."""
     cluster = Cluster(WAITS, NotSignedIn("old token"))
     cluster.may_wait = False
     with pytest.raises(NotSignedIn):

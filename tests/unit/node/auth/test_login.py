@@ -150,7 +150,7 @@ async def test_a_token_identifies_its_user() -> None:
 
 
 async def test_a_latin_1_password_gets_an_encoding_error() -> None:
-    """As Python's `requests` sends it."""
+    """Python's `requests` encodes passwords as Latin-1."""
     header = b"Basic " + b64encode("ann:Grüner-Baum-2026".encode("latin-1"))
     with pytest.raises(Unauthenticated, match="UTF-8"):
         await LoginBench().verifier.identify(Caller(header))
@@ -169,7 +169,7 @@ async def test_a_certificate_identifies_the_user_in_its_common_name() -> None:
 
 
 async def sign_in(bench: LoginBench, password: str, address: str = "10.0.0.1") -> str:
-    """What becomes of it."""
+    """Try a password and return "in", or the name of the exception."""
     try:
         await bench.verifier.check_password("ann", password, address)
     except (Unauthenticated, Overloaded) as error:

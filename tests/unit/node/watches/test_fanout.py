@@ -24,7 +24,7 @@ def key_of(number: int) -> bytes:
 
 
 def pair(number: int) -> KeyRange:
-    """A range of two keys, which neighbours share."""
+    """Return a range of two keys that overlaps the neighbouring ranges."""
     return KeyRange(key_of(number), key_of(number + 2))
 
 
@@ -165,7 +165,7 @@ async def take(watch: Watch, revision: int) -> list[Change]:
 
 
 class TestEntriesThatCompact:
-    """As when a folder of large values is deleted page by page."""
+    """Entries that also compact, as when a prefix of large values is deleted page by page."""
 
     @pytest.mark.parametrize("room", [1 << 30, 100_000])
     async def test_end_no_watch(self, room: int) -> None:

@@ -134,7 +134,7 @@ class TestDelivery:
     async def test_readers_at_the_same_place_are_given_the_same_changes(
         self, kit: HubKit, from_revision: int | None
     ) -> None:
-        """So whoever encodes them can do it once for all."""
+        """Sharing the object lets a front end encode the changes once for all readers."""
         kit.put(b"a")
         watches = [kit.hub.open(ALL, from_revision=from_revision) for _ in range(3)]
         readers = [asyncio.create_task(watch.next(LONG_S)) for watch in watches]
@@ -178,7 +178,7 @@ class TestWaiting:
     async def test_times_out_with_a_timer_that_fires_early(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        """As uvloop's timers do, which count in milliseconds."""
+        """Timers in uvloop can fire early, because they have millisecond resolution."""
         loop = asyncio.get_running_loop()
         in_time = loop.call_at
         monkeypatch.setattr(

@@ -33,7 +33,7 @@ def ranges(number: int) -> KeyRange:
 
 
 async def apply(kit: HubKit, what: str, events: int) -> None:
-    """So many puts, each concerning one watch, in passes of 100 as a busy node applies."""
+    """Time ``events`` puts that each match one watch, applied in passes of 100."""
     applying_s = 0.0
     longest_s = 0.0
     start_s = time.perf_counter()
