@@ -24,7 +24,7 @@ from tests.support.raft_invariants import require
 
 
 def at_most(_low: int, high: int) -> int:
-    """Always pick the longest timeout, which makes timeouts explicit actions of the search."""
+    """Pick the longest timeout, which makes timeouts explicit actions of the search."""
     return high
 
 

@@ -165,7 +165,7 @@ def test_variables_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_a_node_listens_before_it_imports_the_web_framework() -> None:
-    """That import takes a third of the start-up time."""
+    """The Litestar import takes a third of the start-up time."""
     code = "import sys, kvorum.app.process; print('litestar' in sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], check=True, capture_output=True, text=True)
     assert done.stdout == "False\n"
