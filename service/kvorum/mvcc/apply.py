@@ -82,7 +82,10 @@ _CREATE_REVISION: Final = Field.CREATE_REVISION
 
 
 def all_hold(store: Store, compares: Iterable[Compare]) -> bool | None:
-    """Evaluate comparisons in order until one fails. Return None if they exceed the work limits."""
+    """Return whether all of a transaction's comparisons hold, stopping at the first failure.
+
+    Return None if evaluating them exceeds the work limits.
+    """
     return _Comparing(store).all_hold(compares)
 
 
@@ -189,14 +192,17 @@ class Quota:
         self.limit_bytes = NO_BOUND
 
     def begin(self, stamp: Stamp) -> None:
-        """Adopt the quota of a new batch. An unstamped batch has no quota."""
+        """Use the storage quota in a new batch's stamp. An unstamped batch has no quota."""
         self._quota_bytes = stamp.quota_bytes
         if self.is_full and not stamp.quota_bytes and stamp != UNSTAMPED:
             self.is_full = False
         self._set_limit()
 
     def rejects(self, size_bytes: int, growth_bytes: int) -> bool:
-        """Return whether to reject a put. One that exceeds the quota marks the store full."""
+        """Return whether a put must be rejected for lack of space.
+
+        A put that exceeds the quota marks the store full.
+        """
         if self.alarms:
             return True
         if growth_bytes <= 0 or not self._quota_bytes:
@@ -208,7 +214,7 @@ class Quota:
         return self.is_full
 
     def settle(self, size_bytes: int) -> None:
-        """Clear ``is_full`` if the store has shrunk enough."""
+        """Clear ``is_full`` once the store has shrunk to ``RELIEF_PERCENT`` of the quota."""
         if (
             self.is_full
             and self._quota_bytes
@@ -218,7 +224,7 @@ class Quota:
             self._set_limit()
 
     def set_alarm(self, member: int, *, is_on: bool) -> bool:
-        """Raise or clear a member's alarm, and return whether that changed anything."""
+        """Raise or clear a member's NOSPACE alarm, and return whether that changed anything."""
         before = self.alarms
         self.alarms = before | {member} if is_on else before - {member}
         self._set_limit()
@@ -277,12 +283,15 @@ class Writes:
             self._detach(old.lease, key)
 
     def release(self, lease_id: str, key: bytes) -> None:
-        """Detach a key from its former lease, after a revision's only write."""
+        """Detach a key from its former lease, and remove an implicit lease that is left empty.
+
+        Use this only after a revision's only write.
+        """
         self._detach(lease_id, key)
         self.tidy()
 
     def tidy(self) -> None:
-        """Remove the leases that were queued for removal and still have no keys."""
+        """Remove the expired, revoked or implicit (per-key TTL) leases left without keys."""
         while self._emptied:
             lease = self._emptied.pop()
             if not lease.key_count and self._leases.find(lease.id) is lease:
@@ -398,7 +407,10 @@ class Branch:
             raise BranchRejected(Status.FULL, FULL_MESSAGE)
 
     def apply(self, writes: Writes, leases: Leases, now_ms: int) -> int:
-        """Apply the writes at one revision and return their count. No writes create no revision."""
+        """Apply the transaction branch's writes at one new revision, and return their count.
+
+        A branch without writes creates no revision.
+        """
         if not self._changes:
             return 0
         if len(self._changes) >= PUTS_MIN and not self._has_leases:
@@ -460,7 +472,7 @@ _SUCCESS = Status.SUCCESS
 
 
 class Execution:
-    """Applies commands that have passed deduplication to the components of the state."""
+    """Executes deduplicated commands against the store, leases, members and users."""
 
     __slots__ = ("_leases", "_members", "_quota", "_store", "_users", "_writes")
 
@@ -537,7 +549,10 @@ class Execution:
                 assert_never(command)
 
     def reject_stale(self, command: Command, time_ms: int) -> Outcome:
-        """Build the outcome for a command that may have been executed before. Nothing changes."""
+        """Return an EXPIRED outcome for a command that is too old to be deduplicated.
+
+        The command is not executed, because it may have been executed before.
+        """
         return self._outcome(command, Status.EXPIRED, EXPIRED_MESSAGE, time_ms)
 
     # --- Keys -----------------------------------------------------------------------------
@@ -652,7 +667,7 @@ class Execution:
     # --- Helpers --------------------------------------------------------------------------
 
     def _is_full_for(self, key: bytes, charged_bytes: int) -> bool:
-        """Return whether the quota forbids giving ``key`` a record of this cost."""
+        """Return whether the storage quota forbids writing ``charged_bytes`` under ``key``."""
         size_bytes = self._store.size_bytes
         if size_bytes + charged_bytes <= self._quota.limit_bytes:
             return False

@@ -132,7 +132,10 @@ class Counters(Row, frozen=True):
     last_number: int = 0  # the last User.number assigned
 
     def allows_as(self, other: "Counters") -> bool:
-        """Return whether at most tokens changed since ``other``, so permissions are the same."""
+        """Return whether the auth mode, users and roles are unchanged since ``other``.
+
+        Tokens may have changed.
+        """
         return self.revision == other.revision and self.mode is other.mode
 
 
@@ -166,7 +169,7 @@ class Tokens:
         return self._by_id
 
     def of_user(self, number: int) -> Iterator[Token]:
-        """Iterate over a user's tokens in creation order. They must not change meanwhile."""
+        """Iterate over a user's tokens, oldest first. They must not change meanwhile."""
         return map(self._by_id.__getitem__, self._by_user.get(number, ()))
 
     @property
@@ -259,7 +262,7 @@ class UsersTable:
 
     @property
     def is_untouched(self) -> bool:
-        """Whether auth data has never changed, so that snapshots and the hash omit it."""
+        """Whether users, roles and tokens were never changed. Snapshots then omit the table."""
         return not self.counters.changed_index
 
     @property
@@ -272,7 +275,7 @@ class UsersTable:
 
     @property
     def roles(self) -> Mapping[str, Role]:
-        """The roles that were added, which excludes the built-in ones."""
+        """The custom roles by name, excluding the built-in ones."""
         return self._roles
 
     @property
@@ -285,12 +288,12 @@ class UsersTable:
 
     @property
     def size_bytes(self) -> int:
-        """The size of all rows, as encoded in a snapshot."""
+        """The size of all users, roles and tokens, as encoded in a snapshot."""
         return self._tally.size_bytes + self._token_tally.size_bytes
 
     @property
     def digest(self) -> int:
-        """A 64-bit digest that is equal for equal tables."""
+        """A 64-bit hash of the auth table, for comparing replicas."""
         rows = self._tally.sum + self._token_tally.sum
         return (rows + _digest(_encode(self.counters))) & _MASK
 
@@ -305,7 +308,7 @@ class UsersTable:
     # --- Writing --------------------------------------------------------------------------
 
     def changed(self, index: int, *, revokes: bool = False, counts: bool = True) -> None:
-        """Record that log entry ``index`` changed the table.
+        """Update the auth table's change counters after log entry ``index`` modified it.
 
         ``revokes`` means that it revoked some access. ``counts`` means that it increments etcd's
         auth revision.
@@ -319,7 +322,7 @@ class UsersTable:
         )
 
     def take_over(self, other: "UsersTable") -> None:
-        """Copy the contents of ``other`` into this table, which must be empty."""
+        """Copy the users, roles, tokens and counters of ``other`` into this empty table."""
         self.load(other.users.values(), other.roles.values(), other.tokens.by_id.values())
         self.counters = other.counters
 
@@ -356,7 +359,10 @@ class UsersTable:
         self._tokens, self._token_tally = Tokens(), _Tally()
 
     def load(self, users: Iterable[User], roles: Iterable[Role], tokens: Iterable[Token]) -> None:
-        """Add rows from a snapshot. Raises ``ValueError`` for duplicates or orphaned tokens."""
+        """Add users, roles and tokens from a snapshot.
+
+        Raises ``ValueError`` for duplicates or orphaned tokens.
+        """
         for user in users:
             if user.name in self._users or user.number in self._by_number:
                 raise ValueError(f"user {user.name!r} appears twice")
@@ -381,7 +387,7 @@ _SECRET: Final = frozenset({"password_hash", "digest"})
 
 
 def described(change: Change) -> dict[str, Any]:
-    """Describe a change as JSON-compatible data, omitting password and token hashes.
+    """Describe an auth change as JSON-compatible data, omitting password and token hashes.
 
     Example: ``{"change": "GrantRole", "user": "ann", "role": "reader"}``.
     """
@@ -389,7 +395,7 @@ def described(change: Change) -> dict[str, Any]:
 
 
 def _fields_of(struct: Struct) -> dict[str, Any]:
-    """Return the fields that are neither secret nor at their default."""
+    """Return a struct's fields as a dict, omitting secrets and default values."""
     values = ((field.name, getattr(struct, field.name), field.default) for field in fields(struct))
     return {
         name: _plain(value)
@@ -496,7 +502,7 @@ def without_role(user: User, role: str) -> User:
 
 
 def _keep_root(table: UsersTable, is_lost: bool) -> None:
-    """Reject a change that would remove root's access, unless authentication is off."""
+    """Reject a change that removes root's access (``is_lost``), unless authentication is off."""
     if is_lost and table.mode is not Mode.OFF:
         raise AuthChangeRejected(AuthReason.INVALID)
 
@@ -695,7 +701,7 @@ def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> 
 
 
 def _check_name(table: UsersTable, user: User, change: AddToken) -> None:
-    """Reject a service token whose name is taken or whose user has too many."""
+    """Reject a new service token if its name is taken or its user is at the token limit."""
     others = [one.name for one in table.tokens.of_user(user.number) if not one.is_login]
     if change.name in others:
         raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
@@ -704,7 +710,10 @@ def _check_name(table: UsersTable, user: User, change: AddToken) -> None:
 
 
 def _evict_login(table: UsersTable, user: User) -> None:
-    """Drop the least recently used login at the limit, so that logins cannot lock a user out."""
+    """Remove the user's least recently used login token if the user is at the login limit.
+
+    Old logins thus cannot lock a user out.
+    """
     logins = [one for one in table.tokens.of_user(user.number) if one.is_login]
     if len(logins) >= LOGINS_MAX:
         table.remove_tokens((min(logins, key=lambda one: (one.used_ms, one.made_ms)),))
@@ -776,7 +785,10 @@ def _set_mode(table: UsersTable, mode: Mode, index: int) -> None:
 
 
 def _set_up(table: UsersTable, change: SetUp, index: int, *, has_keys: bool) -> None:
-    """Bootstrap auth in a scratch table first, so that the change is atomic."""
+    """Create the initial users and roles atomically, and enable authentication.
+
+    Authentication becomes optional instead if the store ``has_keys``.
+    """
     if not table.is_untouched:
         raise AuthChangeRejected(AuthReason.NOT_EMPTY)
     trial = UsersTable()

@@ -478,12 +478,12 @@ _decode_one: Callable[[bytes], Command] = msgspec.msgpack.Decoder(Command).decod
 
 
 def encode_command(command: Command) -> bytes:
-    """Encode one command for :func:`encode_batch`."""
+    """Serialize one state machine command, to be joined into a log entry by ``encode_batch``."""
     return _encode(command)
 
 
 def decode_command(encoded: bytes) -> Command:
-    """Decode the result of :func:`encode_command`."""
+    """Deserialize one state machine command that :func:`encode_command` produced."""
     return _decode_one(encoded)
 
 
@@ -502,12 +502,15 @@ def encode_batch(
 
 
 def stamped(batch: bytes, stamp: Stamp) -> bytes:
-    """Return the batch with its stamp replaced by the leader's."""
+    """Return an encoded batch with its stamp (log time and limits) replaced by ``stamp``."""
     return batch[:1] + _header(stamp)[1:] + batch[_HEADER.size :]
 
 
 def checked_index_of(batch: bytes) -> int:
-    """Return the applied index at which a valid batch was authorized, or 0 if it has none."""
+    """Return the log index at which an encoded batch's permissions were checked, or 0 if none.
+
+    The batch must be valid.
+    """
     if batch[0] == _VERSION:
         return 0
     checked_index: int = _CHECKED.unpack_from(batch, _HEADER.size)[0]
@@ -515,7 +518,10 @@ def checked_index_of(batch: bytes) -> int:
 
 
 def decode_batch(batch: bytes) -> tuple[Stamp, list[Command]]:
-    """Decode a batch. Raises ``ValueError`` if this release cannot read it."""
+    """Decode a log entry's data into its stamp (log time and limits) and its commands.
+
+    Raises ``ValueError`` if this release cannot read it.
+    """
     size_bytes = _HEADER.size
     if batch and batch[0] != _VERSION:
         if batch[0] != _CHECKED_VERSION:

@@ -30,12 +30,12 @@ CLIENT_ADDRESSES_LEVEL: Final = 7
 
 
 def encode_level(level: int) -> bytes:
-    """Encode a level as the data of the log entry that raises it."""
+    """Encode a format version as the data of the log entry that upgrades the cluster to it."""
     return bytes((level,))
 
 
 def decode_level(data: bytes) -> int:
-    """Decode a level. Raises ``ValueError`` if this release does not support it."""
+    """Decode the format version in a log entry. Raises ``ValueError`` if it is unsupported."""
     level = data[0] if len(data) == 1 else 0
     if not FIRST_LEVEL <= level <= NEWEST_LEVEL:
         raise ValueError(

@@ -38,7 +38,10 @@ _checksum: Callable[[int, bytes], int] = google_crc32c.extend
 
 
 def record_digest(key_crc: int, record: Record) -> int:
-    """Return a record's term of the sum, unreduced. ``key_crc`` is the CRC-32 of its key."""
+    """Return one key-value record's contribution to the state hash, which sums all of them.
+
+    ``key_crc`` is the CRC-32 of its key. The result is not reduced to 64 bits.
+    """
     contents = _checksum(key_crc ^ _BOUNDARY, record.value)
     if record.lease or record.content_type:  # skipped in the common case
         contents = _with_attributes(contents, record)
@@ -61,7 +64,10 @@ def records_digest(key_crcs: Sequence[int], records: Sequence[Record]) -> int:
 
 
 def overwrite_digest(key_crc: int, old: Record, new: Record) -> int:
-    """Return the change in the sum when ``old`` is replaced by its next version, ``new``."""
+    """Return how the sum of record hashes changes when a key's record ``old`` becomes ``new``.
+
+    ``new`` must be the next version of ``old``.
+    """
     start = key_crc ^ _BOUNDARY
     before, after = _checksum(start, old.value), _checksum(start, new.value)
     if old.lease or old.content_type:
@@ -80,28 +86,32 @@ def _with_attributes(contents: int, record: Record) -> int:
 
 
 def event_factor(revision: int, place: int, time_ms: int) -> int:
-    """Return the multiplier of the event at position ``place`` within a revision.
+    """Return the multiplier with which a history event enters the state hash.
 
-    An event's term is this factor times the change it made to the sum of record digests. Events
-    have different factors, so a record that was created and later deleted does not cancel out.
+    ``place`` is the event's position within its revision. An event contributes this factor times
+    the change that it made to the sum of record hashes. Events have different factors, so a record
+    that was created and later deleted does not cancel out.
     """
     return revision * _REVISION + place * _PLACE + time_ms
 
 
 def event_factors(first_revision: int, count: int, time_ms: int) -> range:
-    """Return :func:`event_factor` for ``count`` consecutive revisions with one event each."""
+    """Return the hash multipliers of ``count`` consecutive revisions with one event each."""
     first = event_factor(first_revision, 0, time_ms)
     return range(first, first + count * _REVISION, _REVISION)
 
 
 def event_places(revision: int, count: int, time_ms: int) -> range:
-    """Return :func:`event_factor` for ``count`` events of one revision, in order."""
+    """Return the hash multipliers of ``count`` events of one revision, in order."""
     first = event_factor(revision, 0, time_ms)
     return range(first, first + count * _PLACE, _PLACE)
 
 
 def outcome_digest(outcome: Outcome, index: int) -> int:
-    """Return the term, below 2**62, of an outcome that log entry ``index`` produced."""
+    """Return the contribution (below 2**62) of a stored request outcome to the state hash.
+
+    ``index`` is the log entry that produced the outcome.
+    """
     contents = crc32(outcome.request_id.encode())
     counters = index * _INDEX + outcome.time_ms * _TIME + outcome.revision
     counters += outcome.changed * _CHANGED
@@ -114,7 +124,10 @@ def outcome_digest(outcome: Outcome, index: int) -> int:
 def success_digests(
     request_ids: Iterable[str], first_revision: int, index: int, time_ms: int
 ) -> list[int]:
-    """Return :func:`outcome_digest` for successful single-key writes at consecutive revisions."""
+    """Return the hashes of the outcomes of successful single-key writes, one per revision.
+
+    This is a faster form of :func:`outcome_digest` for consecutive revisions.
+    """
     counters = (index * _INDEX + time_ms * _TIME + _CHANGED + first_revision) % _SMALL_PRIME
     return [
         (crc32(request_id.encode()) + 1) * (count % _SMALL_PRIME + 1)
@@ -123,7 +136,7 @@ def success_digests(
 
 
 def combine(*parts: int) -> int:
-    """Mix 64-bit numbers into one. Changing any single part changes the result."""
+    """Mix 64-bit numbers into one hash. Changing any single part changes the result."""
     digest = 0
     for part in parts:
         digest = (digest ^ part) * _FOLD & _MASK

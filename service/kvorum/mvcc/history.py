@@ -30,11 +30,12 @@ Entry = Event | list[Event]
 
 
 class Segment:
-    """Consecutive revisions from ``start``. It is append-only, so frozen views can share it.
+    """A piece of the history: the events of consecutive revisions from ``start``.
 
-    For each revision, ``times`` holds the log time, and ``sizes`` and ``digests`` hold the totals
-    of all earlier revisions. ``deleted`` lists the delete events. ``links`` maps a revision and a
-    key that it created to the revision of the key's previous deletion, if known.
+    It is append-only, so frozen views can share it. For each revision, ``times`` holds the log
+    time, and ``sizes`` and ``digests`` hold the totals of all earlier revisions. ``deleted`` lists
+    the delete events. ``links`` maps a revision and a key that it created to the revision of the
+    key's previous deletion, if known.
     """
 
     __slots__ = (
@@ -61,7 +62,10 @@ class Segment:
         self._indexes: dict[int, tuple[int, dict[bytes, Event]]] = {}
 
     def add_revision(self, entry: Entry, time_ms: int, size_bytes: int, digest: int) -> None:
-        """Append a revision. ``size_bytes`` and ``digest`` are the totals before it."""
+        """Append one revision's events to this history segment.
+
+        ``size_bytes`` and ``digest`` are the history's totals before that revision.
+        """
         self.entries.append(entry)
         self.times.append(time_ms)
         self.sizes.append(size_bytes)
@@ -77,7 +81,7 @@ class Segment:
         return len(last) - 1
 
     def complete(self) -> None:
-        """Shrink a full segment into tuples and arrays, which cost the garbage collector less."""
+        """Convert a full segment's lists to tuples and arrays, to reduce garbage collection."""
         self.event_count = sum(1 if isinstance(one, Event) else len(one) for one in self.entries)
         self.entries = cast("MutableSequence[Entry]", tuple(self.entries))
         self.digests = cast("MutableSequence[int]", tuple(self.digests))
@@ -99,7 +103,7 @@ class Segment:
         return index[key]
 
     def before(self, key: bytes, revision: int) -> tuple[Record | None, int]:
-        """Return the record that ``key`` had before a revision changed it, and since when."""
+        """Return the record that ``key`` had before ``revision``, and the revision that set it."""
         record = self.find(key, revision).previous
         if record is None:
             return None, self.links.get((revision, key), 0)
@@ -126,7 +130,7 @@ class Deletions:
     __slots__ = ("_mask", "_shards", "keys")
 
     def __init__(self, shards: int) -> None:
-        """Create an empty table. ``shards`` must be a power of two."""
+        """Create an empty tombstone table. ``shards`` must be a power of two."""
         self._mask = shards - 1
         self._shards: list[dict[bytes, int]] = [{} for _ in range(shards)]
         self.keys: OrderedKeys[bytes] = OrderedKeys()
@@ -141,7 +145,7 @@ class Deletions:
         self.keys.add(key)
 
     def take(self, key: bytes) -> int:
-        """Remove the tombstone of ``key`` and return its revision, or 0 if there is none."""
+        """Remove the tombstone of ``key`` and return its deletion revision, or 0 if it has none."""
         if not self.keys:
             return 0
         number = crc32(key) & self._mask
@@ -159,7 +163,7 @@ class Deletions:
             self.take(key)
 
     def drain(self) -> Iterator[None]:
-        """Free the memory incrementally, yielding after each step."""
+        """Discard all tombstones in small steps, yielding after each to avoid a long pause."""
         for shard in self._shards:
             shard.clear()
             yield
@@ -215,12 +219,12 @@ class History:
 
     @property
     def size_bytes(self) -> int:
-        """The size of all events: their keys, replaced values, and EVENT_BYTES each."""
+        """The size of all retained events: keys, replaced values, and EVENT_BYTES each."""
         return self._size - self._first_size
 
     @property
     def digest(self) -> int:
-        """The digest of all events (:mod:`kvorum.mvcc.hashing`)."""
+        """The hash of all retained events, which is part of the state hash."""
         return (self._digest - self._first_digest) % PRIME
 
     @property
@@ -243,7 +247,7 @@ class History:
         segment.add_revision([], 0, 0, 0)
 
     def add(self, event: Event, time_ms: int, change: int) -> None:
-        """Append an event to the newest revision or start the next one with it.
+        """Append a put or delete event to the history, at the newest revision or the next one.
 
         ``change`` is the amount by which the event changed the sum of all record digests.
         """
@@ -269,7 +273,10 @@ class History:
                 self._deletions.add(event.key, revision)
 
     def add_all(self, events: list[Event], changes: Iterable[int], time_ms: int) -> None:
-        """Append puts, either one per revision or all at the next. See :meth:`add`."""
+        """Append many put events to the history, either one per revision or all at the next.
+
+        ``changes`` has each event's ``change``; see :meth:`add`.
+        """
         first, newest = self.newest + 1, events[-1].revision
         assert events[0].revision == first, "a revision without a change"
         segment = self._segments[-1]
@@ -357,10 +364,10 @@ class History:
     # --- Compaction -----------------------------------------------------------------------
 
     def limit(self, oldest_allowed_ms: int, bytes_max: int) -> int:
-        """Return the revision to compact to for these limits, or the current compacted revision.
+        """Return the revision to compact to so that the history meets an age and a size limit.
 
-        Events from before log time ``oldest_allowed_ms`` are discarded, and then the oldest until
-        the rest fit in ``bytes_max``.
+        Events from before log time ``oldest_allowed_ms`` are to be discarded, and then the oldest
+        until the rest fit in ``bytes_max``. If there are none, return ``compacted_revision``.
         """
         oldest_ms = self.time_ms(self.compacted_revision + 1)
         if oldest_ms is None:
@@ -408,7 +415,7 @@ class History:
                 self._deletions.forget(event.key, event.revision)
 
     def drain(self) -> Iterator[None]:
-        """Free the memory incrementally, yielding after each step."""
+        """Discard all events and tombstones in small steps, yielding to avoid a long pause."""
         while self._segments:
             self._segments.pop()
             yield
@@ -417,7 +424,7 @@ class History:
     # --- Segments -------------------------------------------------------------------------
 
     def _next_segment(self, revision: int) -> Segment:
-        """Start a segment at ``revision``, replacing the last one if that is empty."""
+        """Start a new history segment at ``revision``, replacing the last one if it is empty."""
         last = self._segments[-1]
         if last.entries:
             last.complete()
@@ -431,7 +438,10 @@ class History:
         return segment
 
     def _link(self, key: bytes, revision: int, segment: Segment) -> None:
-        """Link a re-created key to its previous deletion, unless that was at the same revision."""
+        """Record when a re-created key was last deleted, so that its history can be followed.
+
+        A deletion at the same revision is not recorded.
+        """
         deleted_at = self._deletions.take(key)
         if 0 < deleted_at < revision:
             segment.links[revision, key] = deleted_at
@@ -460,7 +470,7 @@ def _last_segment(
 
 
 def _consume(segments: list[Segment]) -> Iterator[Segment]:
-    """Yield each segment and drop its reference, so that they are not all freed at the end."""
+    """Yield the segments in order while emptying the list, so that they are freed one by one."""
     segments.reverse()
     while segments:
         yield segments.pop()

@@ -98,7 +98,10 @@ def json_equal(a: bytes, b: bytes) -> bool:
 
 
 def differ_trivially(a: bytes, b: bytes) -> bool:
-    """Return whether two non-identical texts are unequal by type or length, without parsing."""
+    """Return whether two non-identical JSON texts differ in type or length too much to be equal.
+
+    Neither is parsed.
+    """
     a, b = a.strip(_BLANKS), b.strip(_BLANKS)
     kind = kind_of(a)
     if kind != kind_of(b):
@@ -110,7 +113,7 @@ def differ_trivially(a: bytes, b: bytes) -> bool:
 
 
 def kind_of(text: bytes) -> bytes:
-    """Return a text's first character, which identifies its JSON type, or NUMBER for a number."""
+    """Return a JSON text's type marker: its first character, or NUMBER for any number."""
     first = text.lstrip(_BLANKS)[:1]
     return NUMBER if first and first in NUMBER else first
 
@@ -126,7 +129,7 @@ def _canonical(text: bytes) -> bytes:
 
 
 def _may_be_equal(a: bytes, b: bytes) -> bool:
-    """Compare quickly, with numbers as doubles. Only a negative result is reliable.
+    """Return whether two JSON texts are equal with numbers as doubles. Only False is reliable.
 
     Raises ``ValueError`` for invalid JSON.
     """
@@ -142,7 +145,7 @@ def parse(text: bytes) -> object:
 
 
 def _number(literal: str) -> Number:
-    """Convert a JSON number to its canonical form.
+    """Convert a JSON number literal to a canonical (sign, digits, exponent) tuple.
 
     The result is a tuple, so it never compares equal to a bool, string or list.
     """
@@ -200,7 +203,7 @@ _decode: Final = json.JSONDecoder(
 
 
 def json_less(a: bytes, b: bytes) -> bool:
-    """Return whether ``a`` is less than ``b``. Never raises.
+    """Return whether the JSON text ``a`` is less than ``b``. Never raises.
 
     Only two numbers (by exact value) or two strings (by code point) are ordered. Numbers in texts
     longer than :data:`EXACT_BYTES_MAX` are not.
@@ -234,10 +237,7 @@ def _sign(number: Number) -> int:
 
 
 def _nearer_to_zero(x: Number, y: Number) -> bool:
-    """Return whether ``x`` has the smaller magnitude.
-
-    Both are normalized, so exponents decide first.
-    """
+    """Return whether the normalized JSON number ``x`` has a smaller magnitude than ``y``."""
     _, digits_x, exponent_x = x
     _, digits_y, exponent_y = y
     if exponent_x == exponent_y:

@@ -43,7 +43,7 @@ class OrderedKeys(Generic[K]):
     __slots__ = ("_chunks", "_firsts", "_len")
 
     def __init__(self, keys: Iterable[K] = ()) -> None:
-        """Create a set from distinct keys in any order."""
+        """Create a sorted set from distinct keys in any order."""
         self._chunks: list[tuple[K, ...]] = []  # No chunk is empty.
         self._firsts: list[K] = []
         self._len = 0
@@ -162,7 +162,7 @@ class OrderedKeys(Generic[K]):
         return count
 
     def following(self, after: K | None, limit: int) -> list[K]:
-        """Return the first ``limit`` keys greater than ``after``, or of all if it is None."""
+        """Return up to ``limit`` keys greater than ``after``, or from the start if it is None."""
         found: list[K] = []
         number = 0 if after is None else max(0, bisect_right(self._firsts, after) - 1)
         for at in range(number, len(self._chunks)):
@@ -203,7 +203,7 @@ class OrderedKeys(Generic[K]):
         return None
 
     def drain(self) -> Iterator[None]:
-        """Free the keys incrementally, yielding after each chunk."""
+        """Empty the sorted set one chunk at a time, yielding after each to avoid a long pause."""
         self._firsts.clear()
         self._len = 0
         while self._chunks:
@@ -230,7 +230,7 @@ class OrderedKeys(Generic[K]):
                 return
 
     def _merge(self, number: int) -> None:
-        """Merge a short chunk with a neighbour, to bound the number of chunks."""
+        """Merge the undersized key chunk at index ``number`` with a neighbouring chunk."""
         left = number - 1 if number else 0
         chunks, firsts = self._chunks, self._firsts
         both = chunks[left] + chunks[left + 1]
@@ -239,7 +239,10 @@ class OrderedKeys(Generic[K]):
 
 
 def _replace(chunks: list[tuple[K, ...]], firsts: list[K], number: int, keys: Sequence[K]) -> None:
-    """Replace a chunk with these sorted keys, splitting them into several chunks if necessary."""
+    """Replace ``chunks[number]`` with the sorted ``keys``, split into chunks if too many.
+
+    ``firsts``, the first key of each chunk, is updated to match.
+    """
     count = -(-len(keys) // CHUNK_KEYS)
     length = -(-len(keys) // count)
     pieces = [tuple(keys[at : at + length]) for at in range(0, len(keys), length)]
@@ -291,7 +294,7 @@ class FrozenMap(Generic[K, V]):
             self._lost.add(key)
 
     def read(self) -> list[tuple[K, V]]:
-        """Return about ``READ_ITEMS`` more items, or an empty list at the end."""
+        """Return the next ``READ_ITEMS`` or so (key, value) pairs of the view, or [] at the end."""
         items: list[tuple[K, V]] = []
         former, get = self._former, self._get
         while not items and (last := self._last) is not None:
@@ -302,7 +305,7 @@ class FrozenMap(Generic[K, V]):
         return items
 
     def _next_keys(self, last: K) -> list[K]:
-        """Merge the next present and removed keys, as far as both are known, and advance."""
+        """Return the next sorted keys up to ``last``, including those removed since the freeze."""
         keys = self._keys.following(self._after, READ_ITEMS)
         lost = self._lost.following(self._after, READ_ITEMS)
         self._after = after = min(

@@ -92,14 +92,14 @@ LeasesView = FrozenMap[str, LeaseRow]
 
 
 def lease_rows(view: LeasesView) -> Iterator[LeaseRow]:
-    """Yield the leases of a view in ID order."""
+    """Yield the leases of a point-in-time view as snapshot rows, in ID order."""
     while items := view.read():
         for _, row in items:
             yield row
 
 
 class LeaseTable:
-    """The lease indexes, with O(log n) updates. It knows nothing about time or expiry."""
+    """Leases indexed by ID and by deadline, with O(log n) updates. It does not expire them."""
 
     __slots__ = ("_by_id", "_deadlines", "_ids", "_sum", "_view", "newest")
 
@@ -120,12 +120,12 @@ class LeaseTable:
 
     @property
     def digest(self) -> int:
-        """The digest of all leases. Their keys are covered by the records' digest."""
+        """The hash of all leases, which is part of the state hash. It excludes their keys."""
         return self._sum % PRIME
 
     @property
     def first_deadline_ms(self) -> int | None:
-        """The earliest deadline, or None if there are no leases."""
+        """The earliest lease expiry time, or None if there are no leases."""
         return self._deadlines.first()[0] if self._deadlines else None
 
     def first(self) -> Lease:
@@ -176,18 +176,18 @@ class LeaseTable:
         self._sum -= _digest(lease)
 
     def freeze(self) -> LeasesView:
-        """Return a view that later changes do not affect, in O(1). Only one may be open."""
+        """Return a point-in-time view of all leases, in O(1). Only one may be open."""
         assert self._view is None, "one view of the leases at a time"
         self._view = FrozenMap(self._ids, self._row_of)
         return self._view
 
     def thaw(self, view: LeasesView) -> None:
-        """Stop maintaining a view. This is idempotent."""
+        """Release a view from :meth:`freeze`, so that lease changes no longer maintain it."""
         if self._view is view:
             self._view = None
 
     def drain(self) -> Iterator[None]:
-        """Free the memory incrementally, yielding after each step to avoid a long pause."""
+        """Discard all leases in small steps, yielding after each to avoid a long pause."""
         assert self._view is None, "a view of the leases is still open"
         for shard in self._by_id:
             shard.clear()
@@ -231,7 +231,10 @@ class Leases(LeaseTable):
 
     @property
     def is_at_limit(self) -> bool:
-        """Whether ``GRANTED_MAX`` is reached. Implicit leases can still be created."""
+        """Whether the number of leases has reached ``GRANTED_MAX``, so that grants fail.
+
+        Implicit leases can still be created.
+        """
         return self._granted >= GRANTED_MAX
 
     def get(self, lease_id: str, now_ms: int) -> Lease | None:

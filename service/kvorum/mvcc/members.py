@@ -46,7 +46,10 @@ class Introductions:
         return self._etcd_addresses
 
     def advertise(self, member: str, etcd_address: str) -> None:
-        """Set or, with "", clear the address of a member. Unknown members are ignored."""
+        """Set the address at which a member serves etcd's API, or clear it with "".
+
+        Unknown members are ignored.
+        """
         if etcd_address and member in self._introductions:
             self._etcd_addresses[member] = etcd_address
         else:
@@ -54,7 +57,10 @@ class Introductions:
         self._update_digest()
 
     def introduce(self, member: str, introduction: Introduction) -> bool:
-        """Register a member or update its name. Return False if it is known with another UID."""
+        """Register a member's data directory UID and name, or update its name.
+
+        Return False if the member is already registered with another UID.
+        """
         known = self._introductions.get(member)
         if known is not None and known.uid != introduction.uid:
             return False

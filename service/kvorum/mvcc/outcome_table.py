@@ -41,10 +41,10 @@ class _Segment:
 
 
 class OutcomeTable:
-    """The retained outcomes, by request ID and in log order.
+    """The results (outcomes) of recent requests by request ID, kept to deduplicate retries.
 
-    ``now_ms`` is the greatest log time of any batch. Outcomes recorded at or below
-    ``forgotten_index`` may have been evicted.
+    They are in log order. ``now_ms`` is the greatest log time of any batch. Outcomes recorded at or
+    below ``forgotten_index`` may have been evicted.
     """
 
     __slots__ = (
@@ -77,16 +77,16 @@ class OutcomeTable:
 
     @property
     def digest(self) -> int:
-        """The digest of all retained outcomes (:mod:`kvorum.mvcc.hashing`)."""
+        """The hash of all retained request outcomes, which is part of the state hash."""
         return self._sum % PRIME
 
     @property
     def size_bytes(self) -> int:
-        """The approximate memory that the outcomes use."""
+        """The approximate memory that the stored request outcomes use."""
         return self._text_bytes + OVERHEAD_BYTES * len(self._by_id)
 
     def count_since(self, oldest_allowed_ms: int, least: int) -> int:
-        """Count the outcomes since ``oldest_allowed_ms``, but return at least ``least``.
+        """Count the request outcomes stored since ``oldest_allowed_ms``, or ``least`` if more.
 
         The cost is proportional to the number of older outcomes.
         """
@@ -104,7 +104,7 @@ class OutcomeTable:
         return self._by_id.get(request_id)
 
     def are_new(self, request_ids: Collection[str]) -> bool:
-        """Return whether these request IDs are distinct and none has an outcome."""
+        """Return whether these request IDs are distinct and none has a stored outcome yet."""
         return len(set(request_ids)) == len(request_ids) and self._by_id.keys().isdisjoint(
             request_ids
         )
@@ -141,16 +141,19 @@ class OutcomeTable:
         return outcomes
 
     def advance_time(self, stamp: Stamp) -> int:
-        """Advance to a batch's log time before its commands run, and return ``now_ms``."""
+        """Advance the table's clock, ``now_ms``, to a new batch's log time, and return it.
+
+        Call this before the batch's commands run.
+        """
         self.now_ms = max(self.now_ms, stamp.time_ms)
         return self.now_ms
 
     def evict(self, stamp: Stamp, *, by_bytes: bool = False) -> None:
-        """Evict the outcomes that exceed the stamp's limits, in O(evicted).
+        """Drop the oldest request outcomes beyond the count and age limits in ``stamp``.
 
-        Call this after the batch, so that the batch is deduplicated against itself and everything
-        retained so far. An unstamped batch evicts nothing: no leader appends one, and its zeros are
-        not limits.
+        With ``by_bytes``, their total size is limited too. The cost is O(evicted). Call this after
+        the batch, so that the batch is deduplicated against itself and everything retained so far.
+        An unstamped batch evicts nothing: no leader appends one, and its zeros are not limits.
         """
         if stamp == UNSTAMPED:
             return
@@ -163,7 +166,7 @@ class OutcomeTable:
             self._drop_from_first_segment(1, oldest_allowed_ms)
 
     def _segment(self) -> _Segment:
-        """Return the last segment, starting a new one if it is full."""
+        """Return the segment to append the next outcome to, starting one if the last is full."""
         segment = self._segments[-1]
         if len(segment.outcomes) >= SEGMENT_OUTCOMES:
             segment = _Segment()
@@ -171,7 +174,10 @@ class OutcomeTable:
         return segment
 
     def _drop_from_first_segment(self, surplus: int, oldest_allowed_ms: int) -> bool:
-        """Evict surplus or too old outcomes from the first segment. Return whether it emptied."""
+        """Evict up to ``surplus`` outcomes, and any that are too old, from the oldest segment.
+
+        Return whether the segment became empty.
+        """
         segment, first, by_id = self._segments[0], self._first, self._by_id
         outcomes = segment.outcomes
         end = min(first + max(surplus, 0), len(outcomes))
@@ -200,7 +206,7 @@ class OutcomeTable:
         return _read(segments, self._first, len(segments[-1].outcomes))
 
     def drain(self) -> Iterator[None]:
-        """Free the memory one segment at a time, to avoid a long pause."""
+        """Discard all stored outcomes one segment at a time, yielding to avoid a long pause."""
         while self._segments:
             for outcome in self._segments.popleft().outcomes:
                 self._by_id.pop(outcome.request_id, None)

@@ -59,7 +59,10 @@ class StoreRestore:
     )
 
     def __init__(self, store: Store, leases: Leases, *, first_may_be_empty: bool = False) -> None:
-        """Prepare to fill ``store``. ``first_may_be_empty`` allows revision 1 without events."""
+        """Create a loader that fills the empty ``store`` and attaches its keys to ``leases``.
+
+        ``first_may_be_empty`` allows revision 1 to have no events.
+        """
         self._first_may_be_empty = first_may_be_empty
         self._store = store
         self._leases = leases
@@ -89,7 +92,7 @@ class StoreRestore:
             self._add_event(row)
 
     def finish(self) -> Store:
-        """Check that the history matches the records, and return the store."""
+        """Check that the restored history matches the restored records, and return the store."""
         if self._store.revision == 1:
             self._add_empty_first_revision(2)
         if self._recent or self._open or self._newest[0] != self._store.revision:
@@ -128,7 +131,10 @@ class StoreRestore:
     def _replaced(
         self, last: Record | None, stored: Record | None, present: Record | None
     ) -> Record | None:
-        """Validate and return an event's previous record, which the key's last event wrote."""
+        """Return the record that a restored event replaces: ``last``, from the key's prior event.
+
+        Raises ``ValueError`` if the snapshot contradicts that.
+        """
         if stored is not None:
             raise ValueError("an event has a redundant previous record")
         if last is not None:
@@ -196,7 +202,10 @@ class Restore:
         self._etcd_addresses: dict[str, str] = {}
 
     def add(self, block: bytes) -> None:
-        """Load one block, which takes a millisecond or two."""
+        """Decode the next snapshot block and add its contents to the state being restored.
+
+        This takes a millisecond or two.
+        """
         try:
             if self._head is None:
                 self._level = decode_level(block[:1])
@@ -207,7 +216,7 @@ class Restore:
             raise SnapshotDamaged(f"the state cannot be read: {error}") from error
 
     def finish(self) -> StateMachine:
-        """Verify the counts and the state hash, and return the state machine."""
+        """Verify the snapshot's counts and state hash, and return the restored state machine."""
         head = self._head
         if head is None:
             raise SnapshotDamaged("the state is empty")

@@ -138,7 +138,7 @@ def decode_head(block: bytes) -> Head:
 
 
 def decode_block(block: bytes) -> Block:
-    """Decode any later block. Raises ``ValueError`` if this release cannot read it."""
+    """Decode a snapshot block other than the first. Raises ``ValueError`` if it is unreadable."""
     try:
         return _block_decoder.decode(block)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -231,7 +231,7 @@ def _blocks(
 
 
 def _users_blocks(view: UsersView) -> Iterator[UsersBlock]:
-    """Yield at least one auth block. Each holds only users, only roles or only tokens."""
+    """Yield the auth table as snapshot blocks (at least one), each of users, roles or tokens."""
     counters = view.counters
     for first in range(0, max(1, len(view.users)), BLOCK_ITEMS):
         yield UsersBlock(counters, users=view.users[first : first + BLOCK_ITEMS])
@@ -265,7 +265,7 @@ def _sized_records(view: StoreView) -> Iterator[tuple[tuple[bytes, Record], int]
 
 
 def _sized_events(view: StoreView, present: dict[bytes, Record]) -> Iterator[tuple[EventRow, int]]:
-    """Yield each event's row with its size in bytes."""
+    """Yield each history event as a snapshot row, with its size in bytes."""
     compacted_revision = view.compacted_revision
     for event, time_ms in view.events:
         row = _event_row(event, time_ms, present, compacted_revision)
@@ -293,7 +293,7 @@ def _event_row(
 
 
 def _packed(items: Iterator[tuple[_T, int]]) -> Iterator[list[_T]]:
-    """Group (item, size) pairs into lists that each fill one block."""
+    """Group (item, size) pairs into lists of items that each fill one snapshot block."""
     block: list[_T] = []
     remaining_bytes = BLOCK_BYTES
     for item, size_bytes in items:

@@ -56,7 +56,7 @@ class StateReads:
 
     @property
     def level(self) -> int:
-        """The current format level (:mod:`kvorum.mvcc.format_level`)."""
+        """The format version that the cluster currently uses for its log and snapshots."""
         return self._level
 
     @property
@@ -83,12 +83,12 @@ class StateReads:
         return self._store.newest_event_ms
 
     def outcomes_since(self, oldest_allowed_ms: int, least: int) -> int:
-        """Count the outcomes since ``oldest_allowed_ms``, but return at least ``least``."""
+        """Count the request outcomes stored since ``oldest_allowed_ms``, or ``least`` if more."""
         return self._outcomes.count_since(oldest_allowed_ms, least)
 
     @property
     def time_ms(self) -> int:
-        """The log time of the latest stamped batch."""
+        """The replicated clock (log time): the leader's timestamp on the latest applied batch."""
         return self._outcomes.now_ms
 
     @property
@@ -97,7 +97,7 @@ class StateReads:
 
     @property
     def size_bytes(self) -> int:
-        """The total quota cost of all current keys."""
+        """The bytes that all current keys count toward the storage quota."""
         return self._store.size_bytes
 
     @property
@@ -191,7 +191,7 @@ class StateMachine(StateReads):
         members: Introductions | None = None,
         users: UsersTable | None = None,
     ) -> None:
-        """Create an empty state, or take ownership of the given components."""
+        """Create an empty state machine, or one that owns the given store, leases and tables."""
         self._take_over(
             _Contents(
                 applied_index,
@@ -294,9 +294,10 @@ class StateMachine(StateReads):
         return results
 
     def due_ms(self, stamp: Stamp) -> int | None:
-        """Return the log time at which an empty batch with this stamp would have work to do.
+        """Return the log time at which a lease or token next expires, or compaction is due.
 
-        That work is expiry or compaction. The time may be in the past. None means that none is due.
+        ``stamp`` supplies the retention limits. The time may be in the past. None means that
+        nothing is due.
         """
         store = self._store
         if (
@@ -334,7 +335,7 @@ class StateMachine(StateReads):
         return OutcomeTable(now_ms=self.time_ms, forgotten_index=self._applied_index)
 
     def freeze(self, *, with_past: bool = True) -> FrozenState:
-        """Capture the state for a snapshot while applying continues. Only one may be open.
+        """Return a point-in-time view of the state for a snapshot. Only one may be open.
 
         Without ``with_past``, history and outcomes are omitted, as :meth:`rebase` would drop them.
         Unless it has users, such a state uses the first format level, so every release can read it.
@@ -379,7 +380,7 @@ class StateMachine(StateReads):
         )
 
     def adopt(self, other: "StateMachine") -> None:
-        """Install a snapshot's state by swapping contents with ``other``, in O(1).
+        """Install a loaded snapshot by swapping all state with the machine ``other``, in O(1).
 
         A state that was frozen earlier is unaffected.
         """
@@ -388,16 +389,17 @@ class StateMachine(StateReads):
         other._take_over(mine)  # noqa: SLF001 - same class
 
     def drain(self) -> Iterator[None]:
-        """Free all memory incrementally. The machine is unusable after the first step.
+        """Discard the keys, history, leases and outcomes in small steps, yielding after each.
 
-        Freeing a million records at once would block for a good part of a second.
+        The state machine is unusable after the first step. Freeing a million records at once would
+        block for a good part of a second.
         """
         yield from self._outcomes.drain()
         yield from self._store.drain()
         yield from self._leases.drain()
 
     def _execute(self, kind: type[Command], run: list[Command], index: int) -> list[Outcome]:
-        """Execute a run of consecutive commands of the same type."""
+        """Execute consecutive commands of one type from entry ``index``; return their outcomes."""
         if kind is Put and len(run) >= PUTS_MIN:
             outcomes = self._puts.apply(cast("list[Put]", run), index)
             if outcomes is not None:
@@ -418,7 +420,10 @@ class StateMachine(StateReads):
         return Repeated.of(outcome)
 
     def _evict(self, stamp: Stamp, time_ms: int) -> None:
-        """Enforce the stamp's retention limits. An unstamped batch's zeros are not limits."""
+        """Drop the request outcomes and history that exceed the retention limits in ``stamp``.
+
+        An unstamped batch's zeros are not limits, so nothing is dropped for it.
+        """
         if stamp == UNSTAMPED:
             return
         self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)

@@ -60,7 +60,10 @@ class ListingPage:
         self._examined = 0
 
     def add(self, entry: tuple[bytes, ...] | Folder) -> bytes | None:
-        """Add a folder or a run of keys. If the page fills up, return the key to resume at."""
+        """Add a folder or consecutive keys to this page of a directory listing.
+
+        If the page fills up, return the key at which the next page starts.
+        """
         if isinstance(entry, Folder):
             if self._is_full():
                 return entry.prefix
@@ -114,7 +117,7 @@ class Listing:
         return self._keys.count(self._prefix, self._end)
 
     def entries(self, start: bytes) -> Iterator[tuple[bytes, ...] | Folder]:
-        """Yield folders and runs of direct children in key order, from ``start``."""
+        """Yield the prefix's folders, and tuples of the keys directly under it, from ``start``."""
         rank = self._keys.count(self._prefix, start)
         pieces = self._keys.pieces(start, self._end)
         while (piece := next(pieces, None)) is not None:
@@ -254,7 +257,7 @@ class StoreReads:
         return count
 
     def counting(self, keys: KeyRange, revision: int) -> Iterator[int | None]:
-        """Count like :meth:`count`, in short steps: yield None after each, and finally the count.
+        """Count the keys in a range in short steps: yield None after each, and finally the count.
 
         Writes between the steps do not affect the result.
         """
@@ -338,7 +341,7 @@ class StoreReads:
 
     @property
     def needs_sweep(self) -> bool:
-        """Whether compacted events are waiting for the next batch to free their memory."""
+        """Whether compacted history events are still in memory, to be freed by the next batch."""
         return self._history.needs_sweep
 
     @property
@@ -388,7 +391,11 @@ def _common_bytes(keys: KeyRange) -> int:
 
 
 def _count_back(count: int, keys: KeyRange, later: Iterable[Event]) -> Iterator[int | None]:
-    """Undo later creations and deletions in ``count``. Yield None between steps, then the count."""
+    """Compute a range's key count at a past revision from its current ``count``.
+
+    This undoes the creations and deletions among the ``later`` events. It yields None between
+    steps, and finally the count.
+    """
     for place, event in enumerate(later):
         if place and not place % COUNTED_AT_ONCE:
             yield None
@@ -416,14 +423,14 @@ def charge(key: bytes, value: bytes, lease: str, content_type: str) -> int:
 
 
 def charge_of(key: bytes, record: Record | None) -> int:
-    """Return the quota cost of a key's record, or 0 if it has none."""
+    """Return the bytes that a key and its record count toward the quota, or 0 for None."""
     if record is None:
         return 0
     return charge(key, record.value, record.lease, record.content_type)
 
 
 def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
-    """Return the total quota cost of these keys and records."""
+    """Return the total bytes that these keys and records count toward the storage quota."""
     size_bytes = KEY_BYTES * len(keys) + sum(map(len, keys))
     for record in records:
         size_bytes += len(record.value)
@@ -435,7 +442,7 @@ def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
 
 
 def charge_of_put(put: Put | PutOp) -> int:
-    """Return the quota cost of the record that a put would create."""
+    """Return the bytes that the record created by ``put`` would count toward the quota."""
     if not (put.lease or put.ttl_ms or put.content_type):
         return KEY_BYTES + len(put.key) + len(put.value)
     size_bytes = charge(put.key, put.value, put.lease, put.content_type)
@@ -472,21 +479,21 @@ class Store(StoreReads):
 
     @property
     def digest(self) -> int:
-        """The digest of all records and the history (:mod:`kvorum.mvcc.hashing`)."""
+        """The hash of all records and the history, which is part of the state hash."""
         history = self._history
         return combine(self._sum % PRIME, history.digest, history.compacted_revision)
 
     @property
     def present_digest(self) -> int:
-        """The value that ``digest`` would have if the whole history were compacted."""
+        """The hash of the current records only: ``digest`` as if all history were compacted."""
         return combine(self._sum % PRIME, 0, self.revision)
 
     # --- Writing --------------------------------------------------------------------------
 
     def begin(self, time_ms: int) -> None:
-        """Start a batch at this log time.
+        """Prepare to apply a batch of commands: set the log time that its events will carry.
 
-        A batch cannot compact its own events, because watchers read events between batches.
+        The batch cannot compact its own events, because watchers read events between batches.
         """
         self.time_ms = time_ms
         self.compactable_revision = self.revision
@@ -585,7 +592,7 @@ class Store(StoreReads):
     def _set(
         self, revision: int, key: bytes, value: bytes, lease: str, content_type: str
     ) -> tuple[Event, int]:
-        """Store a key's new record. Return the event and the change in the digest sum."""
+        """Store a key's new record. Return the event and the change in the sum of record hashes."""
         crc = crc32(key)
         shard = self._shards[crc & MASK]
         old = shard.get(key)
@@ -663,7 +670,7 @@ class Store(StoreReads):
         self._history.add(event, time_ms, change)
 
     def freeze(self, *, with_past: bool = True) -> StoreView:
-        """Return a view that later writes do not affect. Only one view may be open at a time."""
+        """Return a point-in-time view of the store for a snapshot. Only one may be open."""
         assert self._view is None, "one view of a store at a time"
         self._view = StoreView(
             FrozenMap(self._keys, self.get),
@@ -673,12 +680,12 @@ class Store(StoreReads):
         return self._view
 
     def thaw(self, view: StoreView) -> None:
-        """Stop maintaining a view. This is idempotent."""
+        """Release a view from :meth:`freeze`, so that writes stop saving old values for it."""
         if self._view is view:
             self._view = None
 
     def drain(self) -> Iterator[None]:
-        """Free the memory incrementally, yielding after each step to avoid a long pause."""
+        """Discard all keys and history in small steps, yielding to avoid a long pause."""
         assert self._view is None, "a view of the store is still open"
         for shard in self._shards:
             shard.clear()

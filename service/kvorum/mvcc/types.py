@@ -142,22 +142,22 @@ TOO_MANY_COMPARED_MESSAGE = "it compares too many keys or too large values: comp
 
 
 def missing_key_message(key: bytes) -> str:
-    """Build the message for a compare-and-set or delete of a missing key. Never raises."""
+    """Build the error message for a compare-and-set or delete of a missing key. Never raises."""
     return f'key "{key.decode("utf-8", "backslashreplace")}" doesn\'t exist'
 
 
 def missing_lease_message(lease: str) -> str:
-    """Build the message for a lease that never existed, has expired or was revoked."""
+    """Build the error message for a lease that never existed, has expired or was revoked."""
     return f'lease "{lease}" doesn\'t exist'
 
 
 def compacted_message(revision: int, oldest: int) -> str:
-    """Build the message for compacting to a revision that is already compacted."""
+    """Build the error message for compacting to a revision that is already compacted."""
     return f"revision {revision} is compacted; the oldest one left is {oldest}"
 
 
 def future_message(revision: int, newest: int) -> str:
-    """Build the message for compacting to a revision that the store has not reached."""
+    """Build the error message for compacting to a revision that the store has not reached."""
     return f"revision {revision} is not there yet; the newest one is {newest}"
 
 

@@ -86,11 +86,14 @@ class Permissions:
 
     @property
     def is_bounded(self) -> bool:
-        """Whether the caller is restricted, so that :meth:`for_request` has an effect."""
+        """Whether the caller's access is restricted, so that its requests need authorization."""
         return False
 
     def for_request(self, _needs: Sequence[Need]) -> "Permissions":
-        """Authorize all needs of one request at once, and return the permissions to run it with."""
+        """Check all key accesses that a request needs, and return the permissions to run it with.
+
+        This base class allows everything and returns itself.
+        """
         return self
 
 
@@ -206,7 +209,7 @@ def _weight_of_compare(compare: Compare, machine: StateMachine) -> int:
 
 
 def _weight_of_branch(ops: Sequence[WriteOp], machine: StateMachine) -> int:
-    """Return 1 for each operation, plus 1 for each key that a range delete removes."""
+    """Estimate the cost of a transaction branch: 1 per operation and per range-deleted key."""
     weight = len(ops)
     for op in ops:
         if isinstance(op, DeleteOp) and op.end is not None:

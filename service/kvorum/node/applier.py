@@ -24,7 +24,7 @@ class ApplyListener(Protocol):
     def applied(self, index: Index, size_bytes: int, /) -> None: ...
 
     def restored(self) -> None:
-        """Handle the replacement of the state by a snapshot."""
+        """Called after a snapshot from the leader has replaced the state machine's contents."""
         ...
 
 
@@ -135,7 +135,7 @@ class LogMemory:
         self._core.log_bytes_max = max(least, self._machine.size_bytes // DATA_SHARE)
 
     def restored(self) -> None:
-        """Do nothing, because the log is empty after a snapshot is installed."""
+        """Ignore the installation of a snapshot: it leaves no log entries to trim."""
 
     def keep_from(self, snapshot: Snapshot) -> Index:
         """Return the first index to keep in the log after taking ``snapshot``."""

@@ -88,7 +88,7 @@ class _Source(NamedTuple):
 
 
 class Auditor:
-    """Logs the requests of one caller."""
+    """Writes the requests of one caller to the audit log."""
 
     def __init__(self, audit: Audit, permissions: Permissions) -> None:
         self._audit = audit
@@ -98,7 +98,7 @@ class Auditor:
     def follow_write(
         self, command: Command, txn: Transaction | None, waiter: Waiter[Outcome]
     ) -> Waiter[Outcome]:
-        """Return a waiter to use in place of ``waiter``, which also logs the write's outcome.
+        """Wrap ``waiter`` so that the write is added to the audit log when it completes.
 
         ``txn`` is the request of a ``Txn`` command; it names the reads that the command omits.
         """
@@ -109,7 +109,7 @@ class Auditor:
     def follow_read(
         self, operation: str, keys: KeyRange, waiter: Waiter[_Result]
     ) -> Waiter[_Result]:
-        """Return a waiter to use in place of ``waiter``, which also logs the read's completion."""
+        """Wrap ``waiter`` so that the read is added to the audit log when it completes."""
         return _observe(waiter, partial(self._read_done, operation, (keys,), self._source()))
 
     def record_read(self, operation: str, keys: Iterable[KeyRange]) -> None:
@@ -209,7 +209,7 @@ class AuthAuditor:
         self._record(Kind.REFUSALS, "signIn", (user, via), address, error)
 
     def login(self, user: str, address: str, token: str, error: BaseException | None) -> None:
-        """Log a password check. ``token`` is the id of the token that it requested, if any.
+        """Add a login attempt to the audit log. ``token`` is the requested token's id, if any.
 
         The token is not named if it was certainly not created.
         """
@@ -328,7 +328,7 @@ async def audited(
 
 
 def _status_of(error: BaseException | None) -> tuple[str, str]:
-    """Return the ``status`` and ``reason`` fields for a request that ended with ``error``."""
+    """Return the audit log's ``status`` and ``reason`` for a request that ended with ``error``."""
     if error is None:
         return "success", ""
     is_unknown = isinstance(error, OutcomeUnknown | CancelledError)
@@ -360,7 +360,7 @@ def _written_keys(command: Command) -> tuple[str, ...]:
 
 
 def _range_text(keys: KeyRange) -> str:
-    """Format a single key as itself, and a range as its bounds."""
+    """Format a key range for the audit log: a single key as itself, otherwise its bounds."""
     if keys == single_key(keys.start):
         return _key_text(keys.start)
     return f"{_key_text(keys.start)} … {_key_text(keys.end or b'')}".rstrip()
@@ -373,7 +373,7 @@ def _key_text(key: bytes) -> str:
 
 
 def _with_change(event: Event, change: Change) -> Event:
-    """Describe a change of users, roles or tokens in ``event``: names and ids, never secrets."""
+    """Return the audit ``event`` with the names and ids from an auth change, but no secrets."""
     fields: dict[str, object]
     match change:
         case SetMode(mode):

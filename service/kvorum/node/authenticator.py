@@ -78,7 +78,10 @@ CLIENT_RETENTION_S: Final = 86_400.0
 
 
 class Client(Struct, frozen=True):
-    """A client and the reason to reject it. ``user`` is unverified, and empty if none was sent."""
+    """A client that required authentication would reject, and the reason.
+
+    ``user`` is unverified, and empty if none was sent.
+    """
 
     user: str
     address: str
@@ -104,7 +107,7 @@ class UnauthenticatedClients:
         self._seen: dict[Client, tuple[int, float]] = {}  # in order of last request
 
     def recent(self) -> Sequence[ClientActivity]:
-        """Return the clients seen in the last 24 hours, most recent first."""
+        """Return the unauthenticated clients seen in the last 24 hours, most recent first."""
         now_s = self._clock.monotonic_s()
         self._expire(now_s)
         return [
@@ -149,7 +152,7 @@ class RateLimiter:
         self._full_at_s: dict[int, float] = {}  # by user number: when the bucket is full again
 
     def take(self, user: int) -> float:
-        """Count a request and return 0, or return the seconds until one is allowed."""
+        """Return 0 and count a request if the user's rate allows it, else the seconds to wait."""
         now_s = self._clock.monotonic_s()
         wait_s = self._wait_s(user, now_s)
         if not wait_s:
@@ -157,7 +160,10 @@ class RateLimiter:
         return wait_s
 
     def reserve(self, user: int) -> float:
-        """Reserve the next free slot and return the seconds until it, at most ``WAIT_S_MAX``."""
+        """Queue a request under the user's rate limit, and return the seconds that it must wait.
+
+        The result is at most ``WAIT_S_MAX``.
+        """
         now_s = self._clock.monotonic_s()
         wait_s = self._wait_s(user, now_s)
         if wait_s < WAIT_S_MAX:  # beyond that, stop extending the queue
@@ -184,13 +190,16 @@ class LoginLimitWarning:
     """Logs a warning when a user has so many logins that new ones evict active ones."""
 
     def __init__(self, machine: StateMachine, now_ms: Callable[[], int]) -> None:
-        """Use ``now_ms`` to read the replicated log's clock."""
+        """Create the check that warns when a new login token will evict an active one.
+
+        ``now_ms`` returns the current log time.
+        """
         self._machine = machine
         self._now_ms = now_ms
         self._quiet_until_ms = 0
 
     def check(self, user: User) -> None:
-        """Warn if the login that the user is about to make will evict an active one."""
+        """Log a warning if the user's next login will evict a login token that is in use."""
         now_ms = self._now_ms()
         if now_ms < self._quiet_until_ms:
             return
@@ -263,7 +272,11 @@ class Authenticator:
 
     @property
     def ignores_credentials(self) -> bool:
-        """Whether every caller gets ``anonymous`` and no client address is needed for auditing."""
+        """Whether requests can skip authentication: it is off, and nothing is audited.
+
+        Every caller then gets the ``anonymous`` service. This is false while a new cluster waits
+        for its initial users.
+        """
         if self._is_audited or self._machine.users.counters.mode is not _OFF:
             return False
         return not (self._needs_setup and self.awaits_users)
@@ -288,10 +301,11 @@ class Authenticator:
         return self._machine.users.counters.mode is not Mode.ON
 
     def cached_service(self, caller: Caller) -> KvService | None:
-        """Return the caller's service without waiting, or None if :meth:`service_for` is needed.
+        """Return the ``KvService`` for already verified credentials, without waiting.
 
-        Call it for every request, including each request of a long-lived connection or stream. A
-        successful call counts against the user's rate limit.
+        None means that :meth:`service_for` is needed. Call this method for every request, including
+        each request of a long-lived connection or stream. A successful call counts against the
+        user's rate limit.
         """
         if self._is_audited:
             ADDRESS.set(caller.address)
@@ -307,7 +321,7 @@ class Authenticator:
         return session.service
 
     async def service_for(self, caller: Caller, *, may_wait: bool = False) -> KvService:
-        """Authenticate the caller and return its service.
+        """Authenticate the caller and return a ``KvService`` that has its permissions.
 
         Raises ``Unauthenticated`` (HTTP 401) for missing or invalid credentials, ``Overloaded`` if
         password checks are throttled, and ``Rejected`` until a new cluster has its initial users. A
@@ -379,7 +393,10 @@ class Authenticator:
         return session
 
     def _allow_if_optional(self, caller: Caller, reason: str) -> KvService | None:
-        """Record the caller and return an anonymous service. Return None in mode ``ON``."""
+        """Return an anonymous service for an unauthenticated caller, and record that caller.
+
+        Return None instead if authentication is required.
+        """
         if self._machine.users.mode is Mode.ON:
             return None
         self.unauthenticated.record(asserted_identity(caller).user, caller.address, reason)

@@ -61,7 +61,7 @@ Callback = Callable[[], None]
 
 
 class Scheduler:
-    """Runs the driver's step on the event loop, once for any number of wake-ups.
+    """Runs the Raft driver's step on the event loop, once for any number of wake-ups.
 
     A step costs as much as several requests. Work that is blocked therefore does not wake the
     driver; the event that unblocks it does.
@@ -102,7 +102,7 @@ class Scheduler:
             self._end()
 
     def wake(self) -> None:
-        """Schedule a step for the next loop iteration, unless one is already scheduled."""
+        """Schedule a Raft driver step for the next loop iteration, unless one is scheduled."""
         if self._scheduled is not None:
             return
         if self._step is None:
@@ -111,7 +111,7 @@ class Scheduler:
             self._scheduled = self._loop.call_soon(self.step_now, context=self._context)
 
     def wake_for_writes(self) -> None:
-        """Schedule a step for queued writes, unless they must wait for the batch in flight."""
+        """Wake the Raft driver to propose queued writes, unless a batch is still in flight."""
         if not self.is_batch_in_flight:
             self.wake()
 
@@ -127,7 +127,7 @@ class Scheduler:
         return self._loop.call_later(delay_s, callback)
 
     def step_now(self) -> None:
-        """Run a step immediately, in place of any scheduled one."""
+        """Run a step of the Raft driver immediately, in place of any scheduled one."""
         if self._scheduled is not None:
             self._scheduled.cancel()
             self._scheduled = None
@@ -143,7 +143,7 @@ class Scheduler:
             self._start_timer()
 
     def _start_timer(self) -> None:
-        """Arm the timer for ``idle_ticks`` after the last step."""
+        """Set the timer that runs the next driver step, ``idle_ticks`` after the last one."""
         self._timer_ticks = self.idle_ticks
         self._timer = self._loop.call_later(self._remaining_s(), self._on_timer)
 
@@ -174,7 +174,7 @@ WAIT_S_MAX: Final = 0.001
 
 
 class BatchDelay:
-    """Delays a batch briefly while more writes are expected.
+    """Delays proposing a batch of writes briefly while more writes are expected.
 
     A batch costs the cluster about as much as 30 writes. Clients that just got a response often
     write again, so they get a moment to join the same batch. The driver proposes nothing while
@@ -190,7 +190,7 @@ class BatchDelay:
         self.is_active = False
 
     def on_responses(self, clients: int) -> None:
-        """Record that this many clients got a response and may write again."""
+        """Record how many clients just got a response, so the next batch waits for their writes."""
         self._expected += clients
 
     def on_write(self) -> None:
@@ -211,7 +211,10 @@ class BatchDelay:
             self._scheduler.call_soon(self._poll)
 
     def _poll(self) -> None:
-        """Check in each loop iteration whether the delay is over."""
+        """End the wait for more writes if none has arrived lately or its deadline has passed.
+
+        Otherwise, check again in the next loop iteration.
+        """
         self._iterations_left -= 1
         if self.is_active and self._iterations_left and self._scheduler.now_s() <= self._deadline_s:
             self._scheduler.call_soon(self._poll)
@@ -241,7 +244,10 @@ class Ticker:
         self.late_s = 0.0  # how much later than planned the last ticks were taken
 
     def take_due(self, idle_ticks: int = 1) -> int:
-        """Return the ticks due since the last call, which was planned ``idle_ticks`` ago."""
+        """Return how many Raft ticks have elapsed since the last call, up to ``catch_up_max``.
+
+        ``idle_ticks`` is how long the caller meant to sleep, which does not count as lateness.
+        """
         late_s = self._clock.monotonic_s() - self._next_s
         if late_s < 0:
             return 0
@@ -301,7 +307,7 @@ class Driver:
         self._inbox: list[Message] = []
         self._saving: Save | None = None
         self._written: Future[None] | None = None  # completes when _saving is durable
-        self._ticks_since_batch = 0  # or since the last log write began
+        self._ticks_since_batch = 0  # or since the last log write started
         self._queued_ticks = 0  # how long writes have been waiting for a batch
         self._is_slow = False  # whether recent commits were slow
         self._is_cut_short = False  # whether the last step ended after applying
@@ -311,7 +317,10 @@ class Driver:
         self._term_and_leader: tuple[Term, NodeId | None] = (Term(0), None)
 
     def deliver(self, messages: Sequence[Message]) -> None:
-        """Queue messages from peers. Any beyond the inbox limit are dropped; Raft resends them."""
+        """Queue incoming Raft messages for the next step.
+
+        Any beyond the inbox limit are dropped; Raft resends them.
+        """
         if self._tracing is not None:
             self._tracing.delivered(messages)
         room = self._options.inbox_max - len(self._inbox)
@@ -321,7 +330,7 @@ class Driver:
             self._observer.inbox_full(len(messages) - room)
 
     async def run(self) -> None:
-        """Run until cancelled or until a step fails, then fail all pending requests."""
+        """Run the Raft loop until cancelled or until a step fails, then fail pending requests."""
         try:
             await self._scheduler.run(self._step, self._options.tick_s)
         finally:
@@ -379,11 +388,12 @@ class Driver:
         self._scheduler.idle_ticks = self._idle_ticks()
 
     def _is_batch_in_flight(self) -> bool:
-        """Return whether new writes must wait: for the leader's disk, or for its receipt.
+        """Return whether new writes must wait for the previous batch to be synced or accepted.
 
-        During a slow write a leader still proposes once per heartbeat interval. Followers can
-        then store and commit those entries without waiting for the leader's disk. A distant
-        follower forwards small writes at the same rate.
+        A leader waits for its own disk, and a follower for the leader's receipt. During a slow
+        write a leader still proposes once per heartbeat interval. Followers can then store and
+        commit those entries without waiting for the leader's disk. A distant follower forwards
+        small writes at the same rate.
         """
         is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
         if self._leadership.is_leader:
@@ -431,7 +441,7 @@ class Driver:
         self._timing.heard(messages)
 
     def _step_proposal(self, proposal: Propose) -> None:
-        """Validate a batch forwarded by a follower, restamp it and pass it to the core.
+        """Validate a follower's forwarded writes, set the leader's time on them and propose them.
 
         The time and retention limits in the log are always the leader's. A batch that this release
         cannot decode is rejected, because in the log it would stop every node that applies it.
@@ -526,7 +536,7 @@ class Driver:
         self._reads.serve(self._applier.applied)
 
     def _defers_apply(self) -> bool:
-        """Return whether to start the log write first, and apply in the step that follows it.
+        """Return whether to postpone applying a committed entry until the log write has started.
 
         A follower then acknowledges an entry before it applies the previous one, unless local
         requests are waiting. Its watches see that entry one sync later.
@@ -552,10 +562,11 @@ class Driver:
             self._core.offer(snapshot, keep_from)
 
     def _start_save(self, save: Save) -> None:
-        """Start the log write. This comes last in a step, after the messages have been sent.
+        """Start writing the entries and hard state in ``save`` to the write-ahead log.
 
-        Otherwise the log's thread would compete for the GIL and delay the messages, whose round
-        trip takes longer than the sync.
+        This comes last in a step, after the messages have been sent. Otherwise the log's thread
+        would compete for the GIL and delay the messages, whose round trip takes longer than the
+        sync.
         """
         for entry in save.entries:
             if entry.kind is EntryKind.LEVEL:

@@ -67,7 +67,7 @@ class Availability:
         context.fence.when_raised(self.tick)
 
     def tick(self) -> None:
-        """Update ``state``. This must be called on every tick."""
+        """Re-evaluate whether this node should accept client connections. Call it on every tick."""
         previous, self.state = self.state, self._next_state()
         if self.state is previous:
             return
@@ -95,7 +95,7 @@ class Availability:
         return self.state
 
     def _is_outsider(self) -> bool:
-        """Return whether this node has not joined, and so would not know of a leader anyway."""
+        """Return whether this node is not a member, or peers reject it and no leader reached it."""
         if self._core.state.node not in self._core.membership.members:
             return True
         return bool(self._leadership.rejection) and self._leadership.last_contact_s() is None
@@ -136,11 +136,11 @@ class Drain:
         self._until_s: float | None = None
 
     def start(self, seconds: float) -> None:
-        """Drain for ``seconds`` from now. 0 ends the drain."""
+        """Report this node as not ready for ``seconds`` from now. 0 ends the drain."""
         self._until_s = self._clock.monotonic_s() + seconds if seconds else None
 
     def is_on(self) -> bool:
-        """Return whether a drain is active. This is cheap enough to call for every request."""
+        """Return whether this node is draining, and so reports not ready. Cheap to call."""
         if self._until_s is not None and self._clock.monotonic_s() >= self._until_s:
             self._until_s = None
         return self._until_s is not None
@@ -172,7 +172,7 @@ class FirstUsers:
         )
 
     def reason(self) -> str:
-        """Return why clients are rejected, or "" if they are not."""
+        """Return the error message for clients while the initial users are missing, or ""."""
         if not self.are_awaited:
             return ""
         text = "the cluster is creating its initial users (AUTH_SETUP_DIR)"
@@ -186,7 +186,7 @@ class FirstUsers:
 
 
 def is_new(machine: StateMachine) -> bool:
-    """Return whether no key was ever written. Revision 1 can exist without a write."""
+    """Return whether no key was ever written to the store. Revision 1 can exist without a write."""
     return machine.revision <= 1 and not len(machine.store)
 
 
@@ -336,9 +336,9 @@ LEADERS_IS_SMALLER: Final = (
 
 
 def is_leaders_smaller(size_bytes: int, quota_bytes: int) -> bool:
-    """Return whether a full store is within this node's quota, so the leader's must be smaller.
+    """Return whether the store is full only because the leader's quota is below this node's.
 
-    A ``quota_bytes`` of 0 means no quota.
+    That is so if this node has no quota (0), or ``size_bytes`` is within ``RELIEF_PERCENT`` of it.
     """
     return not quota_bytes or size_bytes * 100 <= quota_bytes * RELIEF_PERCENT
 
@@ -362,9 +362,10 @@ class StateComparison:
     """
 
     def __init__(self, context: NodeContext, *, mark: StateMark | None) -> None:
-        """Read the check interval, which is in log time and must be the same on all nodes.
+        """Create the periodic check that compares this node's state hash with its peers'.
 
-        An interval of 0 disables the check. ``mark`` persists a mismatch across restarts.
+        The check interval is in log time and must be the same on all nodes; 0 disables the check.
+        ``mark`` persists a mismatch across restarts.
         """
         self._core = context.core
         self._machine = context.machine
@@ -381,12 +382,12 @@ class StateComparison:
         self.mismatches = 0  # since all voters last agreed
 
     def recall(self) -> None:
-        """Fence this node at startup if a mismatch from an earlier run is recorded on disk."""
+        """Stop serving at startup if an earlier run recorded a state hash mismatch on disk."""
         if self._wrong_at is not None:
             self._fence.raise_for(_reason(self._wrong_at))
 
     def applied(self, index: Index, _size_bytes: int) -> None:
-        """Start a check if the entry at ``index`` moved log time into a new interval."""
+        """Send the state hash to peers if entry ``index`` started a new check interval."""
         if not self._interval_ms:
             return
         period = self._machine.time_ms // self._interval_ms
@@ -395,12 +396,15 @@ class StateComparison:
             self._broadcast_hash(index)
 
     def restored(self) -> None:
-        """Resynchronize with log time after a snapshot was installed."""
+        """Recompute the current hash check interval after a snapshot was installed."""
         if self._interval_ms:
             self._period = self._machine.time_ms // self._interval_ms
 
     def heard(self, message: StateHash) -> None:
-        """Record another replica's hash. Only the latest ``CHECKS_KEPT_MAX`` checks are kept."""
+        """Record a peer's state hash for comparison with this node's.
+
+        Only the latest ``CHECKS_KEPT_MAX`` checks are kept.
+        """
         oldest = min(self._hashes, default=Index(0))
         if len(self._hashes) >= CHECKS_KEPT_MAX and message.index < oldest:
             return
@@ -428,7 +432,7 @@ class StateComparison:
             self._compare(index)
 
     def _compare(self, index: Index, *, awaits_others: bool = True) -> None:
-        """Report each node whose hash at ``index`` differs from that of most voters.
+        """Report each node whose state hash at ``index`` differs from that of most voters.
 
         Without a majority, wait for the missing voters unless ``awaits_others`` is false. They may
         be down, so the next check ends the wait.
@@ -469,7 +473,10 @@ class StateComparison:
             self._persist_mark(index)
 
     def _on_match(self, index: Index) -> None:
-        """Clear a recorded mismatch, unless this successful check is a late one from before it."""
+        """Clear a recorded divergence, now that this node's state hash at ``index`` matched.
+
+        A late check from before the mismatch does not clear it.
+        """
         if self._wrong_at is not None and index > self._wrong_at:
             self._fence.lower(_reason(self._wrong_at))
             self._persist_mark(None)
@@ -489,7 +496,7 @@ def _reason(index: Index) -> str:
 
 
 def _log_failure(done: "Future[None]") -> None:
-    """Log a failure to persist the mismatch mark. It only affects the next start."""
+    """Log a failure to record a state hash mismatch on disk. It only affects the next start."""
     error = None if done.cancelled() else done.exception()
     if error is not None:
         _log.error(

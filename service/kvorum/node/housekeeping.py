@@ -44,7 +44,7 @@ class InternalWrites:
     """
 
     def __init__(self, kind: str, options: NodeOptions, proposals: Proposals) -> None:
-        """Use ``kind`` as the prefix of the generated request ids."""
+        """Create a proposer of the node's own commands, whose request ids start with ``kind``."""
         self._kind = kind
         self._incarnation = options.incarnation
         self._numbers = count(1)
@@ -101,7 +101,10 @@ class FirstRevision:
         return not (self._settled.is_set() or self._machine.revision)
 
     async def settled(self) -> None:
-        """Wait until the store has a revision, or the format version turns out to be too old."""
+        """Wait until an empty store has advanced to revision 1, as etcd clients require.
+
+        Also return if the cluster's format version turns out to be too old for that.
+        """
         if self.is_awaited:
             await self._settled.wait()
 
@@ -160,7 +163,7 @@ class FormatLevel:
             self._core.propose(INTERNAL_TICKET, encode_level(self._common_level()), EntryKind.LEVEL)
 
     def _common_level(self) -> int:
-        """Return the highest version that all members support.
+        """Return the highest format version that all members support.
 
         This is 0 while a member is disconnected, because it may return with any release.
         """
@@ -195,7 +198,10 @@ class SelfIntroduction:
         self._was_introduced = False
 
     def tick(self, *, is_member: bool) -> None:
-        """Propose what is not recorded yet, provided that this node is in the membership."""
+        """Propose this member's name, data directory id and address if the log lacks them.
+
+        This needs ``is_member``. Fence the node if its id belongs to another data directory.
+        """
         options = self._options
         known = self._machine.members.get(options.member)
         if known is not None and known.uid != options.uid:
@@ -280,7 +286,10 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
             self.peers.set_members(core.state.memberships.latest_index, core.membership.members)
 
     def settle(self) -> None:
-        """Complete finished membership changes and transfers at the end of a driver step."""
+        """Resolve the requests for membership changes and leadership transfers that finished.
+
+        Call this at the end of a driver step.
+        """
         self.changes.settle()
         self.handover.settle()
         self.roles.update()

@@ -34,7 +34,7 @@ FASTER_FACTOR: Final = 4
 
 
 class Peak:
-    """The largest recent sample."""
+    """Tracks the largest recent latency sample."""
 
     def __init__(self, options: NodeOptions, clock: Clock) -> None:
         self._clock = clock
@@ -59,7 +59,7 @@ class Peak:
 
 
 class Latency:
-    """Estimates of how slow the cluster is, and the extensions of timeouts that follow."""
+    """Estimates network, disk and commit latency, and how far to extend timeouts for them."""
 
     def __init__(self, options: NodeOptions, clock: Clock) -> None:
         self._options = options
@@ -74,13 +74,16 @@ class Latency:
         """Round trip of a pre-vote in the current election. Retries can make it too high."""
 
     def excessive_s(self, seconds: float) -> float:
-        """Return 0 for a normal delay, otherwise the delay up to the limit."""
+        """Return how much of a measured latency should extend timeouts: 0 if it is normal.
+
+        Otherwise all of it counts, up to ``DELAY_TIMEOUTS_MAX`` election timeouts.
+        """
         if seconds <= self.normal_s_max:
             return 0.0
         return min(seconds, DELAY_TIMEOUTS_MAX * self._options.election_timeout_s_max)
 
     def heartbeat_gap(self, seconds: float) -> None:
-        """Record the time between two messages from the same leader."""
+        """Record the time between two messages from the leader, as a sample of network delay."""
         options = self._options
         delay_s = seconds - options.heartbeat_ticks * options.tick_s
         if delay_s > self.normal_s_max and not self.is_outage(delay_s):
@@ -92,17 +95,17 @@ class Latency:
         return silence_s > OUTAGE_TIMEOUTS * timeout_s
 
     def extra_silence_s(self) -> float:
-        """Return the extra time before a silent leader or majority is presumed dead."""
+        """Return the extra seconds to wait for a silent leader or quorum in a slow cluster."""
         return 2 * self.excessive_s(self.network.seconds())
 
     def extra_election_s(self) -> float:
-        """Return the extra time for a candidate to collect its votes and announce the result."""
+        """Return the seconds added to a candidate's election timeout in a slow cluster."""
         round_trip_s = max(self.network.seconds(), self.pre_vote_s)
         sync_s = self.sync_s if self.sync_s > self.normal_s_max else 0.0  # not capped
         return 2 * self.excessive_s(round_trip_s) + sync_s
 
     def extra_request_s(self) -> float:
-        """Return the extra time for a client request, which at most doubles its timeout."""
+        """Return the seconds added to a request timeout in a slow cluster (at most doubling it)."""
         slowest_s = max(self.requests.seconds(), self.network.seconds())
         return min(2 * self.excessive_s(slowest_s), self._options.request_timeout_s)
 
@@ -146,7 +149,7 @@ class LatencyMonitor:
 
     @property
     def commit_s(self) -> float:
-        """The longest recent commit."""
+        """The longest time that a recent log entry took to commit, in seconds."""
         return self._commit.peak.seconds()
 
     @property
@@ -163,7 +166,7 @@ class LatencyMonitor:
         self._last_sync_s = seconds
 
     def sent(self, messages: Sequence[Message]) -> None:
-        """Record when vote requests are sent."""
+        """Record the send time of the vote requests in ``messages``, to time their round trips."""
         if self._state.leader is not None:
             return
         for message in messages:
@@ -175,7 +178,10 @@ class LatencyMonitor:
                 self._pre_vote_sent_s = self._clock.monotonic_s()
 
     def received(self, message: RequestVote | VoteResponse) -> None:
-        """Call this before the core handles the message, which depends on the current delays."""
+        """Time an incoming vote response, and update the election timeouts while leaderless.
+
+        Call this before the core handles the message, which depends on the current delays.
+        """
         if self._state.leader is not None:
             return
         if isinstance(message, VoteResponse):
@@ -199,7 +205,10 @@ class LatencyMonitor:
         return 0.0 if self._latency.is_outage(waited_s) else waited_s
 
     def tick(self, writing_s: float) -> None:
-        """Update the estimates. ``writing_s`` is the age of the current log write, or 0."""
+        """Update the latency estimates, and the Raft core's timeout extensions that follow.
+
+        ``writing_s`` is the age of the current log write, or 0.
+        """
         state, latency, now_s = self._state, self._latency, self._clock.monotonic_s()
         if (state.term, state.leader) != self._term_and_leader:
             self._term_and_leader = (state.term, state.leader)
@@ -235,7 +244,7 @@ class LatencyMonitor:
             self._acks[voter].update(now_s, state.progress[voter].match, state.log.last_index)
 
     def _extra_transfer_s(self) -> float:
-        """Return the extra time for a leadership transfer.
+        """Return the seconds added to the timeout of a leadership transfer in a slow cluster.
 
         The target needs up to two syncs to catch up, and one more for its own vote.
         """
@@ -248,11 +257,12 @@ class LatencyMonitor:
         return 3 * self._latency.excessive_s(slowest_s)
 
     def faster_voter(self, writing_s: float) -> NodeId | None:
-        """Return a voter to take over from this leader, whose write has taken ``writing_s``.
+        """Return a voter to transfer leadership to because this leader's disk is slow, or None.
 
-        Return None unless a majority of the voters has stored entries that this node has not,
-        and has been much faster with all recent entries. They can then elect one of themselves
-        and commit without waiting for this node's disk.
+        ``writing_s`` is the age of the current log write. Return None unless a majority of the
+        voters has stored entries that this node has not, and has been much faster with all recent
+        entries. They can then elect one of themselves and commit without waiting for this node's
+        disk.
         """
         state = self._state
         if state.role is not Role.LEADER:
@@ -307,7 +317,10 @@ class StallDetector:
         core: Core,
         monitor: LatencyMonitor,
     ) -> None:
-        """``set_eligible(False)`` must prevent campaigns, and ``set_eligible(True)`` allow them."""
+        """Create the detector of a stalled disk or event loop on this node.
+
+        ``set_eligible(False)`` must prevent campaigns, and ``set_eligible(True)`` allow them.
+        """
         self._timeout_s = options.election_timeout_s_max
         self._clock = clock
         self._metrics = metrics
@@ -321,12 +334,12 @@ class StallDetector:
         self.is_disk_stalled = False  # the current write has stalled
 
     def writing_s(self) -> float:
-        """Return the age of the current write, or 0 if there is none."""
+        """Return the seconds that the log write in progress has taken, or 0 if there is none."""
         since_s = self._writing_since_s
         return 0.0 if since_s is None else self._clock.monotonic_s() - since_s
 
     def hung_s(self) -> float:
-        """Return the age of the current write, or 0 as long as the disk may only be slow."""
+        """Return the age of the log write in progress if the disk seems hung, or 0 if only slow."""
         waited_s = self.writing_s()
         limit_s = max(HUNG_S, HUNG_SYNCS * min(self._last_write_s, HUNG_S))
         return waited_s if waited_s > limit_s else 0
@@ -348,7 +361,7 @@ class StallDetector:
             self._set_eligible(True)
 
     def tick(self, late_s: float) -> None:
-        """Check for stalls. ``late_s`` is how late the event loop is for this tick."""
+        """Check for a stalled disk or event loop. ``late_s`` is how late this tick is."""
         if late_s > self._timeout_s:
             self._metrics.stalls.inc("event_loop")
             _log.warning(

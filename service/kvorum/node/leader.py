@@ -53,7 +53,7 @@ class Freshness:
         self.needs_confirmation = True
 
     def on_leader_commit(self, log: RaftLog, commit: Index, term: Term) -> None:
-        """Record the commit index in a message from the leader of ``term``."""
+        """Use the commit index in a message from the leader to update the staleness bound."""
         now_s = self._clock.monotonic_s()
         if self._heard_s is None or now_s - self._heard_s > self._silence_s_max:
             self.invalidate()
@@ -62,15 +62,15 @@ class Freshness:
             self._set_target(log, commit, term, now_s)
 
     def invalidate(self) -> None:
-        """Ignore the leader's messages until a ReadIndex request made after this call succeeds."""
+        """Stop updating the staleness bound from leader messages until a new ReadIndex succeeds."""
         self.needs_confirmation = True
         self._asked_s = None
 
     def request_confirmation(self) -> Ticket | None:
-        """Return a ticket to pass to ``Core.read_index``, or None if a recent request is pending.
+        """Return the ID (ticket) for a ReadIndex request that measures this node's staleness.
 
-        Responses to earlier attempts are still accepted, because on a slow link all of them arrive
-        after the retry.
+        Return None if a recent request is pending. Responses to earlier attempts are still
+        accepted, because on a slow link all of them arrive after the retry.
         """
         now_s = self._clock.monotonic_s()
         if self._asked_s is None:
@@ -81,7 +81,7 @@ class Freshness:
         return self._ticket
 
     def on_read_state(self, log: RaftLog, read: ReadState, term: Term) -> None:
-        """Handle a ReadIndex result received in ``term``. Results for other tickets are ignored."""
+        """Update the staleness bound from a ReadIndex result, if this object requested it."""
         asked_s = self._asked_s
         if asked_s is None or not self._first_ticket <= read.ticket <= self._ticket:
             return
@@ -91,7 +91,7 @@ class Freshness:
             self._set_target(log, read.index, term, asked_s)
 
     def age_s(self, log: RaftLog) -> float | None:
-        """Return the staleness bound in seconds, or None if it is unknown.
+        """Return how many seconds this node's state may lag behind the cluster, or None if unknown.
 
         Every entry that was committed at least this long ago has been applied on this node.
         """
@@ -133,7 +133,7 @@ class KnownLeader:
         is_connected: Callable[[NodeId], bool] = lambda _: True,
         boot_clock: Clock | None = None,
     ) -> None:
-        """Start without a known leader.
+        """Create the tracker of the current leader, initially with no leader known.
 
         ``is_connected`` returns whether this node's messages can reach a member. ``boot_clock``
         measures ages, and must keep running while the machine is suspended.
@@ -158,7 +158,7 @@ class KnownLeader:
         self._rejection, self._rejected_s = why, self._clock.monotonic_s()
 
     def heard(self, term: Term | None = None) -> None:
-        """Record a message from the leader of ``term``."""
+        """Record that a message from the leader of ``term`` has just arrived."""
         now_s = self._boot_clock.monotonic_s()
         if term is not None and term == self._heard_term and self._heard_s is not None:
             self.latency.heartbeat_gap(now_s - self._heard_s)
@@ -234,7 +234,7 @@ _log = logging.getLogger("kvorum.node")
 
 
 class Fence:
-    """Stops this node from serving, for example after its removal or if its state has diverged.
+    """Takes this node out of service, for example after its removal or a state divergence.
 
     A fenced node keeps running so that it can be inspected, but it rejects requests with ``reason``
     and does not lead. The fence stays raised until it is lowered for the same reason.
@@ -254,7 +254,7 @@ class Fence:
         self._on_lowered.append(action)
 
     def raise_for(self, reason: str) -> None:
-        """Stop serving. If the fence is already raised, the earlier reason is kept."""
+        """Make this node reject client requests with ``reason``, unless it is already fenced."""
         if self.reason is not None:
             return
         self.reason = reason
@@ -263,7 +263,7 @@ class Fence:
             action()
 
     def lower(self, reason: str) -> None:
-        """Resume serving, provided that the fence was raised for this ``reason``."""
+        """Let this node serve clients again, provided that it was fenced for this ``reason``."""
         if self.reason != reason:
             return
         self.reason = None
@@ -272,7 +272,7 @@ class Fence:
             action()
 
     def check(self) -> None:
-        """Raise ``Stopped`` if this node is fenced."""
+        """Raise ``Stopped`` if this node is fenced (out of service), for example after removal."""
         if self.reason is not None:
             raise Stopped(f"this node stopped serving: {self.reason}; try another node")
 
@@ -286,17 +286,23 @@ class Eligibility:
         self._is_disk_healthy = self._is_admitted = True
 
     def set_disk_healthy(self, healthy: bool) -> None:
-        """Record the state of the disk. It is only reported as unhealthy on a follower."""
+        """Allow or forbid this node to campaign, depending on whether its disk works.
+
+        The disk is only reported as unhealthy on a follower.
+        """
         self._is_disk_healthy = healthy
         self.update()
 
     def set_admitted(self, admitted: bool) -> None:
-        """Record whether the cluster knows this node under its current id."""
+        """Allow or forbid this node to lead, depending on whether peers accept its member id."""
         self._is_admitted = admitted
         self.update()
 
     def update(self) -> None:
-        """Pass the current eligibility to the core. Call this whenever the fence changes."""
+        """Recompute whether this node may be leader, and pass the result to the Raft core.
+
+        Call this whenever the fence changes.
+        """
         self._core.set_eligible(
             self._is_disk_healthy and self._is_admitted and self._fence.reason is None
         )

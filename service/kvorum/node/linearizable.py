@@ -58,7 +58,10 @@ class ReadBatchDelay:
     """
 
     def __init__(self, call_later: CallLater, wake: Callable[[], None]) -> None:
-        """Use ``call_later`` for the timeout, which calls ``wake`` to start the round."""
+        """Create the delay that lets more linearizable reads share one ReadIndex round.
+
+        ``call_later`` schedules its timeout, which calls ``wake`` to start the round.
+        """
         self.wake = wake
         self._call_later = call_later
         self._needed = 0
@@ -68,7 +71,10 @@ class ReadBatchDelay:
         self._to_skip = 0
 
     def on_responses(self, count: int, waiting: int) -> None:
-        """Start the delay after ``count`` reads were served, with ``waiting`` others queued."""
+        """Delay the next ReadIndex round, expecting the ``count`` clients just served to return.
+
+        ``waiting`` is the number of reads that are already queued.
+        """
         if self._to_skip:
             self._to_skip -= 1
             return
@@ -79,11 +85,14 @@ class ReadBatchDelay:
         self._timer = self._call_later(WAIT_S, self._on_timeout)
 
     def on_read(self, waiting: int) -> bool:
-        """Return whether the read that made the queue ``waiting`` long should wake the driver."""
+        """Return whether a newly queued read should wake the driver to start a ReadIndex round.
+
+        ``waiting`` is the length of the queue, including that read.
+        """
         return self.is_ready(waiting) if self._needed else waiting == 1
 
     def is_ready(self, waiting: int) -> bool:
-        """Return whether ``waiting`` reads are enough to start a round now."""
+        """Return whether ``waiting`` queued reads are enough to start a ReadIndex round now."""
         if waiting < self._needed:
             self._arrived = waiting
             return False
@@ -112,7 +121,10 @@ class LongCounts:
         self._waiting = 0
 
     async def finish(self, steps: Iterator[int | None]) -> int:
-        """Advance ``steps`` until it yields the count, and return that. Raises ``Overloaded``."""
+        """Run an incremental key count to its end, one step per loop iteration, and return it.
+
+        Raises ``Overloaded`` if too many counts are waiting.
+        """
         if self._waiting >= LONG_COUNTS_MAX:
             raise Overloaded(
                 f"{LONG_COUNTS_MAX} key counts at past revisions are waiting on this node; "
@@ -146,7 +158,7 @@ class Read(Protocol):
 
     @property
     def waiter(self) -> Waiter[Any]:
-        """The receiver of the result, or of the error if no read index is obtained."""
+        """The future or callback object that receives this read's result or error."""
         ...
 
     def serve(self) -> None:
@@ -177,8 +189,8 @@ class LinearizableReads:
         self._in_flight: _Batch | None = None
         self._has_round_ended = False  # serve() must check whether the next can start
         self._ticket: Ticket | None = None  # of the current attempt
-        self._sent_s = 0.0  # when the current attempt began
-        self._first_sent_s = 0.0  # when the batch's first attempt began
+        self._sent_s = 0.0  # when the current attempt started
+        self._first_sent_s = 0.0  # when the batch's first attempt started
         self._was_rejected = False
         self._retry_s = 2 * context.options.heartbeat_ticks * context.options.tick_s
         self._confirmed: deque[tuple[Index, _Batch]] = deque()
@@ -190,7 +202,10 @@ class LinearizableReads:
         self.long_counts = LongCounts()
 
     def submit(self, read: Read) -> None:
-        """Queue a read. Raises ``Rejected`` if the node is stopping, leaderless or overloaded."""
+        """Queue a linearizable read for the next ReadIndex round.
+
+        Raises ``Rejected`` if the node is stopping, leaderless or overloaded.
+        """
         if self._is_closed:
             raise Stopped("this node is stopping; use another node")
         if self._leadership.is_leaderless():
@@ -216,7 +231,7 @@ class LinearizableReads:
             self._traces.submitted(read.waiter)
 
     def _check_weight(self, weight: int) -> None:
-        """Reject a read that exceeds the weight limit, unless it is the only pending one."""
+        """Reject a read if its estimated cost would overload the node, unless none is pending."""
         if self.pending:
             self._pending_weight -= weight
             self._metrics.reads_failed("overloaded")
@@ -226,13 +241,13 @@ class LinearizableReads:
             )
 
     def _is_next_ready(self) -> bool:
-        """Return whether the next batch should request its read index now."""
+        """Return whether the next batch of reads should request its read index now."""
         if self._in_flight is not None or self._next is None:
             return False
         return self._batch_delay.is_ready(len(self._next.reads))
 
     def take_ticket(self) -> Ticket | None:
-        """Return the ticket for a new read index request, or None if none is needed now."""
+        """Return the ID (ticket) of a new ReadIndex request to send, or None if none is needed."""
         if self._leadership.leader is None:
             return None
         if self._in_flight is None:
@@ -270,7 +285,7 @@ class LinearizableReads:
             self._leadership.latency.requests.add(took_s)
 
     def serve(self, applied: Index) -> None:
-        """Serve, in order, the confirmed batches whose read index has been applied.
+        """Execute, in order, the pending reads whose read index is at or below ``applied``.
 
         Work beyond the limit of one step is left for the next. That is safe, because the state only
         gets newer.
@@ -287,7 +302,7 @@ class LinearizableReads:
                 self._wake()
 
     def _serve(self, applied: Index) -> bool:
-        """Serve reads up to the weight limit, and return whether all that were ready are done."""
+        """Execute ready reads up to one step's cost limit, and return whether all are done."""
         confirmed, weight = self._confirmed, 0
         while confirmed and confirmed[0][0] <= applied:
             reads = confirmed[0][1].reads
@@ -304,7 +319,7 @@ class LinearizableReads:
         return True
 
     def expire(self) -> None:
-        """Retry an overdue request, and fail the batches that timed out. Called on every tick."""
+        """On each tick, retry an overdue ReadIndex request and fail the reads that timed out."""
         now_s = self._clock.monotonic_s()
         if self._was_rejected or now_s - self._sent_s >= self._retry_s:
             self._ticket, self._was_rejected = None, False

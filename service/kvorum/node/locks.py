@@ -132,7 +132,7 @@ class Place(NamedTuple):
 
 
 def is_lease_entry(key: bytes, record: Record) -> bool:
-    """Return whether a key is attached to the lease that it is named after.
+    """Return whether a key is a lock waiter: one attached to the lease that it is named after.
 
     Other keys under the prefix are ignored, since they might never be deleted.
     """
@@ -140,7 +140,7 @@ def is_lease_entry(key: bytes, record: Record) -> bool:
 
 
 def _sort_key(key: bytes, record: Record) -> tuple[int, bytes]:
-    """Order entries by create revision, and by key within one transaction."""
+    """Return the key that sorts lock waiters by create revision, and then by key."""
     return record.create_revision, key
 
 
@@ -156,7 +156,7 @@ class WaitQueue:
         items: Sequence[Item],
         is_entry: EntryFilter = is_lease_entry,
     ) -> None:
-        """Build the queue from those ``items`` that ``is_entry`` accepts."""
+        """Build a lock's waiter queue from the key-value ``items`` that ``is_entry`` accepts."""
         self.keys = keys
         self.revision = revision
         self._is_entry = is_entry
@@ -167,7 +167,7 @@ class WaitQueue:
         return len(self._order)
 
     def items(self, limit: int) -> list[Item]:
-        """Return the first ``limit`` entries."""
+        """Return the keys and records of the first ``limit`` waiters, starting with the holder."""
         return [(key, self._records[key]) for _, key in self._order[:limit]]
 
     def first(self) -> Item | None:
@@ -175,7 +175,7 @@ class WaitQueue:
         return self.items(1)[0] if self._order else None
 
     def place(self, key: bytes) -> Place | None:
-        """Return the place of the entry with this key, or None if there is none."""
+        """Return the queue position, record and predecessor of the waiter ``key``, or None."""
         record = self._records.get(key)
         if record is None:
             return None
@@ -187,7 +187,7 @@ class WaitQueue:
         return WaitQueue(self.keys, self.revision, self.items(len(self)), self._is_entry)
 
     def apply(self, event: Event) -> None:
-        """Update the queue with a put or delete of one of its keys."""
+        """Update the lock's waiter queue with a put or delete of one of its keys."""
         previous, record = self._records.pop(event.key, None), event.record
         if previous is not None:
             del self._order[bisect_left(self._order, _sort_key(event.key, previous))]
@@ -226,7 +226,7 @@ _ATTEMPTS = 3
 
 
 class WaitQueues:
-    """Reads queues for all callers on a node, and shares the results between them.
+    """Reads the waiter queues of locks and elections, sharing results among a node's callers.
 
     A queue is always read whole, because key order does not show which entry is oldest. While
     callers wait in a queue, they share one copy that a watch keeps current, so the cost of a change
@@ -236,9 +236,10 @@ class WaitQueues:
     """
 
     def __init__(self, watch: Callable[..., Watch], is_entry: EntryFilter = is_lease_entry) -> None:
-        """Use ``watch``, which has the node's own permissions, to follow shared queues.
+        """Create the node-wide reader and cache of lock and election queues.
 
-        ``is_entry`` selects the keys under a name that count as entries.
+        ``watch`` opens the watches that keep shared queues current, with the node's own
+        permissions. ``is_entry`` selects the keys under a name that count as entries.
         """
         self.watch = watch
         self._is_entry = is_entry
@@ -248,7 +249,10 @@ class WaitQueues:
         self._shared: dict[KeyRange, SharedQueue] = {}
 
     async def has_room(self, store: LockStore, keys: KeyRange, key: bytes) -> bool:
-        """Return whether the queue is below its limit or already has ``key``, by a stale read."""
+        """Return whether ``key`` may join a lock's queue: it is not full, or already has ``key``.
+
+        This uses a stale read.
+        """
         queue = await store.count(store.new_request_id(), keys, stale=True)
         if queue.count < QUEUE_LENGTH_MAX:
             return True
@@ -256,12 +260,12 @@ class WaitQueues:
         return own.count > 0
 
     async def read_linearizable(self, store: LockStore, keys: KeyRange) -> WaitQueue:
-        """Return the queue with all acknowledged writes. It is valid until the next await."""
+        """Read a lock's waiter queue linearizably. The result is valid until the next await."""
         await store.catch_up()
         return await self.read_local(store, keys)
 
     async def read_local(self, store: LockStore, keys: KeyRange) -> WaitQueue:
-        """Return the queue as applied on this node. It is valid until the next await.
+        """Read a lock's waiter queue from local state. It is valid until the next await.
 
         This is enough to find an applied entry's position, since all older entries are applied too.
         """
@@ -273,7 +277,10 @@ class WaitQueues:
 
     @contextmanager
     def waiting(self, keys: KeyRange) -> Iterator[None]:
-        """Keep a shared, incrementally updated copy of the queue for the duration of the block."""
+        """Cache the waiter queue of the lock at ``keys`` for the duration of the ``with`` block.
+
+        The copy is shared, and updated incrementally.
+        """
         shared = self._shared.setdefault(keys, SharedQueue(self, keys))
         shared.references += 1
         try:
@@ -287,7 +294,7 @@ class WaitQueues:
     async def follow(
         self, store: LockStore, keys: KeyRange, watch: Callable[..., Watch] | None = None
     ) -> tuple[WaitQueue, Watch]:
-        """Return a private copy of the queue and a watch of its later changes.
+        """Return a private copy of a lock's waiter queue, and a watch of its later changes.
 
         The caller must close the watch. Raises ``Overloaded``.
         """
@@ -301,7 +308,7 @@ class WaitQueues:
         raise Overloaded("the history is compacted faster than the queue can be read; retry")
 
     async def read(self, store: LockStore, keys: KeyRange) -> WaitQueue:
-        """Read the queue from the local store. The result may be shared, so do not modify it."""
+        """Read a lock's waiter queue from the local store. Do not modify it: it may be shared."""
         for _ in range(_ATTEMPTS - 1):
             try:
                 return await self._read_pages(store, keys)
@@ -310,7 +317,10 @@ class WaitQueues:
         return await self._read_pages(store, keys)
 
     async def _read_pages(self, store: LockStore, keys: KeyRange) -> WaitQueue:
-        """Read all pages at one revision. Callers at the same revision share a long queue."""
+        """Read a lock's whole waiter queue page by page, at one revision.
+
+        Callers at the same revision share a long queue.
+        """
         page = await _page(store, keys, 0)
         if not page.more:
             return WaitQueue(keys, page.revision, page.items, self._is_entry)
@@ -325,7 +335,7 @@ class WaitQueues:
 
 
 class SharedQueue:
-    """The copy of a queue that its waiters on this node share.
+    """The copy of a lock's queue that its waiters on this node share.
 
     The watch is opened on the second read, because an uncontended lock needs only one.
     """
@@ -339,7 +349,7 @@ class SharedQueue:
         self._read_lock = asyncio.Lock()
 
     async def read(self, store: LockStore) -> WaitQueue:
-        """Return the queue as applied on this node. The next call may modify it."""
+        """Return the lock's waiter queue as applied on this node. The next call may modify it."""
         revision = store.revision
         self._reads += 1
         if self._reads == 1:
@@ -362,7 +372,7 @@ class SharedQueue:
 
 
 async def _apply_changes(queue: WaitQueue, watch: Watch, revision: int) -> bool:
-    """Advance the queue to ``revision``. Return False if the watch ended first."""
+    """Apply the watch's events to a lock queue up to ``revision``; False if the watch ended."""
     try:
         while queue.revision < revision:
             for change in await watch.next(0):
@@ -386,14 +396,14 @@ async def _read_all_pages(store: LockStore, keys: KeyRange, page: RangePage) -> 
 
 
 async def _check_read_permission(store: LockStore, keys: KeyRange) -> None:
-    """Raise if the caller may not read a queue that was loaded for another caller."""
+    """Raise if the caller may not read the keys of a lock queue cached for another caller."""
     await _page(store, keys, 0, limit=1)
 
 
 async def _page(
     store: LockStore, keys: KeyRange, revision: int, limit: int = PAGE_KEYS
 ) -> RangePage:
-    """Read one page from the local store, without contacting the leader."""
+    """Read one page of a lock's keys from the local store, without contacting the leader."""
     request_id = store.new_request_id()
     read = await store.range(request_id, keys, revision=revision, limit=limit, stale=True)
     return read.page
@@ -410,10 +420,10 @@ class LeaderWatch(Generic[Leader]):
     def __init__(
         self, queue: WaitQueue, watch: Watch, convert: Callable[[Item | None], Leader]
     ) -> None:
-        """Take ownership of the queue and the watch that ``WaitQueues.follow`` returned.
+        """Create a stream of an election's leader changes from its candidate queue and a watch.
 
-        ``convert`` maps the first entry, or None, to the value to report. Consecutive equal values
-        are reported once.
+        It takes ownership of both, which come from ``WaitQueues.follow``. ``convert`` maps the
+        first entry, or None, to the value to report. Consecutive equal values are reported once.
         """
         self._queue = queue
         self._watch = watch
@@ -422,7 +432,7 @@ class LeaderWatch(Generic[Leader]):
         """The leader as of the last call of :meth:`next`."""
 
     async def next(self, timeout_s: float) -> list[Leader]:
-        """Return each change of the leader or its value, or [] after ``timeout_s`` without one.
+        """Wait for and return changes of the election's leader or its value; [] on timeout.
 
         Raises ``WatchEnded``.
         """
@@ -439,7 +449,7 @@ class LeaderWatch(Generic[Leader]):
         self._watch.close()
 
     def _changes_leader(self, events: tuple[Event, ...]) -> bool:
-        """Apply the events of one revision, and return whether the leader changed."""
+        """Apply one revision's events to the candidate queue; return whether the leader changed."""
         for event in events:
             self._queue.apply(event)
         previous, self.leader = self.leader, self._convert(self._queue.first())
@@ -480,7 +490,7 @@ class LeaseRenewal:
     """Keeps a new lease alive while its client waits and does not know the lease ID yet."""
 
     def __init__(self, store: LockStore, lease: str, ttl_ms: int, renewed_s: float) -> None:
-        """Track a lease whose TTL started at ``renewed_s`` on the event loop's clock."""
+        """Create a renewer for a lease whose TTL started at ``renewed_s`` (event loop time)."""
         self._store = store
         self._lease = lease
         self._ttl_s = ttl_ms / 1000
@@ -520,7 +530,7 @@ class LeaseRenewal:
 
 
 async def _withdraw(store: LockStore, key: bytes, revision: int) -> bool:
-    """Delete the entry written at ``revision``, and return whether that is confirmed.
+    """Delete a lock waiter's key as written at ``revision``; return whether that is confirmed.
 
     On failure it is retried in the background. An entry that has been written again since stays.
     """
@@ -533,7 +543,7 @@ async def _withdraw(store: LockStore, key: bytes, revision: int) -> bool:
 
 
 def withdraw_in_background(store: LockStore, key: bytes, revision: int) -> None:
-    """Delete the entry written at ``revision`` without waiting, and retry on failure."""
+    """Delete a lock waiter's key as written at ``revision`` in the background, with retries."""
     _retry_in_background(lambda: _delete(store, key, revision), f"queue entry {key!r}")
 
 
@@ -543,7 +553,7 @@ def _delete(store: LockStore, key: bytes, revision: int) -> "Future[Outcome]":
 
 
 async def _cancel_withdrawal(store: LockStore, key: bytes, lease: str) -> None:
-    """Rewrite an entry unchanged, so that a pending withdrawal on any node has no effect.
+    """Rewrite a lock waiter's key unchanged, so that a pending conditional delete of it fails.
 
     An entry that its holder has updated since it was created is left alone.
     """
@@ -619,7 +629,7 @@ class LockService:
         queue: bool = True,
         request_id: str = "",
     ) -> QueueEntry:
-        """Join the queue, wait up to ``wait_s`` to become the holder, and return the entry.
+        """Queue for the lock ``name``, wait up to ``wait_s`` to hold it, and return the entry.
 
         After a timeout the entry stays queued for as long as its lease lives, and another call with
         the same lease keeps its position. If ``queue`` is false and the lock is taken, no entry is
@@ -650,7 +660,7 @@ class LockService:
         queue: bool,
         renewal: LeaseRenewal | None = None,
     ) -> QueueEntry:
-        """Wait for the entry after its write, or raise ``Conflict`` if a try-lock failed."""
+        """Wait for the lock after queueing for it, or raise ``Conflict`` if a try-lock failed."""
         if not queue and outcome.status is Status.OTHERWISE:
             entry, _ = await self._find(name, lease)
             if entry is None:
@@ -661,7 +671,10 @@ class LockService:
     async def _wait(
         self, name: str, lease: str, wait_s: float, renewal: LeaseRenewal | None
     ) -> QueueEntry:
-        """Wait up to ``wait_s`` for the entry to be first. Raise ``Conflict`` if it is deleted."""
+        """Wait up to ``wait_s`` for ``lease`` to hold the lock, and return its queue entry.
+
+        Raises ``Conflict`` if the entry is deleted.
+        """
         is_first_check = True
         deadline_s = asyncio.get_running_loop().time() + wait_s
         while True:
@@ -700,7 +713,7 @@ class LockService:
         request_id: str,
         is_repeatable: bool,
     ) -> QueueEntry:
-        """Grant a lease and :meth:`acquire` with it, revoking the lease on failure.
+        """Grant a new lease and acquire the lock with it, revoking the lease on failure.
 
         The lease is kept alive until this returns, and a retry with the same ``request_id`` uses
         the same lease. ``is_repeatable`` means that the client chose that ID and can retry. Only
@@ -754,7 +767,10 @@ class LockService:
     async def proclaim(
         self, name: str, lease: str, value: bytes, request_id: str = ""
     ) -> QueueEntry:
-        """Update the leader's value, keeping its token. Raise ``Conflict`` for any other lease."""
+        """Update the value that an election's leader publishes, keeping its fencing token.
+
+        Raises ``Conflict`` if ``lease`` is not the leader's.
+        """
         entry, _ = await self._find(name, lease)
         if entry is None or not entry.is_held:
             raise Conflict(f"lease {lease} does not hold {name!r}; only the leader can proclaim")
@@ -770,12 +786,12 @@ class LockService:
         return QueueEntry(name, lease, entry.token, 0, value, outcome.revision)
 
     async def holder(self, name: str) -> QueueEntry | None:
-        """Return the holder or leader, or None if there is none."""
+        """Return the lock's holder or the election's leader, or None if there is none."""
         entries = await self.queue(name, 1)
         return entries[0] if entries else None
 
     async def queue(self, name: str, limit: int = PAGE_KEYS) -> tuple[QueueEntry, ...]:
-        """Return up to ``limit`` entries in queue order, starting with the holder."""
+        """Return the first ``limit`` waiters of a lock or election, starting with the holder."""
         found = await self._queues.read_linearizable(self._store, self._range(name))
         return tuple(
             QueueEntry(name, one.lease, one.create_revision, position, one.value, found.revision)
@@ -783,7 +799,10 @@ class LockService:
         )
 
     async def names(self, after: str = "", *, limit: int) -> tuple[str, ...]:
-        """Return the names after ``after`` that have entries, sorted by their URL-quoted form."""
+        """List up to ``limit`` names of locks or elections in use, starting after ``after``.
+
+        They are sorted by their URL-quoted form.
+        """
         found: list[str] = []
         everything = prefix_range(self._prefix)
         start, revision = self._end_of_prefix(after) if after else self._prefix, 0
@@ -814,9 +833,9 @@ class LockService:
         return tuple(found)
 
     async def observe(self, name: str) -> LeaderWatch[QueueEntry | None]:
-        """Watch the leader, starting from a linearizable read. The caller must close the watch.
+        """Watch an election's leader, starting from a linearizable read.
 
-        Raises ``Overloaded``.
+        The caller must close the watch. Raises ``Overloaded``.
         """
         await self._store.catch_up()
         return LeaderWatch(
@@ -833,7 +852,10 @@ class LockService:
     async def _enqueue(
         self, request_id: str, name: str, lease: str, value: bytes, *, queue: bool
     ) -> Outcome:
-        """Create the entry unless it exists. If ``queue`` is false, the queue must be empty."""
+        """Write the key that queues ``lease`` for the lock, unless it exists.
+
+        If ``queue`` is false (a try-lock), the key is written only if the queue is empty.
+        """
         key, keys = self._key(name, lease), self._range(name)
         free = [Compare(key, Field.VERSION, Relation.EQUAL, 0)]
         if not queue:  # keys without a lease are not entries
@@ -843,7 +865,7 @@ class LockService:
         return outcome
 
     async def _find(self, name: str, lease: str) -> tuple[QueueEntry | None, bytes | None]:
-        """Return the lease's entry and the key of its predecessor. Either can be None."""
+        """Return a lease's entry in a lock's queue and its predecessor's key. Each may be None."""
         found = await self._queues.read_linearizable(self._store, self._range(name))
         place = found.place(self._key(name, lease))
         if place is None:
@@ -865,7 +887,7 @@ class LockService:
         return prefix_range(self.key_prefix(name))
 
     def key_prefix(self, name: str) -> bytes:
-        """Return the common prefix of a name's entries. The lease ID follows it."""
+        """Return the key prefix of the waiters of lock ``name``. The lease ID follows it."""
         return self._prefix + quote_from_bytes(name.encode(), safe="").encode() + b"/"
 
     def _end_of_prefix(self, name: str) -> bytes:
@@ -885,7 +907,7 @@ def _check_outcome(outcome: Outcome, lease: str) -> None:
 
 
 def _still_queued(request_id: str) -> OutcomeUnknown:
-    """Return the error for an entry that may still be queued.
+    """Build the ``OutcomeUnknown`` error for a lock request that may still be queued.
 
     If the client were told that nothing was applied, it would enqueue again and wait behind itself.
     """
@@ -898,7 +920,10 @@ def _still_queued(request_id: str) -> OutcomeUnknown:
 
 
 def _leader(name: str, first: Item | None) -> QueueEntry | None:
-    """Describe the leader as of its creation, so that proclaiming the same value is no change."""
+    """Convert an election's first key to its leader entry, or return None if there is none.
+
+    The entry uses the create revision, so that proclaiming the same value is no change.
+    """
     if first is None:
         return None
     _, record = first

@@ -35,7 +35,7 @@ class LogTime:
     """This node's log time. It runs on the leader, and follows applied batches on other nodes."""
 
     def __init__(self, clock: Clock, is_ours: Callable[[], bool] = bool) -> None:
-        """Start at time 0.
+        """Create this node's copy of the replicated clock (log time), starting at 0.
 
         ``is_ours`` returns whether this node is the leader and has applied all entries of earlier
         terms.
@@ -50,12 +50,12 @@ class LogTime:
         self._runs_until_s = inf
 
     def now_ms(self) -> int:
-        """Return the current log time, extrapolated with the local clock."""
+        """Return the replicated clock's time (log time), extrapolated with the local clock."""
         now_s = min(self._clock.monotonic_s(), self._runs_until_s)
         return int(self._base_ms + (now_s - self._base_s) * 1000)
 
     def run_for(self, seconds: float) -> None:
-        """Let a leader's log time advance by at most ``seconds`` until the next call.
+        """Let the leader's replicated clock run for at most ``seconds`` until the next call.
 
         Time beyond that limit is skipped: the clock pauses and never catches up.
         """
@@ -65,7 +65,7 @@ class LogTime:
             self._runs_until_s = now_s + seconds
 
     def stamp_ms(self) -> int:
-        """Return the time to stamp on a new batch.
+        """Return the log time that the leader records in a new batch of commands.
 
         A new leader does not know the latest log time until it has applied the entries of earlier
         terms, so its clock only starts then. The batches that it stamps before that do not advance
@@ -81,7 +81,7 @@ class LogTime:
         return self.now_ms()
 
     def observe(self, time_ms: int) -> None:
-        """Record the log time after applying a batch."""
+        """Synchronize this node's log time with ``time_ms``, that of the batch just applied."""
         self._applied_ms = time_ms
         if not (self.is_running and self._is_ours() and time_ms <= self.now_ms()):
             self._follow(time_ms)
@@ -109,7 +109,7 @@ class LeaseGrace:
         self._covered_ms = 0  # leases that expire before this have had their pause
 
     def tick(self, *, latency_s: float, waiting_s: float) -> None:
-        """Pause log time or let it run until the next tick.
+        """Pause the clock that expires leases if slow commits delay renewals, or let it run.
 
         ``latency_s`` is the recent commit latency, and ``waiting_s`` is the age of a pending
         commit.
@@ -171,7 +171,10 @@ class Stamps:
         )
 
     def _outcomes_count(self, time_ms: int) -> int:
-        """Return how many outcomes to keep: those in the retry window, plus pending writes."""
+        """Return how many request outcomes to retain for deduplicating retries.
+
+        That is those in the retry window, plus pending writes.
+        """
         usual, few = self._options.outcomes_count_max, self._options.outcomes_count_max // 2
         young = self._machine.outcomes_since(time_ms - RETRY_WINDOW_MS, few)
         wanted = usual if young == few else young + self._options.pending_writes_max
@@ -209,7 +212,10 @@ class EmptyBatches:
         self.is_due = False
 
     def tick(self) -> None:
-        """Update ``is_due``, unless the previous empty batch is still pending."""
+        """Decide whether the leader must append an empty batch to advance log time (``is_due``).
+
+        Nothing changes while the previous empty batch is pending.
+        """
         if not self._leadership.is_leader:
             self.is_due, self._awaited = False, None
         elif self._awaited is None or self._awaited <= self._machine.applied_index:
@@ -229,7 +235,7 @@ class EmptyBatches:
                 self._wake()
 
     def restored(self) -> None:
-        """Do nothing: only followers install snapshots, and they append no batches."""
+        """Ignore a snapshot install: only followers install one, and they append no batches."""
 
     def _update_due(self) -> None:
         machine, stamp = self._machine, self._stamps.now()

@@ -182,7 +182,10 @@ class Member:
     # --- Lifecycle ---------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Run until cancelled. After any other exception, the process must exit."""
+        """Run this member's Raft loop and background tasks until cancelled.
+
+        After any other exception, the process must exit.
+        """
         async with TaskGroup() as tasks:
             tasks.create_task(self.driver.run(), name="driver")
             tasks.create_task(self._taker.run(), name="snapshots")
@@ -223,7 +226,10 @@ class Member:
         )
 
     def _connect_fence(self) -> None:
-        """Subscribe to the fence, and raise it if a divergence was recorded before a restart."""
+        """Register the handlers for taking this node out of service (fencing) and back.
+
+        Fence it at once if a state divergence was recorded before a restart.
+        """
         self.fence.when_raised(self._on_fence_raised)
         self.fence.when_lowered(self._on_fence_lowered)
         self.state_check.recall()
@@ -246,7 +252,10 @@ class Member:
     # --- Assembly ----------------------------------------------------------------------
 
     def _on_snapshot(self, snapshot: Snapshot) -> None:
-        """Release the log after a snapshot. The disk keeps what follows the older snapshot."""
+        """Offer a new local snapshot to the Raft core, and free the log that is no longer needed.
+
+        The disk keeps the entries after the older of the two retained snapshots.
+        """
         self._offer(snapshot)
         oldest = self._ports.snapshots.oldest
         if oldest is not None:
@@ -374,7 +383,10 @@ _backup_decoder = msgspec.json.Decoder(BackupSample)
 
 
 def show_member(member: Member, metrics: MemberMetrics, name_of: Callable[[str], str]) -> None:
-    """Make metrics scrapes sample ``member``. ``name_of`` maps a member id to its name."""
+    """Register ``member`` as the source of the node, store and replication metrics.
+
+    ``name_of`` maps a member id to its name.
+    """
     metrics.node.sample_from(lambda: _node_sample(member, name_of))
     metrics.store.sample_from(lambda: _store_sample(member))
     metrics.replication.sample_from(lambda: replication_sample(member.core.state, name_of))

@@ -47,12 +47,15 @@ class RecurrenceTracker:
         self._times: dict[Hashable, tuple[float, float]] = {}  # first and last occurrence
 
     def is_new(self, key: Hashable) -> bool:
-        """Return whether ``key`` has not occurred recently. Call this before :meth:`is_long`."""
+        """Return whether the condition ``key`` has not occurred in the last ``BREAK_S`` seconds.
+
+        Call this before :meth:`is_long`.
+        """
         _, last_s = self._times.get(key, (0.0, float("-inf")))
         return self._clock_s() - last_s > BREAK_S
 
     def is_long(self, key: Hashable) -> bool:
-        """Record an occurrence of ``key``. Return whether it has been recurring for ``LONG_S``."""
+        """Record an occurrence of condition ``key``; return whether it has lasted ``LONG_S``."""
         now_s = self._clock_s()
         self._times = {k: times for k, times in self._times.items() if now_s - times[1] <= BREAK_S}
         first_s, _ = self._times.get(key, (now_s, now_s))
@@ -61,7 +64,7 @@ class RecurrenceTracker:
         return now_s - first_s >= LONG_S
 
     def restart(self, key: Hashable) -> None:
-        """Restart the period of ``key`` after logging it, so that it is logged once per period."""
+        """Reset how long the condition ``key`` has lasted, so that it is logged once per period."""
         if key in self._times:
             self._times[key] = self._clock_s(), self._clock_s()
 
@@ -114,7 +117,7 @@ class MembershipChanges:
         self._asked: dict[str, float] = {}  # by peer: the earliest time of the next proposal
 
     def change(self, change: Change) -> "Future[None]":
-        """Propose a change, and return a future for its completion.
+        """Propose a membership change, and return a future for its completion.
 
         Raises ``NoLeader`` if no leader is known. The future fails with ``Conflict`` if the leader
         rejects the change, with ``Rejected`` if it was not made and can be retried, or with
@@ -139,7 +142,10 @@ class MembershipChanges:
         self._wake()
 
     def on_receipt(self, receipt: Receipt) -> None:
-        """Handle the receipt of a proposed change. Receipts of other proposals are ignored."""
+        """Handle the leader's report of whether it appended a proposed membership change.
+
+        Receipts of other proposals are ignored.
+        """
         pending = self._pending.get(receipt.ticket)
         if pending is None:
             return
@@ -187,7 +193,7 @@ class MembershipChanges:
             _fail(pending, Rejected("the leader changed and the change was not made; try again"))
 
     def expire(self) -> None:
-        """Retry changes that were not appended or got no receipt, and fail overdue ones."""
+        """Retry membership changes that the leader did not accept or confirm; fail overdue ones."""
         retries, self._retries = self._retries, []
         now_s = self._clock.monotonic_s()
         for pending in retries:
@@ -239,7 +245,10 @@ class MembershipChanges:
         is_long = self._replicas.is_long(address)
 
         def failed(error: BaseException) -> None:
-            """Log only persistent failures. Usually another node has just added the replica."""
+            """Log a failure to add the read replica, if it persists and the replica is missing.
+
+            Usually another node has just added the replica.
+            """
             if is_long and self._core.membership.at_address(address) is None:
                 self._replicas.restart(address)
                 _log.warning(
@@ -251,7 +260,10 @@ class MembershipChanges:
             self._propose_internally(AddLearner(address), address, done, failed)
 
     def _may_propose_for(self, peer: str) -> bool:
-        """Allow one automatic proposal per peer and election timeout, and record this one."""
+        """Return whether an automatic membership change for ``peer`` may be proposed now.
+
+        One is allowed per peer and election timeout, and this call counts as that one.
+        """
         now_s = self._clock.monotonic_s()
         self._asked = {one: at_s for one, at_s in self._asked.items() if at_s > now_s}
         if peer in self._asked:
@@ -262,7 +274,10 @@ class MembershipChanges:
     def _propose_internally(
         self, change: Change, peer: str, done: str, failed: Callable[[BaseException], None]
     ) -> None:
-        """Propose a change that no client waits for. Log ``done``, or call ``failed``."""
+        """Propose a membership change on the node's own behalf.
+
+        Log the message ``done`` if it succeeds, and call ``failed`` with the error otherwise.
+        """
 
         def log_result(future: "Future[None]") -> None:
             error = None if future.cancelled() else future.exception()
@@ -288,7 +303,7 @@ def _has_taken_effect(pending: _PendingChange, membership: Membership) -> bool:
 
 
 def _fail_as_unknown(pending: _PendingChange) -> None:
-    """Fail a change that timed out after an attempt that may have been appended."""
+    """Fail a timed-out membership change with ``OutcomeUnknown``: it may have been appended."""
     what = "the membership change was proposed, but did not complete in time"
     if pending.rejection:
         what += f"; the leader rejected a retry: {pending.rejection}"
@@ -343,7 +358,7 @@ class LeadershipTransfer:
         return self._waiting
 
     def settle(self) -> None:
-        """Resolve the future if the leader has changed, or the transfer has failed."""
+        """Resolve the transfer's future if the leader has changed or the transfer has failed."""
         waiting = self._waiting
         if waiting is None:
             return
@@ -366,7 +381,7 @@ class LeadershipTransfer:
             )
 
     def _extra_s(self) -> float:
-        """Return the extra time that a slow cluster needs for catching up and for the election."""
+        """Return the seconds added to the transfer's timeout while the cluster is slow."""
         latency = self._leadership.latency
         return latency.extra_request_s() + 3 * latency.extra_election_s()
 

@@ -36,7 +36,7 @@ class WaitTimes:
         self._round_trips = RoundTrips(context.metrics.replication)
 
     def heard(self, messages: Sequence[Message]) -> None:
-        """Observe the messages that were received from peers."""
+        """On the leader, measure peer round trips from incoming AppendEntries responses."""
         if self._led_term is None:
             return
         now_s = self._clock.monotonic_s()
@@ -45,7 +45,10 @@ class WaitTimes:
                 self._round_trips.on_response(message, now_s)
 
     def update(self) -> None:
-        """Observe the log. Call this after a step has appended its entries, before sending them."""
+        """On the leader, update the commit latency metric from the log's last and commit indexes.
+
+        Call this after a step has appended its entries, before sending them.
+        """
         state = self._state
         if state.role is not Role.LEADER:
             self._led_term = None
@@ -57,7 +60,7 @@ class WaitTimes:
             self._round_trips.reset()
 
     def sent(self, messages: Sequence[Message]) -> None:
-        """Observe the messages that are about to be sent to peers."""
+        """On the leader, start timing the round trips of outgoing AppendEntries to voters."""
         if self._led_term is None:
             return
         now_s = self._clock.monotonic_s()
@@ -85,12 +88,12 @@ class CommitTimes:
         self._last = self._counted = Index(0)
 
     def reset(self, last: Index) -> None:
-        """Start measuring a new term, with the entries after index ``last``."""
+        """Restart commit latency measurement for a new term, with the entries after ``last``."""
         self._appended.clear()
         self._last = self._counted = last
 
     def update(self, last: Index, commit: Index, clock: Clock) -> None:
-        """Record newly appended entries up to ``last``, and observe those up to ``commit``."""
+        """Start timing new entries up to ``last``; record commit latency up to ``commit``."""
         if last == self._last and commit <= self._counted:
             return
         now_s = clock.monotonic_s()
@@ -131,7 +134,10 @@ class _Peer:
         self.is_quiet = True
 
     def sent(self, end: int, entries: int, read_round: int, now_s: float) -> None:
-        """Record an AppendEntries. ``end`` is its last index, or ``prev.index`` if it is empty."""
+        """Record an AppendEntries sent to this peer, and time its round trip if possible.
+
+        ``end`` is its last index, or ``prev.index`` if it is empty.
+        """
         if self.match == self.round:  # No identifiable message is being timed.
             self._choose(end, entries, read_round, now_s)
         if entries and end > self.sent_match:
@@ -140,7 +146,7 @@ class _Peer:
         self.is_quiet = False
 
     def _choose(self, end: int, entries: int, read_round: int, now_s: float) -> None:
-        """Start timing this message if its response can be identified."""
+        """Start timing an AppendEntries round trip, if its response can be identified."""
         self.sent_s = now_s
         if entries and end > self.sent_match:
             self.match = end
@@ -160,7 +166,7 @@ class _Peer:
             self.cancel()
 
     def cancel(self) -> None:
-        """Stop timing until the next message is sent."""
+        """Abandon the current round-trip measurement for this peer."""
         self.sent_s = _NEVER
         self.match = self.round = _NOTHING
 
@@ -179,11 +185,14 @@ class RoundTrips:
         self._peers: dict[NodeId, _Peer] = {}
 
     def reset(self) -> None:
-        """Discard the state of all peers at the start of a new term."""
+        """Discard the round-trip measurements in progress, at the start of a new term."""
         self._peers.clear()
 
     def sent(self, append: AppendEntries, now_s: float, *, is_silent: bool = False) -> None:
-        """Record a sent message. It is not timed if the peer seems to be down (``is_silent``)."""
+        """Record an outgoing AppendEntries in order to time its round trip.
+
+        It is not timed if the peer seems to be down (``is_silent``).
+        """
         peer = self._peers.get(append.to)
         if peer is None:
             peer = self._peers[append.to] = _Peer(self._metrics.round_trips(append.to))

@@ -53,7 +53,10 @@ class RoleHistory:
         self._changes.append((self._role, self._state.term, self._clock.monotonic_s()))
 
     def recent(self) -> tuple[RoleChangeItem, ...]:
-        """Return the changes, newest first. They carry ages, so clocks need not be synchronized."""
+        """Return this node's recent Raft role changes, newest first.
+
+        They carry ages, so clocks need not be synchronized.
+        """
         now_s = self._clock.monotonic_s()
         return tuple(
             RoleChangeItem(role, term, round((now_s - since_s) * 1000))
@@ -127,7 +130,7 @@ class OwnReport:
         self._started_s = context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
-        """Return a current report. This queries the host for memory use and free disk space."""
+        """Build this node's status report, querying the host for memory use and free disk space."""
         context, host = self._context, self._host()
         state = context.core.state
         applied, committed = context.machine.applied_index, state.log.commit
@@ -187,7 +190,7 @@ _decode = msgspec.json.Decoder(MemberReport).decode
 
 
 class Reports:
-    """Requests reports from the peers, keeps the latest of each, and responds to their requests."""
+    """Exchanges status reports with the peers, and keeps the latest from each."""
 
     def __init__(self, context: NodeContext, own: OwnReport) -> None:
         self.own = own
@@ -207,12 +210,12 @@ class Reports:
         return self._core.state.node
 
     def last_of(self, member: NodeId) -> tuple[MemberReport, int] | None:
-        """Return a member's latest report and its age in milliseconds, or None if there is none."""
+        """Return a member's latest status report and its age in ms, or None if there is none."""
         heard = self._latest.get(member)
         return None if heard is None else (heard[0], self._age_ms(heard[1]))
 
     def all(self) -> Iterator[tuple[MemberReport, int]]:
-        """Yield each peer's latest report and its age in milliseconds."""
+        """Yield each peer's latest status report and its age in milliseconds."""
         for report, heard_s in self._latest.values():
             yield report, self._age_ms(heard_s)
 
@@ -220,7 +223,10 @@ class Reports:
         return round((self._clock.monotonic_s() - heard_s) * 1000)
 
     def heard(self, note: StatusNote) -> None:
-        """Respond to a peer's request, or store its report. An unreadable report is ignored."""
+        """Respond to a peer's request for this node's status, or store the status that it sent.
+
+        An unreadable report is ignored.
+        """
         if not note.report:
             self._send(note.sender, _encode(self.own.make()))
             return
@@ -235,7 +241,7 @@ class Reports:
         self._settle()
 
     async def refresh(self) -> None:
-        """Start a round of requests unless there was one recently, and wait for it to end."""
+        """Ask all peers for their status reports, unless just done, and wait for the responses."""
         if self._clock.monotonic_s() - self._started_s >= ROUND_S:
             self._ask()
         if self._round is not None:
@@ -263,7 +269,7 @@ class Reports:
         return self._peers.level_max_of(peer) > 0
 
     def is_of_old_release(self, peer: NodeId) -> bool:
-        """Return whether the peer is connected, but runs a release that sends no reports."""
+        """Return whether the peer is connected, but its release is too old to report its status."""
         return self.is_connected(peer) and not self._peers.release_of(peer)
 
     def _settle(self) -> None:
@@ -316,7 +322,7 @@ class Overviews:
         return Overview(membership, members, tuple(worst_first(issues)))
 
     def _followers(self, own: MemberReport) -> Mapping[str, FollowerReport]:
-        """Return the followers in the current report of the latest leader, by member id."""
+        """Return each follower's replication status by member id, from the newest leader."""
         newest = own
         for report, age_ms in self._reports.all():
             is_newer = report.term > newest.term or newest.state != Role.LEADER
@@ -327,7 +333,7 @@ class Overviews:
     def _status(
         self, view: MemberView, own: MemberReport, follower: FollowerReport | None
     ) -> tuple[MemberStatusItem, MemberReport | None]:
-        """Return a member's status, and its report if that is current."""
+        """Return a member's row of the cluster status, and its own report if that is recent."""
         member = NodeId(view.member)
         status = MemberStatusItem(
             id=member, name=view.name, address=view.address, role=view.role, answers=False
@@ -381,7 +387,7 @@ class Overviews:
 
 
 def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) -> MemberStatusItem:
-    """Complete ``status`` with the member's current report, which is ``age_ms`` old."""
+    """Return a member's ``status`` filled in from the report that it sent ``age_ms`` ago."""
     return replace(
         _with_last_known(status, report, age_ms),
         state=report.state,
@@ -406,7 +412,7 @@ def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) 
 def _with_last_known(
     status: MemberStatusItem, report: MemberReport, age_ms: int
 ) -> MemberStatusItem:
-    """Copy the fields of a report that remain useful after the report is outdated."""
+    """Return ``status`` with the role changes, release and URL from a member's outdated report."""
     recent = tuple(replace(each, age_ms=each.age_ms + age_ms) for each in report.recent)
     return replace(status, recent=recent, release=report.release or None, url=report.url or None)
 

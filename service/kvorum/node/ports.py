@@ -21,7 +21,7 @@ class LogStore(Protocol):
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
     ) -> "Future[None]":
-        """Write one batch. The future completes when it is durable.
+        """Write log entries and the hard state to disk. The future completes when they are durable.
 
         ``base`` means that a snapshot ending there was installed: everything stored earlier is
         void, and ``entries`` follow it directly. Entries that start at or below the last stored
@@ -33,7 +33,7 @@ class LogStore(Protocol):
         ...
 
     def release(self, index: Index) -> "Future[None]":
-        """Free the storage that holds only entries up to ``index``."""
+        """Delete the log storage that holds only entries up to ``index``."""
         ...
 
     def use_level(self, level: int) -> "Future[None]":
@@ -48,7 +48,7 @@ class SnapshotSink(Protocol):
     """A snapshot that is being written. It is invisible until ``finish`` completes."""
 
     def write(self, block: bytes) -> "Future[None]":
-        """Append one block, and wait for it before writing the next. Fails with ``OSError``."""
+        """Append one block to the snapshot. Await it before the next. Fails with ``OSError``."""
         ...
 
     def finish(self) -> "Future[Snapshot]":
@@ -56,7 +56,7 @@ class SnapshotSink(Protocol):
         ...
 
     def abort(self) -> "Future[None]":
-        """Delete what was written. This does nothing after ``finish`` has completed."""
+        """Delete the partly written snapshot. This does nothing after ``finish`` has completed."""
         ...
 
 
@@ -79,10 +79,10 @@ class SnapshotStore(Protocol):
         ...
 
     def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> SnapshotSink:
-        """Start a snapshot; only one may be open. The disk is not touched before the first block.
+        """Start writing a snapshot that ends at entry ``last``. Only one may be open.
 
-        With ``keep=False`` it is temporary, as for a backup: ``finish`` verifies it, and
-        ``done_with`` deletes it.
+        The disk is not touched before the first block. With ``keep=False`` the snapshot is
+        temporary, as for a backup: ``finish`` verifies it, and ``done_with`` deletes it.
         """
         ...
 
@@ -103,24 +103,28 @@ class SnapshotStore(Protocol):
         ...
 
     def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
-        """Read bytes of a checked snapshot's file, even if a newer one has replaced it.
+        """Read a byte range of a snapshot file that ``check`` opened, even if it was superseded.
 
         Fails if the file had to be removed to make space for the log.
         """
         ...
 
     def done_with(self, snapshot: Snapshot) -> None:
-        """Release the reference that ``check`` took."""
+        """Release a snapshot file that ``check`` kept readable, so that it can be deleted."""
         ...
 
     def received(self, snapshot: Snapshot) -> "Future[int]":
-        """Return how many bytes of a snapshot are stored; after a restart, how many are valid."""
+        """Return how many bytes of an incoming snapshot are already stored.
+
+        After a restart, only the valid ones count.
+        """
         ...
 
     def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> "Future[int]":
-        """Store ``data`` if it continues the received bytes, and return how many there are now.
+        """Store a chunk of an incoming snapshot, and return the total bytes received so far.
 
-        Only one snapshot is received at a time; the first bytes of another one discard it.
+        The chunk is ignored unless ``offset`` continues those bytes. Only one snapshot is received
+        at a time; the first bytes of another one discard it.
         """
         ...
 
@@ -152,11 +156,14 @@ class StateMark(Protocol):
 
     @property
     def wrong_at(self) -> Index | None:
-        """The index at which the state diverged, as recorded at start-up, or None."""
+        """The log index at which this node's state diverged, as read at start-up, or None."""
         ...
 
     def keep(self, wrong_at: Index | None) -> "Future[None]":
-        """Durably record the index, or clear the record with None. Fails with ``OSError``."""
+        """Durably record the log index at which this node's state diverged; None clears it.
+
+        Fails with ``OSError``.
+        """
         ...
 
 
@@ -179,7 +186,7 @@ class Peers(Protocol):
         ...
 
     def release_of(self, member: NodeId) -> str:
-        """Return a member's release, or "" if it has never connected or does not report one."""
+        """Return a member's kvorum version, or "" if it never connected or does not report one."""
         ...
 
 
@@ -227,7 +234,7 @@ def origin_of(
     hard_state: HardState,
     entries: Sequence[Entry],
 ) -> Origin:
-    """Combine a recovered snapshot and log into an ``Origin``.
+    """Build a member's starting state from the snapshot and log that were recovered from disk.
 
     ``machine`` was loaded from ``snapshot``; both are None if there is no snapshot. Only then is
     ``first_members`` used: the founding members, or none for a node that joins an existing cluster.

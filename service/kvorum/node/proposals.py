@@ -85,11 +85,11 @@ class Write:
         self._others: tuple[Waiter[Outcome], ...] = ()
 
     def join(self, waiter: Waiter[Outcome]) -> None:
-        """Add a client that sent the same request id."""
+        """Add a client that retried this write's request id, so that it gets the same outcome."""
         self._others += (waiter,)
 
     def is_done(self) -> bool:
-        """Return whether every client has a result or has gone away."""
+        """Return whether every client that waits for this write has a result or has gone away."""
         return self._waiter.done() and all(waiter.done() for waiter in self._others)
 
     def resolve(self, outcome: Outcome) -> None:
@@ -106,7 +106,7 @@ class Write:
                 waiter.set_result(outcome)
 
     def recheck(self) -> None:
-        """Authorize the command again after a revocation, and fail it if that is denied."""
+        """Re-check this write's permissions after access was revoked, and fail it if now denied."""
         try:
             self.permissions.check_command(decode_command(self.command))
         except KvorumError as error:
@@ -194,7 +194,7 @@ class PendingWrites:
             raise Overloaded(f"{full}; nothing was applied, try again shortly")
 
     def resolve(self, outcomes: Iterable[Outcome]) -> int:
-        """Deliver outcomes to the matching writes, and return how many got one."""
+        """Complete the pending writes that ``outcomes`` belong to, and return their number."""
         by_id, in_doubt, resolved = self._by_id, self._in_doubt, 0
         if not by_id and not in_doubt:
             return 0
@@ -236,7 +236,7 @@ class PendingWrites:
             del self._in_doubt[next(iter(self._in_doubt))]
 
     def _expire_doubts(self, now_s: float) -> None:
-        """Forget the ids that have been in doubt for longer than outcomes are retained."""
+        """Stop remembering the ids of possibly applied writes after the outcome retention time."""
         last_s = now_s - self._options.outcomes_age_s_max
         while self._in_doubt:
             request_id, since_s = next(iter(self._in_doubt.items()))
@@ -341,12 +341,15 @@ class _FlowControl:
         self.reset()
 
     def reset(self) -> None:
-        """Return to the initial limits, as for a new leader."""
+        """Reset the limit on bytes proposed at once and the retry timeout, as for a new leader."""
         self.timeout_s = self._timeout_s_min
         self.bytes_max = BATCH_BYTES_MAX
 
     def observe(self, seconds: float) -> None:
-        """Record how long the last receipt of a burst took, or was awaited in vain."""
+        """Adapt the proposal size limit and retry timeout to the leader's response time.
+
+        ``seconds`` is how long the last receipt of a burst took, or was awaited in vain.
+        """
         self.timeout_s = min(max(2 * seconds, self._timeout_s_min), self._timeout_s_max)
         if 2 * seconds > self._timeout_s_min:
             # After a rejection, the limit is already lower.
@@ -364,7 +367,11 @@ class Proposals:
         on_queued: Callable[[], None],
         on_resolved: Callable[[int], None],
     ) -> None:
-        """Call ``on_queued`` for each queued write, and ``on_resolved`` with outcome counts."""
+        """Create the queue that batches this node's writes into Raft proposals.
+
+        It calls ``on_queued`` for each queued write, and ``on_resolved`` with the number of writes
+        that got an outcome.
+        """
         self._on_resolved = on_resolved
         self._machine = context.machine
         self._traces = None if context.tracing is None else context.tracing.writes
@@ -486,7 +493,7 @@ class Proposals:
             self._placed.setdefault(receipt.entry.index, []).append(batch)
 
     def on_applied(self, entry: Entry, outcomes: Sequence[Outcome]) -> None:
-        """Deliver the outcomes of an applied entry, and requeue the batches that it displaced."""
+        """Complete the writes of an applied entry, and requeue proposals that it overwrote."""
         resolved = self.writes.resolve(outcomes)
         if resolved:
             self._metrics.proposals_committed(resolved)
@@ -500,7 +507,7 @@ class Proposals:
             self._supersede_later(entry)
 
     def _supersede_later(self, entry: Entry) -> None:
-        """Requeue the batches placed after ``entry`` in an earlier term.
+        """Requeue the writes that were appended after ``entry`` in an earlier term.
 
         Terms never decrease along a log, so those entries can never be committed.
         """
@@ -517,14 +524,20 @@ class Proposals:
         self._requeue(batch)
 
     def on_new_leader(self) -> None:
-        """Requeue, as in doubt, the batches for which the previous leader sent no receipt."""
+        """After a leader change, requeue the writes that the old leader never acknowledged.
+
+        They are marked as in doubt, because it may have appended them.
+        """
         self._is_backing_off, self.writes.rejected_s = False, NEVER_S
         self._flow.reset()
         for ticket in reversed(list(self._batches)):
             self._requeue_in_doubt(self._batches.pop(ticket))
 
     def _requeue_in_doubt(self, batch: _Batch) -> None:
-        """Requeue a batch that may have been applied, and whose outcomes may even have expired."""
+        """Requeue a batch of writes for retry, marking them as possibly applied already.
+
+        Their outcomes may even have expired.
+        """
         for write in batch.writes:
             write.in_doubt = True
         self._requeue(batch)
@@ -549,7 +562,10 @@ class Proposals:
         _recheck(self._queue, only_tokens)
 
     def on_restored(self, outcome_of: Callable[[str], Outcome | None], applied: Index) -> None:
-        """Resolve or requeue the writes whose entries a snapshot up to ``applied`` replaced."""
+        """Complete or requeue the writes whose log entries an installed snapshot replaced.
+
+        The snapshot ends at ``applied``, and ``outcome_of`` looks up its stored outcomes.
+        """
         self.writes.resolve_known(outcome_of)
         self._restored = applied
         for index in sorted((i for i in self._placed if i <= applied), reverse=True):
@@ -559,7 +575,10 @@ class Proposals:
     # --- Timeouts ----------------------------------------------------------------------
 
     def expire(self) -> None:
-        """Time out writes, and retry batches that got no receipt. Called on every tick."""
+        """Fail timed-out writes, and retry batches that the leader has not acknowledged.
+
+        Called on every tick.
+        """
         now_s = self._clock.monotonic_s()
         if self._is_backing_off and now_s - self.writes.rejected_s >= self._backoff_s:
             self._is_backing_off = False

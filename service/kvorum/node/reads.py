@@ -67,7 +67,7 @@ class RecentReads:
         self._order: deque[tuple[str, ReadResult]] = deque()
 
     def add(self, result: ReadResult, prefix: str = "") -> None:
-        """Store a result under ``prefix`` plus its request id, replacing any earlier one."""
+        """Cache a read result under ``prefix`` plus its request id, replacing any earlier one."""
         record, request_id = result.record, prefix + result.request_id
         self._results[request_id] = result
         self._order.append((request_id, result))
@@ -186,7 +186,7 @@ class ReadService:
         return future
 
     def _plan(self, query: Query[Any]) -> tuple[_Executor, int]:
-        """Validate and authorize a query, and return its executor and weight."""
+        """Validate and authorize a query; return a function that runs it, and its likely cost."""
         if isinstance(query, RangeQuery):
             if not 1 <= query.limit <= RANGE_KEYS_MAX:
                 raise InvalidRequest(f"limit must be 1 to {RANGE_KEYS_MAX}, not {query.limit}")
@@ -441,7 +441,7 @@ class ReadService:
         return self._machine.store
 
     def fading_revision(self) -> int:
-        """Return the revision up to which history is compacted or next in line for compaction.
+        """Return the revision up to which history is compacted or will be compacted soon.
 
         It is where compaction would stop if all retention limits were halved.
         """

@@ -118,7 +118,10 @@ class KvService:
         self._offer(writes, reads, components.lock_queues)
 
     def _offer(self, writes: WriteService, reads: ReadService, queues: WaitQueues) -> None:
-        """Bind the write and read methods as attributes, which avoids a forwarding call."""
+        """Expose the methods of ``writes`` and ``reads`` as attributes of this service.
+
+        This avoids a forwarding call.
+        """
         self.submit = writes.submit
         self.put = writes.put
         self.compare_and_set = writes.compare_and_set
@@ -164,13 +167,16 @@ class KvService:
 
     @property
     def is_bounded(self) -> bool:
-        """Whether :meth:`checked` has any effect. If not, a front end can skip collecting needs."""
+        """Whether the caller's access is restricted, so that :meth:`checked` has any effect.
+
+        If not, a front end can skip collecting a request's key accesses.
+        """
         return (
             self._auditor is not None and self._auditor.has_reads
         ) or self._permissions.is_bounded
 
     def checked(self, *needs: Need, leases: Iterable[str] = ()) -> "KvService":
-        """Authorize all needs of one request at once, and return a service to run it with.
+        """Authorize all key accesses of one request at once, and return a service to run it with.
 
         That service may read whatever it takes to build the response. ``leases`` are those to which
         the request attaches keys. Raises ``PermissionDenied``.
@@ -286,7 +292,7 @@ class KvService:
 
     @property
     def node_id(self) -> str:
-        """This node's SELF_ID."""
+        """This node's configured name (SELF_ID)."""
         return self._options.node_id
 
     @property

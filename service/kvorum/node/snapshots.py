@@ -74,13 +74,13 @@ class SnapshotTaker:
         self._last_attempted = Index(0)  # the index of the last attempt, even if it failed
 
     def applied(self, _index: Index, size_bytes: int) -> None:
-        """Count an applied entry, and start a snapshot if one is due."""
+        """Add an applied entry's size to the log size, and start a snapshot if one is due."""
         self._log_bytes += size_bytes
         if not self._wanted.is_set() and self._is_due():
             self._wanted.set()
 
     def restored(self) -> None:
-        """Reset the log size after a snapshot from the leader was installed."""
+        """Reset the count of log bytes since the last snapshot, after installing the leader's."""
         self._log_bytes = 0
 
     def request_snapshot(self, min_index: Index) -> None:
@@ -97,7 +97,7 @@ class SnapshotTaker:
         self._wanted.set()
 
     def _is_due(self, *, early: bool = False) -> bool:
-        """Return whether the log has reached the entry limit or the size limit.
+        """Return whether a snapshot is due, because the log has reached its entry or size limit.
 
         The size limit is at least the size of the state, so that a snapshot costs no more than
         writing the log did (``EARLY_SHARE`` times that, if ``early``). After large deletes the
@@ -188,7 +188,7 @@ async def write_state(frozen: FrozenState, sink: SnapshotSink, clock: Clock) -> 
 
 
 async def write_paced(blocks: Iterator[bytes], sink: SnapshotSink, clock: Clock) -> None:
-    """Write all blocks, using at most 1/``SHARE`` of a busy event loop's time.
+    """Write snapshot blocks to ``sink``, using at most 1/``SHARE`` of a busy event loop's time.
 
     Requests take priority over the snapshot. On an idle loop there is no pause.
     """
@@ -232,12 +232,15 @@ class SnapshotSender:
         self._unusable: list[Snapshot] = []  # not yet withdrawn from the core
 
     def want(self, chunk: ChunkWanted) -> None:
-        """Queue a chunk to send, replacing any queued chunk for the same follower."""
+        """Queue a snapshot chunk to send, replacing any queued chunk for the same follower."""
         self._wanted[chunk.to] = chunk
         self._wake.set()
 
     def tick(self) -> None:
-        """Withdraw unusable snapshots and close unneeded files. Call this within a driver step."""
+        """Stop offering unreadable snapshots, request a new one if needed, and close unused files.
+
+        Call this within a driver step.
+        """
         for snapshot in self._unusable:
             self._core.withdraw(snapshot)
             self._wanted = {to: one for to, one in self._wanted.items() if one.snapshot != snapshot}
@@ -253,7 +256,7 @@ class SnapshotSender:
         self._fully_sent = {peer: one for peer, one in self._fully_sent.items() if one in sending}
 
     async def run(self) -> None:
-        """Send queued chunks until cancelled."""
+        """Read queued snapshot chunks from disk and send them to followers, until cancelled."""
         while True:
             await self._wake.wait()
             self._wake.clear()
@@ -288,7 +291,7 @@ class SnapshotSender:
         self._peers.send([message])
 
     async def _verify(self, chunk: ChunkWanted) -> None:
-        """Verify the file before its first chunk, or when a follower restarts a full transfer."""
+        """Verify a snapshot file before its first chunk, or if a follower restarts the transfer."""
         peer, snapshot = chunk.to, chunk.snapshot
         is_restart = not chunk.offset and self._fully_sent.get(peer) == snapshot
         if snapshot not in self._reading or is_restart:
@@ -367,12 +370,15 @@ class SnapshotReceiver:
         self._wake = asyncio.Event()
 
     def collect(self, chunk: InstallSnapshot) -> None:
-        """Queue a chunk, replacing any queued one. A leader sends only one at a time."""
+        """Queue a snapshot chunk from the leader for storing, replacing any queued one.
+
+        A leader sends only one at a time.
+        """
         self._chunk = chunk
         self._wake.set()
 
     async def run(self) -> None:
-        """Process queued chunks until cancelled."""
+        """Store the leader's snapshot chunks and install complete snapshots, until cancelled."""
         while True:
             await self._wake.wait()
             self._wake.clear()
@@ -408,7 +414,7 @@ class SnapshotReceiver:
         self._respond(chunk, received)
 
     def _cannot_store(self, error: OSError) -> None:
-        """Count a disk error. The leader retries often, so log at most once per ``RETRY_S``."""
+        """Count a failure to store the leader's snapshot; log at most once per ``RETRY_S``."""
         now_s = self._clock.monotonic_s()
         self._metrics.snapshot_failures.inc()
         if now_s >= self._logged_s + RETRY_S:
@@ -523,7 +529,7 @@ class Backup:
 
     @property
     def name(self) -> str:
-        """The suggested file name."""
+        """The suggested file name for the downloaded backup."""
         return f"kvorum-{self._file.snapshot.last.index}.snapshot"
 
     @property

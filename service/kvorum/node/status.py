@@ -181,14 +181,14 @@ def _member_view(core: Core, member: NodeId, *, leader: NodeId | None, name: str
 
 
 def role_of(membership: Membership, member: NodeId) -> str:
-    """Return "voter", "learner" or "leaving"."""
+    """Return a member's role: "voter", "learner" or "leaving" (an outgoing voter)."""
     if member in membership.voters:
         return "voter"
     return "learner" if member in membership.learners else "leaving"
 
 
 def uids_in(entries: Iterable[Entry], member: NodeId) -> set[str]:
-    """Return the data directory ids that ``member`` introduces itself with in ``entries``."""
+    """Return the data directory ids that ``member`` registers for itself in these log entries."""
     sought = member.encode()  # Only decode the few entries that contain the id.
     commands = (
         command
@@ -303,7 +303,10 @@ class OwnFacts:
     member: Parts
 
     def __init__(self, assigned: Callable[[Assignment], None]) -> None:
-        """Take the callback that restarts this node under another member id."""
+        """Create the object through which the peer transport queries and notifies this node.
+
+        ``assigned`` is called to restart the node under another member id.
+        """
         self._assigned = assigned
 
     def has_empty_log(self) -> bool:
@@ -341,7 +344,7 @@ class OwnFacts:
         return self.member.machine.applied_index >= self.commit_index()
 
     def unapplied_uids(self, member: NodeId) -> Collection[str]:
-        """Return the data directory ids that ``member`` introduces in entries not yet applied.
+        """Return the data directory ids that ``member`` registers in log entries not yet applied.
 
         The result of ``uid_of`` may later change to one of them.
         """
@@ -359,14 +362,14 @@ class OwnFacts:
         return None if known is None else known.uid
 
     def on_lost(self, member: NodeId) -> None:
-        """Handle a node with an empty log at the address of ``member``, whose disk is thus lost.
+        """Handle a peer handshake which shows that ``member`` has returned with an empty disk.
 
         A leader proposes to replace the member. The core checks that the member is not responding.
         """
         self.member.membership_changes.replace_lost_member(member)
 
     def on_asked_to_join(self, address: str) -> None:
-        """Handle a request to join from a read replica at ``address``, which is not a member's."""
+        """Handle a request to join the cluster from a new read replica at ``address``."""
         self.member.membership_changes.add_replica(address)
 
     def on_assigned(self, assignment: Assignment) -> None:
@@ -386,6 +389,6 @@ class OwnFacts:
         self.member.leadership.on_rejected(why)
 
     def on_removed(self, why: str) -> None:
-        """Fence this node because a peer reports its removal, unless it still has a leader."""
+        """Stop serving because a peer reports this node's removal, unless it still has a leader."""
         if self.member.leadership.is_leaderless():
             self.member.fence.raise_for(f"it was removed from the cluster: {why}")

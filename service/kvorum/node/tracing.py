@@ -67,7 +67,10 @@ TIMEOUT = "timeout"
 
 
 def overdue(items: Iterable[tuple[Any, Any]], at_ns: int) -> list[Any]:
-    """Return the keys whose values have an expired ``at_ns``. ``items`` must be oldest first."""
+    """Return the keys of the (key, trace state) pairs older than ``AGE_NS_MAX`` at ``at_ns``.
+
+    ``items`` must be oldest first.
+    """
     found = []
     for key, value in items:
         if at_ns - value.at_ns <= AGE_NS_MAX:
@@ -137,7 +140,7 @@ class ReplicationTraces:
                 self._end_first(peer, at_ns, error)
 
     def expire(self, at_ns: int) -> None:
-        """Time out the spans of followers that are unreachable or were removed."""
+        """End, as timed out, the replication spans of followers that are unreachable or removed."""
         for peer in list(self._waiting):
             while peer in self._waiting and at_ns - self._waiting[peer][0].at_ns > AGE_NS_MAX:
                 self._end_first(peer, at_ns, TIMEOUT)
@@ -170,7 +173,7 @@ class TracedEntry(Struct, eq=False):
         return self.commit is not None
 
     def settle(self, at_ns: int) -> None:
-        """End the leader's span if the entry is both committed and durable locally."""
+        """End the entry's ``kvorum.append`` span on the leader once it is committed and synced."""
         if self.is_led and self.is_durable and self.is_committed:
             self.span.end(at_ns)
 
@@ -192,7 +195,7 @@ class EntryTraces:
         self._spans = spans
         self._replication = replication
         self._entries: dict[Index, TracedEntry] = {}  # oldest first
-        # Entries whose local sync has not begun. A faster quorum can get them applied first.
+        # Entries whose local sync has not started. A faster quorum can get them applied first.
         self._unsaved: dict[Index, TracedEntry] = {}
         self._uncommitted: deque[TracedEntry] = deque()  # as leader, by index
         self._unacknowledged: deque[TracedEntry] = deque()  # as follower
@@ -212,7 +215,10 @@ class EntryTraces:
     def lead(
         self, entry: EntryId, parents: Sequence[SpanContext], at_ns: int, attributes: Attributes
     ) -> SpanContext | None:
-        """Start the spans of an entry that this leader appended, below the first of ``parents``."""
+        """Start the append and commit spans of an entry that this leader appended.
+
+        The append span is a child of the first of ``parents``, and links to the others.
+        """
         if max(len(self._entries), len(self._unsaved)) >= OPEN_MAX:
             return None
         span = self._spans.start(
@@ -297,7 +303,7 @@ class EntryTraces:
             traced.settle(at_ns)
 
     def leads(self, term: Term, *, is_leader: bool, at_ns: int) -> None:
-        """Fail the spans that this node started as leader, if it has lost that leadership."""
+        """End the spans that this node started as leader with an error, if it no longer leads."""
         if not self._led_term or (is_leader and term == self._led_term):
             return
         self._led_term = Term(0)
@@ -325,7 +331,7 @@ class EntryTraces:
         )
 
     def reached(self, index: Index) -> None:
-        """Record the applied index."""
+        """Record the last applied log index, without starting or ending a span."""
         self._applied = index
 
     def restored(self, index: Index, at_ns: int) -> None:
@@ -369,7 +375,10 @@ class TracedRead:
         self._index.link(other)
 
     def confirmed(self, index: Index, at_ns: int) -> None:
-        """End the wait for the read index, and start the span for applying it and reading."""
+        """End a traced read's ReadIndex span, and start its ``kvorum.read`` span.
+
+        The latter covers waiting for ``index`` to be applied, and reading.
+        """
         self._index.set("kvorum.index", index)
         self._index.end(at_ns)
         self._read = self._spans.start("kvorum.read", self._index.context, at_ns)
@@ -402,7 +411,10 @@ class ReadTraces:
         waiter.add_done_callback(read.on_done)
 
     def asked(self, ticket: Ticket, *, is_new: bool) -> None:
-        """Record a read index request. ``is_new`` means a batch's first attempt, not a retry."""
+        """Associate the traced reads of a batch with the ReadIndex request ``ticket``.
+
+        ``is_new`` means the batch's first attempt, not a retry.
+        """
         if is_new:
             self._in_flight, self._next = self._next, []
             for other in self._in_flight[1 : LINKS_MAX + 1]:
@@ -411,7 +423,7 @@ class ReadTraces:
         self._ticket = ticket
 
     def context(self, ticket: Ticket) -> SpanContext | None:
-        """Return the span context to send to the leader with the request for ``ticket``."""
+        """Return the span context to send to the leader with the ReadIndex request ``ticket``."""
         return self._in_flight[0].context if self._in_flight and ticket == self._ticket else None
 
     def confirmed(self, index: Index) -> None:
@@ -452,7 +464,7 @@ class ConfirmTraces:
         confirm.span.end(at_ns, "not_leader" if index is None else "")
 
     def expire(self, at_ns: int) -> None:
-        """Time out the spans of requests that never reached the core."""
+        """End, as timed out, the spans of followers' ReadIndex requests that were never handled."""
         for key in overdue(self._open.items(), at_ns):
             self._open.pop(key).span.end(at_ns, TIMEOUT)
 
@@ -473,13 +485,16 @@ class TakenBatch(Struct, eq=False):
         return [span.context for span in self.spans[: LINKS_MAX + 1]]
 
     def placed(self, entry: EntryId) -> None:
-        """Add the entry's index and term to the spans."""
+        """Tag the spans of this batch's writes with the index and term of their log entry."""
         for span in self.spans:
             span.set("kvorum.index", entry.index)
             span.set("kvorum.term", entry.term)
 
     def link_others(self, context: SpanContext) -> None:
-        """Link all spans but the first to the batch's span, which is a child of the first."""
+        """Link the spans of this batch's writes, except the first, to the batch's span ``context``.
+
+        The batch's span is already a child of the first.
+        """
         for span in self.spans[1:]:
             span.link(context)
 
@@ -521,7 +536,7 @@ class WriteTraces:
             self._open.pop(request_id, None)
 
     def taken(self, ticket: Ticket, request_ids: Sequence[str], size_bytes: int) -> None:
-        """Record that these writes are being proposed as one batch under ``ticket``."""
+        """Group the spans of the sampled writes that are proposed as one batch under ``ticket``."""
         if len(self._taken) >= OPEN_MAX:
             return
         spans = [span for each in request_ids for span in self._open.get(each, ())]
@@ -537,11 +552,17 @@ class WriteTraces:
         return self._taken.get(ticket)
 
     def settle(self, ticket: Ticket) -> TakenBatch | None:
-        """Remove and return the batch whose receipt has arrived, if it is traced."""
+        """Remove and return the spans of the write batch ``ticket``, or None if it is not traced.
+
+        Call this when its receipt has arrived.
+        """
         return self._taken.pop(ticket, None)
 
     def expire(self, at_ns: int) -> None:
-        """Drop the tickets that got no receipt. Their writes are retried under new tickets."""
+        """Stop tracking traced write batches that the leader never acknowledged.
+
+        Their writes are retried under new tickets.
+        """
         for ticket in overdue(self._taken.items(), at_ns):
             del self._taken[ticket]
 
@@ -550,7 +571,7 @@ class WriteTraces:
 
 
 class _Proposed(Struct, eq=False):
-    """A forwarded batch: first the follower's span contexts, then that of the leader's append."""
+    """The span contexts of a forwarded batch: first the follower's, then the leader's append."""
 
     at_ns: int
     contexts: list[SpanContext] = []
@@ -590,7 +611,10 @@ class NodeTracing:
     # --- From the driver ---------------------------------------------------------------
 
     def ready(self, ready: Ready, state: State) -> None:
-        """Update the spans from the core's output, just before the driver processes it."""
+        """Start and end trace spans for the receipts, messages and commits in a Raft ``Ready``.
+
+        Call this just before the driver processes it.
+        """
         if self.is_idle:
             return
         at_ns = self.spans.now_ns()
@@ -602,7 +626,7 @@ class NodeTracing:
         self._expire(at_ns)
 
     def sending(self, messages: Sequence[Message]) -> None:
-        """Update the spans for messages that are being sent to peers."""
+        """Start or end the trace spans affected by Raft messages that are being sent to peers."""
         if self.is_idle:
             return
         at_ns = self.spans.now_ns()
@@ -657,7 +681,7 @@ class NodeTracing:
     # --- From the log, the applier and peers -------------------------------------------
 
     def saving(self, entries: Sequence[Entry], written: "Future[None]") -> None:
-        """Trace a log write. ``written`` completes when it is durable."""
+        """Start fsync spans for the traced entries of a log write, to end when ``written`` does."""
         if self.entries.is_idle:
             return
         saving = self.entries.saving(entries, self.spans.now_ns())
@@ -675,7 +699,7 @@ class NodeTracing:
         return start_ns
 
     def after_apply(self, entry: Entry, start_ns: int | None) -> None:
-        """Record that an entry was applied. ``start_ns`` comes from :meth:`before_apply`."""
+        """Record the apply span of a traced entry. ``start_ns`` comes from :meth:`before_apply`."""
         if start_ns is not None:
             self.entries.applied(entry, start_ns, self.spans.now_ns())
         self.entries.reached(entry.index)
@@ -684,7 +708,7 @@ class NodeTracing:
         self.entries.restored(index, self.spans.now_ns())
 
     def delivered(self, messages: Sequence[Message]) -> None:
-        """Update the spans for messages that have just arrived from a peer."""
+        """End the replication spans of the entries that incoming Raft messages acknowledge."""
         if self._replication.is_idle:
             return
         at_ns = self.spans.now_ns()
@@ -695,7 +719,7 @@ class NodeTracing:
     # --- From the transport ------------------------------------------------------------
 
     def outgoing(self, peer: NodeId, messages: Sequence[Message]) -> Sequence[TraceNote]:
-        """Return the trace notes to send to ``peer`` along with ``messages``."""
+        """Return the trace contexts to send to ``peer`` along with these Raft messages."""
         notes: list[TraceNote] = []
         for message in messages:
             match message:
@@ -728,7 +752,10 @@ class NodeTracing:
         ]
 
     def incoming(self, peer: NodeId, notes: Sequence[TraceNote]) -> None:
-        """Handle the trace notes of a received frame, before its messages are delivered."""
+        """Continue the traces whose contexts ``peer`` sent along with its Raft messages.
+
+        Call this before those messages are delivered.
+        """
         at_ns = self.spans.now_ns()
         for note in notes[:NOTES_MAX]:
             if self.spans.accepts(note.context):

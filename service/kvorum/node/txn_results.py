@@ -79,7 +79,10 @@ _OTHERWISE: Final = Status.OTHERWISE
 
 
 def is_light(ops: Iterable[TxnOp]) -> bool:
-    """Return whether the results are cheap: few reads and deletes, each of a single key."""
+    """Return whether a transaction branch's results are cheap enough to compute synchronously.
+
+    That means few reads and deletes, each of a single key.
+    """
     looked_up = 0
     for op in ops:
         if isinstance(op, Get):
@@ -107,7 +110,10 @@ class TxnReads:
         self._machine = machine
 
     def light(self, outcome: Outcome, then: Sequence[TxnOp], orelse: Sequence[TxnOp]) -> TxnResult:
-        """Return the results synchronously. The branches must satisfy :func:`is_light`."""
+        """Compute an applied transaction's per-operation results without yielding to the loop.
+
+        The branches must satisfy :func:`is_light`.
+        """
         ops, revision = branch_taken(outcome, then, orelse), revision_before(outcome)
         if not revision:
             return TxnResult(outcome, tuple(map(_empty_result, ops)))
@@ -119,7 +125,7 @@ class TxnReads:
     async def any(
         self, outcome: Outcome, then: Sequence[TxnOp], orelse: Sequence[TxnOp]
     ) -> TxnResult:
-        """Return the results of any transaction, yielding to the event loop between slices."""
+        """Compute an applied transaction's per-operation results, yielding to the loop at times."""
         ops, revision = branch_taken(outcome, then, orelse), revision_before(outcome)
         if not revision:  # To the state machine, revision 0 would mean the current one.
             return TxnResult(outcome, tuple(map(_empty_result, ops)))
@@ -134,7 +140,10 @@ class TxnReads:
     async def _results_of(
         self, ops: Sequence[TxnOp], revision: int
     ) -> tuple[TxnOpResult, ...] | None:
-        """Return the result of each operation, or None if they exceed RESULTS_BYTES_MAX."""
+        """Return each transaction operation's result at ``revision``, or None if too large.
+
+        The limit is ``RESULTS_BYTES_MAX``.
+        """
         size_bytes = work = 0
         results: list[TxnOpResult] = []
         for op in ops:
@@ -157,7 +166,10 @@ class TxnReads:
         return tuple(results)
 
     async def _complete_page(self, op: Get, page: RangePage, bytes_max: int) -> RangePage:
-        """Continue a page that ended early after skipping many keys that were created later."""
+        """Read further pages of a transaction's range read until it reaches its key or byte limit.
+
+        A page at a past revision ends early if it skips many keys that were created later.
+        """
         while page.more and len(page.items) < op.limit and _size_of(page) < bytes_max:
             assert page.last is not None, "a page that has more has scanned a key"
             await asyncio.sleep(0)
@@ -179,7 +191,10 @@ class TxnReads:
         return Deleted(min(count, limit) if limit else count)
 
     def _result_of(self, op: TxnOp, revision: int, bytes_max: int = READ_BYTES_MAX) -> TxnOpResult:
-        """Return what ``op`` found at ``revision``. It must not be a range delete."""
+        """Return the result of one transaction operation, by reading the store at ``revision``.
+
+        ``op`` must not be a range delete.
+        """
         machine = self._machine
         if isinstance(op, Get):
             if op.is_single:  # A lookup is much faster than a range.
@@ -195,7 +210,7 @@ class TxnReads:
 def branch_taken(
     outcome: Outcome, then: Sequence[TxnOp], orelse: Sequence[TxnOp]
 ) -> Sequence[TxnOp]:
-    """Return the operations that ran, which is none if the transaction was rejected."""
+    """Return the transaction branch that ran, or no operations if it was rejected."""
     if outcome.status is _SUCCESS:
         return then
     return orelse if outcome.status is _OTHERWISE else ()
@@ -206,7 +221,10 @@ def _size_of(page: RangePage) -> int:
 
 
 def _work_of(result: TxnOpResult, revisions_since: int) -> int:
-    """Estimate the cost of a result in items. A read of the past also scans later revisions."""
+    """Estimate the work of computing a transaction operation's result, in items read.
+
+    A read of the past also scans later revisions.
+    """
     if result is None:
         return 1
     items = len(result.items) if isinstance(result, RangePage) else 1
@@ -214,7 +232,7 @@ def _work_of(result: TxnOpResult, revisions_since: int) -> int:
 
 
 def _empty_result(op: TxnOp) -> TxnOpResult:
-    """Return the result of an operation on a store at revision 0."""
+    """Return the result of a transaction operation on an empty store (revision 0)."""
     match op:
         case Get():
             return RangePage(0, (), more=False)

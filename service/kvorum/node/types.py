@@ -36,7 +36,7 @@ class Identity(Struct, frozen=True):
 
     @property
     def via(self) -> str:
-        """The credential as the audit log names it."""
+        """How the user authenticated, as the audit log shows it."""
         if self.token:
             return f"token {self.token}"
         return "password" if self.generation else "certificate"
@@ -144,7 +144,7 @@ class Waiter(Protocol[T_contra]):
     """
 
     def done(self) -> bool:
-        """Return whether it has a result, or its client has gone away."""
+        """Return whether the request has a result, or its client has gone away."""
         ...
 
     def set_result(self, result: T_contra, /) -> None: ...
@@ -213,7 +213,7 @@ class DirectoryQuery(Query[LevelRead], frozen=True):
 
 
 class CountQuery(Query[tuple[Iterator[int | None], KeyCount]], frozen=True):
-    """The start of a count of the keys in a range.
+    """A query that counts the keys in a range incrementally.
 
     Its result is an iterator that yields None until it has the count, and a ``KeyCount`` that
     lacks only that number.

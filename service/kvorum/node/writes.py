@@ -133,7 +133,7 @@ class WriteChecks:
                 )
 
     def txn(self, request: Transaction) -> Txn:
-        """Validate a transaction and return its command, which omits the reads."""
+        """Validate a client's transaction and return the command to log, which omits the reads."""
         compares, then, orelse = request.compares, request.then, request.orelse
         for branch in (compares, then, orelse):
             if len(branch) > TXN_OPS_MAX:
@@ -369,10 +369,10 @@ class WriteService:
         return await self._txn_reads.any(outcome, then, orelse)
 
     def previous(self, outcome: Outcome, key: bytes) -> Record | None:
-        """Return the record that ``key`` had just before the write. Raises ``Compacted``.
+        """Return the record that ``key`` had just before the write that produced ``outcome``.
 
-        This checks no permission. The caller must check read access before the write, because an
-        error after it would wrongly tell the client that the write was not applied.
+        Raises ``Compacted``. This checks no permission. The caller must check read access before
+        the write, because an error after it would wrongly suggest that the write was not applied.
         """
         return self._machine.get_at(key, revision_before(outcome))
 

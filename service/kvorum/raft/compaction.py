@@ -41,7 +41,10 @@ def offer(state: State, snapshot: Snapshot, keep_from: Index) -> None:
 
 
 def _should_retain_log(state: State, progress: Progress) -> bool:
-    """Return whether the follower is responsive and the log kept for it is within the limit."""
+    """Return whether to keep the log entries that follow the snapshot a follower is receiving.
+
+    They are kept while it responds and they are within the size limit.
+    """
     assert progress.snapshot is not None, "a snapshot must be in transfer"
     kept_bytes = state.log.size_bytes(Index(progress.snapshot.last.index + 1))
     return (
@@ -80,7 +83,7 @@ def ensure_snapshot(state: State, peer: NodeId, progress: Progress) -> None:
 
 
 def _usable_snapshot(state: State) -> Snapshot | None:
-    """Return the latest snapshot, or None if there is none or ``trim`` has left a gap after it."""
+    """Return the latest snapshot if the log in memory continues from it, and otherwise None."""
     snapshot = state.snapshot
     return None if snapshot is None or snapshot.last.index < state.log.base.index else snapshot
 
@@ -93,14 +96,14 @@ def is_needed(state: State) -> bool:
 
 
 def tick(state: State, peer: NodeId, progress: Progress) -> None:
-    """Resend a chunk that has timed out, unless the follower is not responding at all."""
+    """Resend a follower's snapshot chunk if it timed out, unless the follower is unresponsive."""
     progress.chunk_ticks += 1
     if progress.should_resend_chunk(state.options.election_ticks_max):
         _request_chunk(state, peer, progress)
 
 
 def on_response(state: State, response: InstallSnapshotResponse) -> None:
-    """Handle a follower's response to a chunk, and request the next chunk from the driver."""
+    """Handle a follower's response to a snapshot chunk, and have the driver send the next one."""
     progress = state.progress[response.sender]
     progress.mark_active()
     snapshot = progress.snapshot
@@ -180,7 +183,7 @@ def _trim_index(log: RaftLog, bytes_max: int) -> Index:
 
 
 def first_kept(log: RaftLog, last: Index, *, count_max: int, bytes_max: int) -> Index:
-    """Return the lowest index from which the entries up to ``last`` fit both limits."""
+    """Return the first log index to keep so that the entries up to ``last`` fit both limits."""
     first = max(log.first_index, Index(last + 1 - count_max))
     entries = log.page(first, max(last + 1 - first, 0))
     for entry in reversed(entries):

@@ -187,7 +187,7 @@ class Core:
     # --- Snapshots and membership -----------------------------------------------------
 
     def install(self, snapshot: Snapshot) -> bool:
-        """Restart the log after a snapshot from the leader, which the caller has loaded.
+        """Reset the log to continue after a snapshot from the leader, which the caller has loaded.
 
         The caller must switch to the loaded state machine before it calls the core again. If the
         result is False, the log has caught up in the meantime, and the caller must discard the
@@ -212,7 +212,7 @@ class Core:
 
     @property
     def lacks_snapshot(self) -> bool:
-        """Whether the latest snapshot was withdrawn, or is too old for a waiting follower."""
+        """Whether a new snapshot is needed: the latest is unreadable, or too old for a follower."""
         return self.state.has_lost_snapshot or compaction.is_needed(self.state)
 
     @property
@@ -233,10 +233,11 @@ class Core:
     # --- Output -----------------------------------------------------------------------
 
     def ready(self, committed_max: int = COMMITTED_MAX) -> Ready:
-        """Return the pending work, with at most ``committed_max`` committed entries.
+        """Return the messages to send, state to persist and committed entries to apply next.
 
-        The caller must do all of it, because nothing is returned twice. It may keep calling the
-        core while a save is in progress. The next save is only returned after ``advance``.
+        At most ``committed_max`` committed entries are included. The caller must do all of this
+        work, because nothing is returned twice. It may keep calling the core while a save is in
+        progress. The next save is only returned after ``advance``.
         """
         state = self.state
         if state.role is Role.LEADER:
@@ -259,7 +260,10 @@ class Core:
         return ready
 
     def take_committed(self, limit: int) -> tuple[Entry, ...]:
-        """Take up to ``limit`` committed entries without a ``Ready``. The caller applies them."""
+        """Return the next committed entries, at most ``limit``, for the caller to apply.
+
+        This avoids building a ``Ready``.
+        """
         return self.state.log.take_committed(limit, COMMITTED_BYTES_MAX)
 
     def _next_save(self) -> Save | None:
@@ -286,10 +290,11 @@ class Core:
         return self._saving
 
     def advance(self, save: Save) -> None:
-        """Report that ``save``, from the last ``Ready`` that had one, is durable.
+        """Report that the entries and hard state in ``save`` have been synced to disk.
 
-        This releases the messages that waited for it (§3.8), and lets a leader count its own copy
-        of the entries toward a majority (§10.2.1). The caller must then call ``ready`` again.
+        ``save`` must come from the last ``Ready`` that had one. This releases the messages that
+        waited for it (§3.8), and lets a leader count its own copy of the entries toward a majority
+        (§10.2.1). The caller must then call ``ready`` again.
         """
         assert save is self._saving, "saves become durable one at a time, in order"
         state = self.state
@@ -352,7 +357,7 @@ def _on_leader_message(state: State, message: AppendEntries | InstallSnapshot) -
 def _on_response(
     state: State, response: AppendResponse | InstallSnapshotResponse | VoteResponse
 ) -> None:
-    """Handle a response: adopt a higher term, ignore a lower one, and otherwise dispatch it."""
+    """Handle a peer's response: step down for a higher term, ignore a lower one, else dispatch."""
     if response.term > state.term and not _is_granted_pre_vote(response):
         _adopt_term(state, response.term, f"{response.sender} is in term {response.term}")
     elif response.term < state.term:
@@ -424,7 +429,7 @@ def _on_request(
 
 
 def _on_propose(state: State, proposal: Propose) -> None:
-    """Append a forwarded proposal if this node leads the sender, and respond in either case."""
+    """Append a follower's forwarded proposal if this node is its leader, and always respond."""
     entry, refusal = None, ""
     follower = state.progress.get(proposal.sender)
     if follower is not None:
@@ -447,7 +452,7 @@ def _on_propose(state: State, proposal: Propose) -> None:
 
 
 def quiet_ticks(state: State) -> int:
-    """Return the number of ticks (at least 1) until the core next acts without any input.
+    """Return the ticks (at least 1) until the next timer, such as a heartbeat or an election.
 
     An idle driver may sleep for that long, and then deliver the ticks together.
     """

@@ -85,7 +85,10 @@ def campaign(state: State, *, transfer: bool = False) -> None:
 
 
 def on_durable(state: State, hard_state: HardState) -> None:
-    """Record that ``hard_state`` is durable. After a slow sync, the election only starts now."""
+    """Record that the term and vote are on disk, and count a candidate's vote for itself.
+
+    After a slow sync, the election timer restarts, because the election only starts now.
+    """
     was_persisting_vote = state.is_persisting_vote
     state.durable = hard_state
     was_slow = state.delays.election_ticks or state.election_elapsed >= state.election_timeout
@@ -121,7 +124,7 @@ def _count_late_vote(state: State, response: VoteResponse) -> None:
 
 
 def _count_vote(state: State, voter: NodeId, *, granted: bool) -> None:
-    """Record a vote. Winning a pre-vote starts the election, and winning that makes a leader."""
+    """Tally one vote, and start the real election or become leader if a majority is reached."""
     state.votes[voter] = granted
     result = election_result(state.membership, state.votes)
     if result is VoteResult.LOST:
@@ -202,7 +205,7 @@ def _awaits_result(state: State) -> bool:
 
 
 def respond_to_vote(state: State, request: RequestVote, reason: str) -> None:
-    """Grant the request if ``reason`` is empty, and reject it otherwise.
+    """Send the response to a vote request: granted if ``reason`` is empty, rejected otherwise.
 
     The response to a real vote is sent only once the vote is durable (§3.8).
     """
@@ -235,7 +238,7 @@ def respond_to_vote(state: State, request: RequestVote, reason: str) -> None:
 
 
 def _defer_to(state: State, request: RequestVote) -> None:
-    """In a slow cluster, give the node whose pre-vote was granted time to campaign alone.
+    """Postpone this node's own campaign after granting a pre-vote, if the cluster is slow.
 
     When a campaign takes longer than the random part of the timeout, all nodes would become
     candidates and split the vote. Among concurrent pre-candidates, the one with the latest log and

@@ -163,7 +163,7 @@ class RaftLog:
         self.commit = self.applied = self.stable = base.index
 
     def free_dropped(self) -> None:
-        """Free some dropped entries. Freeing all of them at once could stall the event loop."""
+        """Release the memory of some compacted entries; all at once could stall the event loop."""
         if self._dropped:
             del self._dropped[-FREED_MAX:]
 
@@ -198,11 +198,11 @@ class RaftLog:
     # --- Persisting and applying ------------------------------------------------------
 
     def unstable(self, bytes_max: int) -> tuple[Entry, ...]:
-        """Return the next entries that are not on disk yet, limited in size as by ``slice``."""
+        """Return the next entries that are not on disk yet, up to about ``bytes_max`` bytes."""
         return self.slice(Index(self.stable + 1), bytes_max)
 
     def saved(self, last: EntryId) -> None:
-        """Mark the entries up to ``last`` as stable, unless they were replaced during the write."""
+        """Mark the entries up to ``last`` as on disk, unless replaced during the write."""
         if self.contains(last):
             self.stable = max(self.stable, last.index)
 

@@ -139,7 +139,10 @@ def apply_change(membership: Membership, change: Change, index: Index) -> Member
 
 
 def leave_joint(membership: Membership) -> Membership:
-    """Return the membership without its outgoing voters. The joint one must be committed."""
+    """Return the final membership that ends joint consensus, without the outgoing voters.
+
+    The joint one must be committed.
+    """
     assert membership.is_joint, "the membership must be joint"
     return replace(membership, outgoing=())
 
@@ -239,7 +242,10 @@ class MembershipHistory:
     """
 
     def __init__(self, base: Index, membership: Membership, entries: Iterable[Entry]) -> None:
-        """Collect the memberships in ``entries``. Raises ``ValueError`` if one is unreadable."""
+        """Build the membership history from ``membership`` at index ``base`` and later ``entries``.
+
+        Raises ``ValueError`` if a membership entry is unreadable.
+        """
         self._known = [(base, membership)]
         for entry in entries:
             if entry.kind is EntryKind.MEMBERSHIP:
@@ -345,7 +351,7 @@ def election_result(membership: Membership, votes: Mapping[NodeId, bool]) -> Vot
     """Tally ``votes``. The result is pending while the missing votes could change it (§3.4)."""
 
     def is_won(*, if_missing: bool) -> bool:
-        """Return whether every majority is reached if all missing votes are ``if_missing``."""
+        """Return whether the election is won if all missing votes count as ``if_missing``."""
         return all(
             sum(votes.get(voter, if_missing) for voter in voters) >= majority(len(voters))
             for voters in membership.majorities

@@ -99,7 +99,10 @@ class Progress:
     # --- Entries ----------------------------------------------------------------------
 
     def expect(self, last_index: Index) -> None:
-        """Record the leader's last index. From the next call on, ``lag`` is measured against it."""
+        """Record the leader's last index as a target for measuring this follower's lag.
+
+        It takes effect at the next call, so that the follower has time to reach it.
+        """
         self._expected, self._expected_next = self._expected_next, last_index
 
     @property
@@ -126,7 +129,7 @@ class Progress:
         )
 
     def sent(self, last: Index, size_bytes: int) -> None:
-        """Record that entries up to index ``last`` were sent."""
+        """Record that entries up to index ``last`` were sent to this follower."""
         if self.state is ProgressState.PROBE:
             self.waiting = True
             return
@@ -135,7 +138,7 @@ class Progress:
         self._inflight_bytes += size_bytes
 
     def accepted(self, match: Index) -> bool:
-        """Record an acknowledgement up to ``match``. Return whether the match index advanced."""
+        """Record that the follower has the log up to ``match``; return whether that is progress."""
         while self._inflight and self._inflight[0][0] <= match:
             self._inflight_bytes -= self._inflight.popleft()[1]
         self.next = max(self.next, Index(match + 1))
@@ -149,7 +152,7 @@ class Progress:
         return True
 
     def is_stale_rejection(self, rejected: Index) -> bool:
-        """Return whether a rejection of index ``rejected`` is outdated and must be ignored."""
+        """Return whether a follower's rejection of AppendEntries at ``rejected`` is outdated."""
         if self.state is ProgressState.SNAPSHOT:
             return True  # Heartbeats in this state cannot be rejected.
         if self.state is ProgressState.PROBE:
@@ -157,7 +160,10 @@ class Progress:
         return rejected <= self.match or rejected >= self.next
 
     def rejected(self, next_index: Index) -> None:
-        """Return to the Probe state at ``next_index``, but not below the acknowledged entries."""
+        """After a rejected AppendEntries, go back to probing the follower's log at ``next_index``.
+
+        The next index never drops below the acknowledged entries.
+        """
         self.next = max(Index(self.match + 1), next_index)
         self.state = ProgressState.PROBE
         self.waiting = False
@@ -168,7 +174,7 @@ class Progress:
         self._inflight_bytes = 0
 
     def is_below_acknowledged(self, conflict: EntryId) -> bool:
-        """Count a rejection, and return whether the follower has lost acknowledged entries.
+        """Count a rejected AppendEntries; return whether the follower lost acknowledged entries.
 
         One rejection that puts the end of the follower's log below ``match`` may just be delayed.
         Several of them without an acknowledgement in between mean that its disk was lost or
@@ -191,7 +197,7 @@ class Progress:
         return self.state is ProgressState.SNAPSHOT and self.snapshot is None
 
     def send_snapshot(self, snapshot: Snapshot | None) -> None:
-        """Enter the Snapshot state at offset 0. With None, wait until a snapshot is available.
+        """Start sending ``snapshot`` to this follower, or wait for one to be available if None.
 
         If the follower already has part of the snapshot, its first response says so.
         """
@@ -202,7 +208,7 @@ class Progress:
         self._reset_inflight()
 
     def chunk_acknowledged(self, offset: int) -> bool:
-        """Record that the follower has ``offset`` bytes. Return whether to send the next chunk.
+        """Record that the follower has ``offset`` snapshot bytes; return whether to send more.
 
         A response that shows no progress is ignored unless the chunk was resent. It may be a
         delayed duplicate, and each extra chunk would trigger another one. After the last chunk, the
@@ -215,7 +221,7 @@ class Progress:
         return offset < self.snapshot.size_bytes
 
     def should_resend_chunk(self, timeout_ticks: int) -> bool:
-        """Return whether the chunk in flight must be resent, and if so, restart its timer.
+        """Return whether the snapshot chunk in flight must be resent; if so, restart its timer.
 
         A chunk is resent after ``timeout_ticks``, at the minimum size, provided that the follower
         has responded to something else in the meantime.
@@ -226,7 +232,7 @@ class Progress:
         return True
 
     def adjust_chunk_size(self, took_ticks: int, wanted_ticks: int) -> None:
-        """Adapt the chunk size so that a round trip takes about ``wanted_ticks``.
+        """Adapt the snapshot chunk size so that a round trip takes about ``wanted_ticks``.
 
         Heartbeats queue behind chunks, so a chunk that is too large could cause an election.
         """

@@ -23,7 +23,7 @@ WITNESS_TIMEOUT_TICKS = 2
 
 
 def start_round(state: State) -> None:
-    """Start a round for the waiting reads, unless one is in progress.
+    """Start a ReadIndex heartbeat round for the waiting reads, unless one is in progress.
 
     Reads wait until the leader has committed an entry in its term.
     """
@@ -32,7 +32,10 @@ def start_round(state: State) -> None:
 
 
 def tick(state: State) -> None:
-    """Fall back to contacting all voters if the witnesses have not confirmed the round in time."""
+    """Advance the ReadIndex round's timer, and on timeout extend the round to all voters.
+
+    A round first contacts only a subset of the voters, the witnesses.
+    """
     reads = state.reads
     if reads.checking:
         reads.waited_ticks += 1
@@ -41,7 +44,7 @@ def tick(state: State) -> None:
 
 
 def confirm(state: State) -> None:
-    """Complete the current round if a majority of every quorum has acknowledged it.
+    """Release the reads of the current ReadIndex round once a quorum has acknowledged it.
 
     This must be called after each new acknowledgement, and also when the quorums change (§4.3). The
     round may be waiting for a voter that was removed, and it blocks all later rounds.
@@ -72,7 +75,7 @@ def on_read_index(state: State, read: ReadIndex) -> None:
 
 
 def _sender_completes_quorum(state: State, read: ReadIndex) -> bool:
-    """Return whether the sender and this leader form a majority of every quorum.
+    """Return whether a ReadIndex request's sender and this leader alone form a quorum.
 
     Both were in the current term after the reads arrived. No later leader can have been elected by
     then, so this leader's commit index covers every write that had been committed.

@@ -30,7 +30,7 @@ PROMOTE_LAG_MAX = 100
 
 
 def propose(state: State, data: bytes) -> tuple[EntryId | None, str]:
-    """Append the membership that an encoded change results in.
+    """Validate an encoded membership change on the leader, and append the new membership.
 
     Returns the entry id, or None and the reason for rejecting the change. An empty reason means
     that the leader has not committed an entry in its term yet, and the change may be retried.
@@ -132,7 +132,7 @@ def _require_majorities(state: State, membership: Membership) -> None:
 
 
 def proceed(state: State) -> None:
-    """Take the next step after a membership has committed.
+    """Continue a membership change on the leader, once its latest entry has committed.
 
     The leader leaves joint consensus (§4.3), or prepares to resign if it is no longer a voter.
     """
@@ -159,7 +159,7 @@ def resign(state: State) -> None:
 
 
 def promote_heirs(state: State) -> None:
-    """Promote the learners that replace lost voters, once they are introduced and caught up."""
+    """Promote the learners that replace lost voters, once they have registered and caught up."""
     if state.transfer is not None or state.is_resigning:
         return
     for heir in state.membership.heirs:

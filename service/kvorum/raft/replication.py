@@ -217,7 +217,7 @@ def _on_accepted(state: State, progress: Progress, match: Index) -> None:
 def _on_rejected(
     state: State, progress: Progress, response: AppendResponse, conflict: EntryId
 ) -> None:
-    """Move a follower's next index back to where its log may match, and probe there (§3.5)."""
+    """Handle a rejected AppendEntries: lower the follower's next index and probe there (§3.5)."""
     if progress.is_below_acknowledged(conflict):
         state.emit(
             EventKind.LOST_ENTRIES,
@@ -361,7 +361,7 @@ def on_install_snapshot(state: State, message: InstallSnapshot) -> None:
 
 
 def install(state: State, snapshot: Snapshot) -> bool:
-    """Restart the log after a snapshot that the driver has loaded (Figure 5.3).
+    """Reset a follower's log to continue after a snapshot that it has loaded (Figure 5.3).
 
     Returns False, without installing it, if the log has reached the snapshot in the meantime. The
     acknowledgement waits until a save with the new ``base`` has replaced the log on disk.

@@ -70,14 +70,14 @@ class ReadQueue:
         self.witnesses: frozenset[NodeId] | None = None  # the peers to contact; None means all
 
     def asks(self, peer: NodeId) -> bool:
-        """Return whether a new round requires a heartbeat to ``peer``."""
+        """Return whether ``peer`` must be sent a heartbeat to confirm a new ReadIndex round."""
         return self.witnesses is None or peer in self.witnesses
 
     def add(self, request: ReadRequest) -> None:
         self._forming.append(request)
 
     def start_round(self, commit: Index) -> bool:
-        """Start a round if requests are waiting and none is in progress. Return whether it started.
+        """Start a ReadIndex round if reads are waiting and none is active; return whether it did.
 
         ``commit`` becomes the read index of the batch. It must be the leader's current commit
         index, and the leader must have committed an entry in its term.
@@ -92,16 +92,16 @@ class ReadQueue:
 
     @property
     def checking(self) -> bool:
-        """Whether a round is in progress."""
+        """Whether a ReadIndex round is waiting for a quorum to confirm this node's leadership."""
         return bool(self._checking)
 
     def confirm(self) -> tuple[Index, Sequence[ReadRequest]]:
-        """End the round after a quorum acknowledged it. Return its read index and requests."""
+        """End the ReadIndex round that a quorum confirmed. Return its read index and requests."""
         confirmed, self._checking = self._checking, []
         return self._index, confirmed
 
     def drop(self) -> Sequence[ReadRequest]:
-        """Remove and return all requests. The leader fails them when it steps down."""
+        """Remove and return all pending ReadIndex requests, when the leader steps down."""
         dropped = self._checking + self._forming
         self._checking, self._forming = [], []
         return dropped
@@ -334,7 +334,7 @@ class State:
         *,
         is_transfer: bool = False,
     ) -> None:
-        """Queue an event for the driver to log."""
+        """Queue an event, such as a vote or a leader change, for the driver to log."""
         self.events.append(Event(kind, self.term, node, reason, is_transfer))
 
     def take_messages(self) -> Sequence[Message]:
@@ -343,7 +343,7 @@ class State:
         return messages
 
     def clear_outboxes(self) -> None:
-        """Clear the output that was copied into a ``Ready``."""
+        """Clear the queued messages, events and other output after a ``Ready`` has taken them."""
         self.messages.clear()
         self.receipts.clear()
         self.read_states.clear()
@@ -354,7 +354,7 @@ class State:
     # --- Election timer and roles -----------------------------------------------------
 
     def restart_election_timer(self, *, is_contested: bool = False) -> None:
-        """Restart the timer with a new random timeout, which resolves split votes (§3.4).
+        """Restart the election timer with a new random timeout, to resolve split votes (§3.4).
 
         ``is_contested`` means that the timer now waits for the outcome of an election.
 
@@ -375,7 +375,7 @@ class State:
 
     @property
     def election_deadline(self) -> int:
-        """The election timeout, extended by the current delays.
+        """The election timeout in ticks, including the extensions for a slow cluster.
 
         During an election the random part grows as well: split votes are only resolved if it is
         large compared with the time that a campaign takes (§9.2). Pre-votes are repeated at the
@@ -398,7 +398,7 @@ class State:
         return (self.term, self.vote) != (self.durable.term, self.durable.vote)
 
     def shorten_election_timeout(self) -> None:
-        """Shorten the timeout after a split vote, so that the next election starts sooner.
+        """Shorten the election timeout after a split vote, so that the next election starts sooner.
 
         The new timeout is random again (§3.4). It leaves time for outstanding votes, estimated from
         how long this candidate took to persist its vote and learn of a rival. If a leader is
@@ -454,7 +454,7 @@ class State:
         return self.log.term_at(self.log.commit) == self.term
 
     def respond_to_read(self, request: ReadRequest, index: Index | None) -> None:
-        """Return the read index to the node that requested it. None tells that node to retry."""
+        """Return the read index to the node that requested it. None means that it must retry."""
         if request.origin == self.node:
             self.read_states.append(ReadState(request.ticket, index))
             return

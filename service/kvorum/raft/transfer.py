@@ -14,7 +14,7 @@ ATTEMPTS_MAX = 2
 
 
 def start(state: State, target: NodeId | None) -> str:
-    """Start a transfer to ``target``, or to the best successor if it is None.
+    """Start a leadership transfer to ``target``, or to the best successor if it is None.
 
     Returns "" if the transfer has started, and otherwise the reason why it cannot.
     """
@@ -66,7 +66,7 @@ def best_successor(state: State) -> NodeId | None:
 
 
 def tick(state: State) -> None:
-    """Abort a transfer that has timed out, because the cluster accepts no writes during one."""
+    """Abort a leadership transfer that has timed out, because it blocks all writes."""
     transfer = state.transfer
     if transfer is None:
         return
@@ -78,7 +78,10 @@ def tick(state: State) -> None:
 
 
 def proceed(state: State) -> None:
-    """Send TimeoutNow once the target has the whole log, and repeat it a heartbeat later."""
+    """Send TimeoutNow to the leadership transfer's target once it has the whole log.
+
+    The message is repeated a heartbeat later.
+    """
     transfer = state.transfer
     if transfer is None:
         return

@@ -81,7 +81,10 @@ IsIntroduced = Callable[[NodeId], bool]
 
 
 def always_introduced(_member: NodeId) -> bool:
-    """Return True. This is the default for state machines that do not record data directories."""
+    """Return True for any member: the default check that a learner registered its disk's id.
+
+    It is for state machines that do not record data directories.
+    """
     return True
 
 

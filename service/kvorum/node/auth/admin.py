@@ -141,7 +141,7 @@ def user_view(user: User) -> UserView:
 
 
 def role_view(role: Role) -> RoleView:
-    """Return the view of a role, with both encodings of "all keys" shown as one."""
+    """Convert a stored role to its API form, showing both encodings of "all keys" as one."""
     normalized = (
         replace(one, keys=EVERYTHING) if one.keys in _ALL_KEYS else one for one in role.permissions
     )
@@ -250,11 +250,14 @@ class AuthAdmin:
     # --- Changes --------------------------------------------------------------------------
 
     def check(self, change: Change) -> None:
-        """Raise if the caller may not make this change, without making it."""
+        """Raise unless the caller may make this change to users, roles or tokens."""
         self._permissions.check_change(change)
 
     async def change(self, change: Change, request_id: str = "") -> None:
-        """Validate and commit a change. Passwords and secrets in it must already be hashed."""
+        """Validate and commit a change to users, roles or tokens.
+
+        Passwords and secrets in it must already be hashed.
+        """
         _check_names(change)
         if isinstance(change, GrantPermission):
             _check_keys(change.permission.keys, self._context.key_bytes_max)
@@ -265,7 +268,11 @@ class AuthAdmin:
         await self._propose(last, request_id or self._context.new_request_id())
 
     async def _expand(self, change: Change) -> Sequence[Change]:
-        """Return the commands for a change: several if a role holds "all keys" in two encodings."""
+        """Return the auth changes to commit for ``change``, catching up with the leader if needed.
+
+        That is usually just ``change``. A grant or revocation on "all keys" is repeated for each
+        encoding of that range that the role holds.
+        """
         match change:
             case RotateToken(token) | RevokeTokens((token,)):
                 if token not in self._context.machine.users.tokens.by_id:
@@ -334,10 +341,10 @@ class AuthAdmin:
         await self.change(SetUp(tuple(added), roles, permissions))
 
     async def _mark_in_use(self) -> None:
-        """Write a temporary key, so that ``SetUp`` makes authentication optional.
+        """Write a temporary key, so that initial auth setup does not lock out existing clients.
 
-        ``SetUp`` treats a store without keys as unused. A store in use can be empty too, for
-        example if its clients only take locks.
+        ``SetUp`` requires authentication at once if the store has no keys, and makes it optional
+        otherwise. A store in use can be empty too, for example if its clients only take locks.
         """
         ttl_ms = self._context.wait_ms + _MARKER_TTL_MS
         request_id = self._context.new_request_id()
@@ -482,7 +489,7 @@ def _tokens_of(table: UsersTable, user: str) -> tuple[Token, ...]:
 def _new_token(
     context: AdminContext, token_id: str, secret: bytes, exists: bool, repeated_message: str
 ) -> NewToken:
-    """Return the token that was just created or rotated.
+    """Build the response for a token that was just created or rotated, including its secret.
 
     Its text includes this node's applied index, so that a lagging node knows to catch up. Raises
     ``Conflict`` if the secret was not stored. Either an earlier request with the same id stored
@@ -531,7 +538,10 @@ releases can have the second, or both.
 def _expand_all_keys(
     change: GrantPermission | RevokePermission, roles: Mapping[str, Role]
 ) -> tuple[Change, ...]:
-    """Repeat the change for each encoding of "all keys" that the role has, or use the first."""
+    """Repeat a grant or revocation on "all keys" for each encoding of it that the role holds.
+
+    If the role holds none, the standard encoding is used.
+    """
     role = roles.get(change.role)
     held = [one.keys for one in role.permissions if one.keys in _ALL_KEYS] if role else []
     ranges = held or [EVERYTHING]
@@ -625,7 +635,7 @@ class Revocations:
             self._cancel_watches(only_tokens)
 
     async def pause(self) -> None:
-        """Wait until a short time has passed since the last revocation in the cluster.
+        """Delay an auth change until a short time after the cluster's last revocation of access.
 
         A batch of writes is proposed again if its node had not seen the latest revocation. Without
         pauses, a stream of revocations could starve the writes of a distant follower. All waiters

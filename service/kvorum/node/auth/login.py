@@ -153,7 +153,10 @@ class HashSlots:
 
     @contextmanager
     def hold(self, network: str, *, is_trusted: bool) -> Iterator[None]:
-        """Hold a slot for the duration of the block. Raise ``PasswordsWait`` if none is free."""
+        """Reserve a place in the password hashing queue for the duration of the ``with`` block.
+
+        Raises ``PasswordsWait`` if none is free.
+        """
         if is_trusted:
             yield
             return
@@ -286,7 +289,10 @@ class CredentialVerifier:
         clock: Clock,
         catch_up: Callable[[], Awaitable[None]],
     ) -> None:
-        """Use ``catch_up`` to wait until this node has applied every acknowledged write."""
+        """Create a verifier of credentials against the users and tokens in ``machine``.
+
+        ``catch_up`` must wait until this node has applied every acknowledged write.
+        """
         self._machine = machine
         self._passwords = passwords
         self._clock = clock
@@ -299,7 +305,7 @@ class CredentialVerifier:
         self._slots = HashSlots()
 
     async def identify(self, caller: Caller) -> Identity:
-        """Return the caller's identity. The certificate is used only if there is no header."""
+        """Authenticate the caller by its Authorization header, or by certificate without one."""
         if not caller.authorization:
             return await self._verify_certificate(caller.certificate)
         match parse_authorization(caller.authorization):
@@ -343,9 +349,10 @@ class CredentialVerifier:
             done.set()
 
     async def _recheck_invalid(self, name: str, generation: int) -> User | None:
-        """Reject a password that failed before, unless the user has changed since.
+        """Reject a password that is cached as wrong, unless the user's password has since changed.
 
-        This does not count as a guess: it usually comes from a client with an outdated password.
+        If it has, return the current user record. The rejection does not count as a guess: it
+        usually comes from a client with an outdated password.
         """
         await self._catch_up()
         user = self._machine.users.users.get(name)
@@ -366,7 +373,11 @@ class CredentialVerifier:
         return user
 
     async def _verify_password(self, name: str, password: str, local: User | None) -> User:
-        """Verify against ``local``, this node's record of the user, then against any newer one."""
+        """Check a password against its stored hash and return the user, or raise.
+
+        ``local`` is this node's record of the user. If that does not match, the node catches up
+        with the leader and tries any newer password. Raises ``Unauthenticated``.
+        """
         if len(password) > PASSWORD_BYTES_MAX:
             raise Unauthenticated(WRONG_PASSWORD)
         if local is not None and await self._passwords.verify(password, local.password_hash):
@@ -424,7 +435,7 @@ class CredentialVerifier:
 
 
 def _generation(user: User | None) -> int:
-    """Return the generation of the user's password, or 0 if there is no such user."""
+    """Return the log index at which the user's password was set, or 0 if ``user`` is None."""
     return 0 if user is None else user.generation
 
 
@@ -450,7 +461,7 @@ USAGE_PAUSE_S: Final = 0.1
 
 
 class TokenUsage:
-    """Records the tokens used on this node in the log, in periodic batches.
+    """Replicates the last-use times of the tokens used on this node, in periodic batches.
 
     A login token expires when it is idle. An open watch counts as use.
     """
@@ -472,7 +483,7 @@ class TokenUsage:
             self._used[permissions.identity.token] = None
 
     def tick(self) -> None:
-        """Propose the next batch of used tokens if one is due."""
+        """Propose a log entry that updates the last-use time of recently used tokens, if due."""
         now_s = self._clock.monotonic_s()
         if not self._machine.users.tokens or now_s < self._due_s:
             return

@@ -207,7 +207,7 @@ class UserPermissions(Permissions):
     # --- Administration, enforced in optional mode too ------------------------------------
 
     def check_change(self, change: Change) -> None:
-        """Require the root role, unless users manage their own password or tokens.
+        """Authorize an auth change: require root, except for one's own password or tokens.
 
         Users must authenticate by password to change their password. Otherwise a stolen token or
         certificate would give permanent access.
@@ -229,7 +229,7 @@ class UserPermissions(Permissions):
             self._require_root(Action(change=change))
 
     def check_view(self, user: str | None, role: str | None) -> None:
-        """Require the root role, unless users view themselves or one of their roles."""
+        """Authorize viewing a user or role: require root, except for oneself or one's roles."""
         self.refresh()
         if not self._is_unrestricted and user != self.user and role not in self._roles:
             self._require_root(Action("view", user or role or ""))
@@ -240,7 +240,10 @@ class UserPermissions(Permissions):
     # --- Reloading ------------------------------------------------------------------------
 
     def refresh(self) -> None:
-        """Reload the permissions if needed. Raise ``Unauthenticated`` if they were revoked."""
+        """Reload the user's permissions if the auth table has changed.
+
+        Raises ``Unauthenticated`` if the credentials were revoked.
+        """
         table, former = self._machine.users, self._counters
         if table.counters is former:
             return
@@ -283,7 +286,10 @@ class UserPermissions(Permissions):
         self._deny(message, Action(verb, keys=keys))
 
     def _deny_always(self, message: str, action: Action, detail: str = "") -> NoReturn:
-        """Raise ``PermissionDenied``. ``action`` and ``detail`` go only to the audit log."""
+        """Raise ``PermissionDenied``, even if authentication is optional.
+
+        ``action`` and ``detail`` go only to the audit log.
+        """
         self._on_denied(self, f"{message}: {detail}" if detail else message, action)
         raise PermissionDenied(message)
 
@@ -306,7 +312,10 @@ class CheckedPermissions(Permissions):
     def __init__(
         self, permissions: UserPermissions, needs: Sequence[Need], machine: StateMachine
     ) -> None:
-        """Check ``needs``, raising ``PermissionDenied`` or ``Unauthenticated``."""
+        """Create the permissions of one request by authorizing all its key accesses (``needs``).
+
+        Raises ``PermissionDenied`` or ``Unauthenticated``.
+        """
         super().__init__(permissions.prefix, permissions.user, permissions.via)
         self._permissions = permissions
         self._needs = tuple(needs)
@@ -323,7 +332,10 @@ class CheckedPermissions(Permissions):
             self._counters = counters
 
     def check_command(self, command: Command) -> None:
-        """Check a command. Its keys were declared, but the other keys of its leases were not."""
+        """Authorize a write of a request whose key accesses were checked in advance.
+
+        Attaching a key to a lease also requires write access to the lease's other keys.
+        """
         self._check()
         if isinstance(command, Put | CompareAndSet | Delete | Txn):
             for lease in new_leases_of(command, self._machine):
@@ -394,7 +406,10 @@ class AnonymousPermissions(Permissions):
         self.check_key(b"")
 
     def check_change(self, _change: Change) -> None:
-        """Reject changes in optional mode too, or any client could grant itself the root role."""
+        """Deny an anonymous change to users, roles or tokens, unless authentication is off.
+
+        This includes optional mode, or any client could grant itself the root role.
+        """
         if self._machine.users.mode:
             self._reject()
 
@@ -430,9 +445,10 @@ def _lease_of(record: Record | None) -> str:
 
 
 def prefix_of(user: int) -> str:
-    """Return the request ID prefix of a user number, where 0 is the admin socket.
+    """Return the prefix that keeps a user's request IDs distinct from those of other users.
 
-    It contains a space, which a client's request ID cannot.
+    ``user`` is the user's number, or 0 for the admin socket. The prefix contains a space, which a
+    client's request ID cannot.
     """
     return f"@{user} "
 

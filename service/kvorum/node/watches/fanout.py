@@ -37,7 +37,7 @@ Kind = Literal["key", "prefix", "range"]
 
 
 class LookupLimits:
-    """Classifies selectors, and limits the kinds that are expensive to match.
+    """Classifies watched ranges, and limits the kinds that are expensive to match to events.
 
     All single keys together cost one lookup per event. Prefixes cost one lookup per distinct
     length, and any other range may need its own comparison. Lengths and ranges are therefore
@@ -49,7 +49,10 @@ class LookupLimits:
         self._ranges: dict[Selector, int] = {}
 
     def acquire(self, selector: Selector) -> None:
-        """Count a new watch. Raise ``Overloaded`` if it would exceed ``RANGES_MAX``."""
+        """Count a new watch against the limits on distinct prefix lengths and key ranges.
+
+        Raises ``Overloaded`` if it would exceed ``RANGES_MAX``.
+        """
         kind = self.kind(selector)
         if kind == "prefix":
             length = len(selector.keys.start)
@@ -64,7 +67,10 @@ class LookupLimits:
             self._ranges[selector] = watches + 1
 
     def release(self, selector: Selector) -> None:
-        """Count a watch as closed. If it was the last one, its feed must already be dropped."""
+        """Remove a closed watch from the counts of watched prefix lengths and key ranges.
+
+        If it was the selector's last watch, its feed must already be dropped.
+        """
         kind = self.kind(selector)
         if kind == "prefix":
             _decrement(self._lengths, len(selector.keys.start))
@@ -72,7 +78,10 @@ class LookupLimits:
             _decrement(self._ranges, selector)
 
     def kind(self, selector: Selector) -> Kind:
-        """Return how the selector is indexed. This does not change while it has watches."""
+        """Return whether a watched range is indexed as a "key", a "prefix" or a general "range".
+
+        This does not change while it has watches.
+        """
         keys = selector.keys
         if keys == single_key(keys.start):
             return "key"
@@ -127,7 +136,10 @@ class RangeFeeds:
         self._bounds = None
 
     def matching(self, key: bytes) -> list[Feed[Watch]]:
-        """Return the feeds whose range contains ``key``. The caller must not modify the list."""
+        """Return the event feeds of the watched ranges that contain ``key``.
+
+        The caller must not modify the list.
+        """
         if not self._feeds:
             return []
         if self._bounds is None:
@@ -182,11 +194,11 @@ class FeedIndex:
 
     @property
     def work(self) -> int:
-        """The total work that :meth:`matching` has done so far."""
+        """A running count of the steps spent matching keys to watches, to limit time slices."""
         return self._work + self._ranges.work
 
     def feed(self, selector: Selector) -> Feed[Watch]:
-        """Return the selector's feed, creating it if needed."""
+        """Return the event feed shared by all watches with this selector; create it if needed."""
         feed = self._feeds.get(selector)
         if feed is None:
             feed = self._feeds[selector] = Feed(selector)
@@ -194,7 +206,7 @@ class FeedIndex:
         return feed
 
     def drop(self, feed: Feed[Watch]) -> None:
-        """Remove a feed that has no watches left."""
+        """Remove an event feed that has no watches left from the index."""
         del self._feeds[feed.selector]
         start = feed.selector.keys.start
         match self.limits.kind(feed.selector):
@@ -219,7 +231,7 @@ class FeedIndex:
                 self._ranges.add(feed)
 
     def matching(self, key: bytes) -> list[Feed[Watch]]:
-        """Return all feeds whose range contains ``key``."""
+        """Return the event feeds of all watched keys, prefixes and ranges that match ``key``."""
         self._work += EVENT_WORK + LENGTH_WORK * len(self._prefixes)
         found = list(self._keys.get(key, ()))
         for length, prefixes in self._prefixes.items():
@@ -247,9 +259,10 @@ GRACE_S = 1.0
 
 
 def _lagging(feed: Feed[Watch], events_max: int) -> list[Watch]:
-    """Return the watches with more than ``events_max`` unread events, and set the next check.
+    """Return a feed's watches with more than ``events_max`` unread events.
 
-    The first unread change does not count: it is delivered whole, however many keys it changed.
+    This also sets when the feed is next checked. The first unread change does not count: it is
+    delivered whole, however many keys it changed.
     """
     total = feed.tail.events_before
     lagging, slowest = list[Watch](), total
@@ -264,7 +277,10 @@ def _lagging(feed: Feed[Watch], events_max: int) -> list[Watch]:
 
 
 def _recount_buffered(feeds: Iterable[Feed[Watch]]) -> int:
-    """Return the bytes that the slowest readers have not read, and update ``counted_bytes``."""
+    """Return the total bytes of watch events that are buffered for each feed's slowest reader.
+
+    This also updates each feed's ``counted_bytes``.
+    """
     total = 0
     for feed in feeds:
         most = max((_unread_bytes(feed, watch) for watch in feed.watches), default=0)
@@ -274,14 +290,17 @@ def _recount_buffered(feeds: Iterable[Feed[Watch]]) -> int:
 
 
 def _heaviest(feeds: Iterable[Feed[Watch]]) -> list[Watch]:
-    """Return the watches with more than half as many unread bytes as the worst one."""
+    """Return the watches whose unread backlog is more than half of the largest one, in bytes."""
     waiting = [(_unread_bytes(feed, watch), watch) for feed in feeds for watch in feed.watches]
     worst = max((size for size, _ in waiting), default=0)
     return [watch for size, watch in waiting if size > worst // 2]
 
 
 def _unread_bytes(feed: Feed[Watch], watch: Watch) -> int:
-    """Return a watch's unread bytes, excluding a last change that it had no time to read."""
+    """Return the bytes of events buffered for a watch.
+
+    The newest change is excluded if the reader has had no time to read it.
+    """
     size = feed.tail.bytes_before - watch.waiting.bytes_before
     if size and (watch.is_waiting or get_running_loop().time() < watch.woken_s + GRACE_S):
         return size - feed.last_bytes
@@ -337,7 +356,10 @@ class GatheredRevision:
         part.size_bytes += size_bytes
 
     def take(self, part: Part) -> tuple[Event, ...]:
-        """Remove and return a part's events. Parts with the whole revision share one tuple."""
+        """Remove and return the events of this revision that match one group of watches.
+
+        Parts with the whole revision share one tuple.
+        """
         events, part.events = part.events, []
         if len(events) < self.count:
             return tuple(events)
@@ -346,11 +368,12 @@ class GatheredRevision:
 
 
 class Fanout:
-    """The feeds, and the queue of collected events that have not reached them yet."""
+    """Distributes new store events to feeds, each shared by the watches of one selector."""
 
     def __init__(self, machine: History, *, events_max: int, bytes_max: int, end: End) -> None:
-        """Limit each watch to ``events_max`` unread events, and all together to ``bytes_max``.
+        """Create the dispatcher that distributes the events of ``machine`` to watches.
 
+        Each watch may have ``events_max`` unread events, and all together ``bytes_max`` bytes;
         ``end`` is called to end a watch. ``bytes_max`` also limits the queue of collected events,
         which can exceed it by one read of the history.
         """
@@ -370,31 +393,31 @@ class Fanout:
 
     @property
     def delivered_revision(self) -> int:
-        """The revision up to which all changes have been added to the feeds."""
+        """The revision up to which all events have been made available to synced watches."""
         if self._gathered is not None:
             return self._gathered.revision - 1
         return self._pending[0][0].revision - 1 if self._pending else self.seen
 
     @property
     def is_busy(self) -> bool:
-        """Whether collected events are waiting for delivery."""
+        """Whether store events are queued for delivery to watches."""
         return bool(self._pending) or self._gathered is not None
 
     def join(self, watch: Watch) -> None:
-        """Attach a watch that has caught up with the store to its feed."""
+        """Subscribe a watch that has caught up with the store to live events."""
         if not self.index:
             self._clear()
             self.seen = self._machine.revision
         watch.join(self.index.feed(watch.selector))
 
     def on_watch_left(self, feed: Feed[Watch]) -> None:
-        """Drop the feed if its last watch has left."""
+        """Remove a shared event feed from the index if its last watch has closed."""
         if not feed.watches:
             self._waiting_bytes -= feed.tail.bytes_before - feed.counted_bytes
             self.index.drop(feed)
 
     def collect(self) -> None:
-        """Take references to all new events, before another entry can compact them.
+        """Queue the store's new events for delivery to watches, before they can be compacted.
 
         If the queue is still full after delivering some events, the rest is left in the history.
         """
@@ -412,7 +435,7 @@ class Fanout:
             self.seen = events[-1].revision if events else machine.revision
 
     def deliver(self) -> None:
-        """Deliver collected events to their feeds, for about a millisecond."""
+        """Deliver queued events to the watches that they match, for about a millisecond."""
         work = 0
         while work < WORK_MAX and self.is_busy:
             work += self._step()
@@ -436,7 +459,10 @@ class Fanout:
     # --- Delivery -------------------------------------------------------------------------
 
     def _step(self) -> int:
-        """Process one event, or one feed's part of a revision, and return the work done."""
+        """Do the next unit of event delivery to watches, and return its estimated cost.
+
+        A unit is one event, or one feed's part of a revision.
+        """
         pending, gathered = self._pending, self._gathered
         if gathered is not None and (not pending or pending[0][0].revision != gathered.revision):
             return self._deliver_part(gathered)
@@ -449,7 +475,7 @@ class Fanout:
         return self._gather(gathered, event, size_bytes)
 
     def _deliver(self, event: Event, size_bytes: int) -> int:
-        """Deliver a revision that has a single event."""
+        """Deliver a revision's only event to the matching watches, and return the cost."""
         before = self.index.work
         feeds = [feed for feed in self.index.matching(event.key) if feed.selector.wants(event)]
         work = self.index.work - before
@@ -458,7 +484,7 @@ class Fanout:
         return work
 
     def _gather(self, gathered: GatheredRevision, event: Event, size_bytes: int) -> int:
-        """Add one event of a larger revision to the parts of the feeds that match."""
+        """Set aside one event of a multi-event revision for each matching feed; return the cost."""
         before = self.index.work
         feeds = self.index.matching(event.key)
         gathered.count += 1
@@ -468,7 +494,7 @@ class Fanout:
         return self.index.work - before + GATHER_WORK * len(feeds)
 
     def _deliver_part(self, gathered: GatheredRevision) -> int:
-        """Deliver the next part of a gathered revision to its feed."""
+        """Deliver a multi-event revision's events to the next feed of watches; return the cost."""
         if gathered.undelivered is None:
             gathered.undelivered = iter(gathered.parts.items())
         feed, part = next(gathered.undelivered, (None, None))
@@ -479,7 +505,10 @@ class Fanout:
         return 1
 
     def _append(self, feeds: Sequence[Feed[Watch]], events: tuple[Event, ...], size: int) -> int:
-        """Append a change of ``size`` bytes to the feeds, and enforce the buffer limits."""
+        """Append one revision's events to these watch feeds, and end watches that lag too far.
+
+        ``size`` is their size in bytes. Returns the estimated cost.
+        """
         change = Change(events[0].revision, events)
         work = FEED_WORK * len(feeds) + len(events) // 10
         for feed in feeds:
@@ -504,7 +533,7 @@ class Fanout:
             self._end(watch, "lagging", watch.progress + 1)
 
     def _enforce_bytes_max(self) -> None:
-        """Recount the buffered bytes, and end the slowest watches until the total fits."""
+        """End the slowest watches until the events buffered for all watches fit the byte limit."""
         self._waiting_bytes = _recount_buffered(self.index)
         while self._waiting_bytes > self._bytes_max:
             self._end_lagging(_heaviest(self.index))

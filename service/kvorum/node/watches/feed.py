@@ -49,7 +49,7 @@ class Selector(Struct, frozen=True, gc=False):
     deletes: bool = True
 
     def wants(self, event: Event) -> bool:
-        """Return whether the event's type is selected. Its key is not checked."""
+        """Return whether the watch wants this type of event (put or delete), whatever its key."""
         return self.deletes if event.record is None else self.puts
 
 
@@ -112,7 +112,10 @@ class Feed(Generic[W]):
         self.counted_bytes = 0  # all readers are known to be past this byte count
 
     def append(self, change: Change, size_bytes: int) -> None:
-        """Append a change with a higher revision. ``size_bytes`` estimates its memory."""
+        """Append one revision's events for this feed's watches to read.
+
+        The revision must be higher than earlier ones. ``size_bytes`` estimates their memory.
+        """
         link = self.tail
         link.change = change
         self.tail = Link(link.events_before + len(change.events), link.bytes_before + size_bytes)
@@ -174,7 +177,7 @@ class Slice:
         self._shared: dict[Selector, Changes] = {}
 
     def changes(self, selector: Selector, after: int) -> Changes:
-        """Return the changes that match ``selector`` after revision ``after``, in order."""
+        """Return this history slice's changes after revision ``after`` that match a watch."""
         positions = self._positions(selector.keys)
         if not positions:
             return ()
@@ -193,7 +196,7 @@ class Slice:
         return self._by_key[start:end]
 
     def _changes(self, selector: Selector, positions: list[int]) -> Changes:
-        """Group the selected events at these positions by revision."""
+        """Group by revision the events at these positions whose type ``selector`` wants."""
         changes, group = list[Change](), list[Event]()
         for position in sorted(positions):
             event = self._events[position]
@@ -221,9 +224,10 @@ class HistoryReader:
         self._slices: list[Slice] = []  # disjoint, in revision order
 
     def read(self, selector: Selector, after: int) -> tuple[Changes, int]:
-        """Return the next changes after a revision, and the revision up to which they are complete.
+        """Read a watch's next past changes after revision ``after``, for catching up.
 
-        The result can be empty although later changes exist. Raises ``Compacted``.
+        Also return the revision up to which they are complete. The result can be empty although
+        later changes exist. Raises ``Compacted``.
         """
         for _ in range(EMPTY_SLICES_MAX):
             history_slice = self._slice(after)
@@ -234,11 +238,14 @@ class HistoryReader:
         return (), after
 
     def clear(self) -> None:
-        """Drop all cached slices."""
+        """Drop the cached slices of history that watches use to catch up."""
         self._slices.clear()
 
     def _slice(self, after: int) -> Slice:
-        """Return the slice with revision ``after + 1``, which must exist."""
+        """Return the cached or newly read slice of history that has revision ``after + 1``.
+
+        That revision must exist.
+        """
         slices = self._slices
         position = bisect_left(slices, after + 1, key=attrgetter("upto"))
         if position < len(slices) and slices[position].after <= after:
@@ -250,7 +257,10 @@ class HistoryReader:
         return history_slice
 
     def _load(self, position: int, after: int) -> Slice:
-        """Build the slice to insert at ``position``, ending where the next cached one starts."""
+        """Read the events after revision ``after`` into a new history slice for the cache.
+
+        It is to be inserted at ``position``, so it ends where the next cached slice starts.
+        """
         events = self._machine.events(after, SLICE_EVENTS)
         if not events:
             return Slice(after, self._machine.revision, ())
@@ -296,7 +306,7 @@ class FrameCache:
         self._last: tuple[Changes, bytes] = (), b""  # the last batch that had a single part
 
     def parts(self, changes: Changes) -> Iterator[bytes]:
-        """Yield the encoded changes in parts, lazily, because the client may read slowly.
+        """Yield watch changes encoded for the wire, in parts, as the client reads them.
 
         There is usually one part, and it is reused for consecutive readers of the same batch.
         """
@@ -312,7 +322,7 @@ class FrameCache:
         yield from parts
 
     def of(self, change: Change) -> bytes:
-        """Return the encoded change, from the cache if possible."""
+        """Return one revision's watch events encoded for the wire, from the cache if possible."""
         key = tuple(map(id, change.events))
         cached = self._cache.get(key)
         if cached is not None:
@@ -332,7 +342,7 @@ class FrameCache:
 
 
 def is_cacheable(changes: Changes) -> bool:
-    """Return whether the changes are small enough for a ``FrameCache``.
+    """Return whether these watch changes are small enough to encode at once and cache.
 
     A range delete can carry the values of a whole prefix, which take seconds to encode. The caller
     should encode such changes event by event, and yield to the event loop in between.
@@ -342,12 +352,12 @@ def is_cacheable(changes: Changes) -> bool:
 
 
 def _replaced_bytes(events: Iterable[Event]) -> int:
-    """Return the size of the previous values, which only these events may still keep alive."""
+    """Return the total size of the events' previous values, which only they may keep in memory."""
     return sum(len(event.previous.value) for event in events if event.previous is not None)
 
 
 def joined(frames: Iterable[bytes]) -> Iterator[bytes]:
-    """Lazily join frames into parts of about ``_PART_BYTES``."""
+    """Lazily concatenate encoded watch messages into chunks of about ``_PART_BYTES``."""
     part, size_bytes = list[bytes](), 0
     for frame in frames:
         part.append(frame)
@@ -374,7 +384,7 @@ class Node(Protocol):
 
 class Stream(Protocol):
     def keep_resumable(self, fading_revision: int, /) -> None:
-        """Send progress if the client's last known revision is about to be compacted."""
+        """Send a progress notification if the client's last revision will soon be compacted."""
         ...
 
 
@@ -394,7 +404,7 @@ class ProgressNotifier:
 
     @contextmanager
     def register(self, stream: Stream) -> Iterator[None]:
-        """Include the stream in the periodic checks for the duration of the block."""
+        """Send periodic progress notifications to a watch stream as needed, inside the block."""
         self._streams[stream] = None
         if self._timer is None:
             self._set_timer()

@@ -61,7 +61,7 @@ class UserWatchLimit:
         self._open: Counter[str] = Counter()  # by the user's request ID prefix
 
     def check(self, permissions: Permissions) -> None:
-        """Raise ``UserLimited`` if the user is at the limit and authentication is required."""
+        """Raise ``UserLimited`` if the user has too many watches and authentication is required."""
         is_at_limit = permissions.user and self._open[permissions.prefix] >= self._watches_max
         if is_at_limit and self._machine.users.mode is Mode.ON:
             self._metrics.limited.inc("watches")
@@ -92,7 +92,7 @@ class WatchHub:
         buffer_bytes_max: int = BUFFER_BYTES_MAX,
         user_limit: UserWatchLimit | None = None,
     ) -> None:
-        """Create a hub for the state machine that the applier updates.
+        """Create the registry of this node's watches, which delivers the events of ``machine``.
 
         ``buffer_events_max`` limits the buffered events of each watch, and ``buffer_bytes_max`` the
         buffered bytes of all watches together.
@@ -183,18 +183,21 @@ class WatchHub:
             self._schedule()
 
     def restored(self) -> None:
-        """Collect events after a snapshot was installed. Watches behind its history end."""
+        """Resume event delivery after a snapshot install, ending watches that it left behind."""
         self.applied(0, 0)
 
     # --- For watches ----------------------------------------------------------------------
 
     @property
     def delivered_revision(self) -> int:
-        """The revision up to which all changes have been added to the feeds."""
+        """The revision up to which all events have been made available to synced watches."""
         return self._fanout.delivered_revision
 
     def park(self, watch: Watch, /, *, has_more: bool = False) -> None:
-        """Register a waiting reader, to be woken by its next change, or soon if it ``has_more``."""
+        """Register that a watch's reader is waiting, to wake it on the next matching change.
+
+        With ``has_more``, changes are already available, and it is woken soon.
+        """
         if has_more:
             self._fanout.waking.append(watch)
             self._schedule()
@@ -206,7 +209,7 @@ class WatchHub:
             self._schedule()
 
     def batch(self, first: Link, /) -> Batch:
-        """Return the batch that starts at ``first``.
+        """Return the next changes for a watch whose first unread change is at link ``first``.
 
         The last batch is cached, because the readers of a feed run consecutively and usually stand
         at the same link.
@@ -217,7 +220,7 @@ class WatchHub:
         return batch
 
     def count_sent(self, events: int, /) -> None:
-        """Add events that a reader has received to the metrics."""
+        """Count ``events`` watch events as sent to a client, in the metrics."""
         self._metrics.events_sent += events
 
     def leave(self, watch: Watch, reason: EndReason, /) -> None:
@@ -339,7 +342,10 @@ class IsolationMonitor:
         self.send_away: Callable[[], None] = lambda: None
 
     def tick(self) -> None:
-        """End the watches once for every ``ISOLATION_S`` that the node has been isolated."""
+        """End all watches, so that clients fail over, if this node is cut off from updates.
+
+        This happens once for every ``ISOLATION_S`` that it stays isolated.
+        """
         isolated_s, reason = max(self._reasons())
         rounds = int(isolated_s // ISOLATION_S)
         if rounds > self._rounds:
@@ -360,7 +366,10 @@ class IsolationMonitor:
         self.send_away()
 
     def _reasons(self) -> tuple[tuple[float, str], ...]:
-        """Return each possible cause of isolation with its duration in seconds, 0 if absent."""
+        """Return (seconds, reason) for each way that this node can be cut off from updates.
+
+        The seconds are 0 for a reason that does not apply.
+        """
         leadership = self._leadership
         leaderless_s = leadership.leaderless_s()
         if leaderless_s:  # allow for elections on a slow network
@@ -372,7 +381,10 @@ class IsolationMonitor:
         )
 
     def _lagging_s(self) -> float:
-        """Return how long the state has been stale. It is briefly stale after a process pause."""
+        """Return how many seconds this node's state has been stale.
+
+        It is briefly stale after a process pause.
+        """
         age_s = self._leadership.freshness.age_s(self._core.state.log) or 0.0
         if age_s <= ISOLATION_S:
             self._lag_start_s = None

@@ -36,19 +36,22 @@ class Hub(Protocol):
 
     @property
     def delivered_revision(self) -> int:
-        """The revision up to which all changes have been added to the feeds."""
+        """The revision up to which all events have been made available to synced watches."""
         ...
 
     def park(self, watch: "Watch", /, *, has_more: bool) -> None:
-        """Register a waiting reader, to be woken by its next change, or soon if it ``has_more``."""
+        """Register that a watch's reader is waiting, to wake it on the next matching change.
+
+        With ``has_more``, changes are already available, and it is woken soon.
+        """
         ...
 
     def batch(self, first: Link, /) -> Batch:
-        """Return the batch of changes that starts at ``first``."""
+        """Return the next changes for a watch whose first unread change is at link ``first``."""
         ...
 
     def count_sent(self, events: int, /) -> None:
-        """Add events that a reader has received to the metrics."""
+        """Count ``events`` watch events as sent to a client, in the metrics."""
         ...
 
     def leave(self, watch: "Watch", reason: EndReason, /) -> None:
@@ -145,7 +148,7 @@ class Watch:
         return changes or self._empty_or_raise()
 
     def ready(self) -> "Future[None]":
-        """Return a future that completes when :meth:`take` should be called.
+        """Return a future that completes when the watch may have changes for :meth:`take`.
 
         This lets one task read many watches.
         """
@@ -192,7 +195,7 @@ class Watch:
 
     @property
     def waiting(self) -> Link:
-        """The link of the first unread change in the feed, or the feed's tail if there is none."""
+        """This watch's position in its shared event list: the first unread change, or the tail."""
         self._skip()
         assert self._link is not None, "the watch is synced"
         return self._link
@@ -206,13 +209,13 @@ class Watch:
             self.woken_s = self._loop.time()
 
     def receive(self, changes: Changes, position: int) -> None:
-        """Buffer changes from the history, which are complete up to revision ``position``."""
+        """Buffer past changes for a watch that is catching up, complete up to ``position``."""
         assert not self._ready, "a waiting reader has taken all buffered changes"
         self._ready = changes
         self.position = position
 
     def join(self, feed: "Feed[Watch]") -> None:
-        """Become synced: all further changes come from ``feed``."""
+        """Switch a watch that has caught up with the history to the live events of ``feed``."""
         assert self.feed is None, "a watch is in one feed"
         self.feed = feed
         self.selector = feed.selector  # share one object to save memory
@@ -298,7 +301,7 @@ class Watch:
         return ()
 
     def _skip(self) -> Change | None:
-        """Skip changes at or below ``position``, and return the first unread one, if any."""
+        """Return the feed's first unread change, skipping revisions up to ``self.position``."""
         link = self._link
         while link is not None and link.change is not None:
             if link.change.revision > self.position:
