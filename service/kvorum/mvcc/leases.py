@@ -139,6 +139,13 @@ class LeaseTable:
         """Iterate over the leases with greater IDs, in order. They must not change meanwhile."""
         return map(self._at, self._ids.after(lease_id))
 
+    def expiring(self, after_ms: int, until_ms: int) -> Iterator[Lease]:
+        """Iterate over the leases with ``after_ms < deadline_ms <= until_ms``, earliest first."""
+        for deadline_ms, lease_id in self._deadlines.after((after_ms + 1, "")):
+            if deadline_ms > until_ms:
+                return
+            yield self._at(lease_id)
+
     def count_until(self, deadline_ms: int) -> int:
         """Count the leases whose deadline is at or before ``deadline_ms``."""
         return self._deadlines.rank((deadline_ms + 1, ""))

@@ -114,10 +114,9 @@ class StateReads:
     def lease_count(self) -> int:
         return self._leases.alive(self.time_ms)
 
-    @property
-    def first_lease_deadline_ms(self) -> int | None:
-        """The log time at which the next lease expires; None if there are no leases."""
-        return self._leases.first_deadline_ms
+    def leases_expiring(self, after_ms: int, until_ms: int) -> Iterator[Lease]:
+        """Iterate over the leases that expire in a period of log time, earliest first."""
+        return self._leases.expiring(after_ms, until_ms)
 
     @property
     def outcome_count(self) -> int:

@@ -7,11 +7,14 @@ time never runs faster than real time, but it can fall behind, for example by th
 election.
 """
 
+from collections import deque
 from collections.abc import Callable
+from itertools import islice
 from math import inf
 from typing import Final
 
 from kvorum.mvcc.commands import Stamp
+from kvorum.mvcc.types import is_implicit
 from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.raft.types import Index, Ticket
@@ -25,8 +28,10 @@ EVICTIONS_MAX: Final = 10_000
 """The most outcomes that one batch evicts. Evicting all at once would stall the event loop."""
 _COUNTED_MS: Final = 200
 """The interval at which recent outcomes are recounted. Counting takes about 20 µs."""
-_COVERED_MS: Final = 1000
-"""One pause serves all leases that expire within this time, which is the shortest TTL."""
+_EXPIRING_MAX: Final = 256
+"""The most leases that one tick checks for an outstanding renewal."""
+_PAUSES_MAX: Final = 256
+"""The number of pauses to remember. Forgetting one can only make a lease expire later."""
 _STUCK_TIMEOUTS: Final = 8
 """A commit that takes more than this many election timeouts is stuck, not slow."""
 
@@ -96,8 +101,11 @@ class LeaseGrace:
 
     A renewal is a write, and a client sends the next one only after the response. With slow
     commits, that interval can exceed a short TTL. So, just before a lease would expire, time
-    pauses for twice the commit latency. It also pauses during a stall of the event loop, and
-    while nothing commits at all.
+    pauses until that lease has gained twice the commit latency since its last renewal. A pause
+    counts for all leases, so their number does not affect how much time is skipped. Keys with a TTL
+    of their own have no renewals and cause no pause.
+
+    Time also pauses during a stall of the event loop, and while nothing commits at all.
     """
 
     def __init__(self, context: NodeContext, log_time: LogTime) -> None:
@@ -105,8 +113,9 @@ class LeaseGrace:
         self._log_time = log_time
         self._machine = context.machine
         self._clock = context.clock
-        self._paused_s = -inf  # when the last pause for a lease started
-        self._covered_ms = 0  # leases that expire before this have had their pause
+        # The latest pauses for renewals, as log time and duration in seconds.
+        self._pauses: deque[tuple[int, float]] = deque(maxlen=_PAUSES_MAX)
+        self._paused_s: float | None = None  # the last tick, if a pause is in progress
 
     def tick(self, *, latency_s: float, waiting_s: float) -> None:
         """Pause the clock that expires leases if slow commits delay renewals, or let it run.
@@ -116,22 +125,37 @@ class LeaseGrace:
         """
         timeout_s = self._options.election_timeout_s_max
         stuck_s = _STUCK_TIMEOUTS * timeout_s
-        is_paused = waiting_s > stuck_s or self._waits_for_renewal(
-            min(max(latency_s, waiting_s), stuck_s)
-        )
-        self._log_time.run_for(0.0 if is_paused else timeout_s)
+        waits = self._waits_for_renewal(min(max(latency_s, waiting_s), stuck_s))
+        self._log_time.run_for(0.0 if waits or waiting_s > stuck_s else timeout_s)
 
     def _waits_for_renewal(self, latency_s: float) -> bool:
-        deadline_ms = self._machine.first_lease_deadline_ms
         slow_s = self._options.election_timeout_s_min
-        if deadline_ms is None or latency_s <= slow_s or not self._log_time.is_running:
+        if latency_s <= slow_s or not self._log_time.is_running:
+            self._pauses.clear()
+            self._paused_s = None
             return False
         now_s, now_ms = self._clock.monotonic_s(), self._log_time.now_ms()
-        if not 0 < deadline_ms - now_ms < slow_s * 1000:
-            return False
-        if deadline_ms >= self._covered_ms:
-            self._paused_s, self._covered_ms = now_s, max(now_ms + _COVERED_MS, deadline_ms + 1)
-        return now_s - self._paused_s < 2 * latency_s
+        if self._paused_s is not None:
+            at_ms, seconds = self._pauses[-1]
+            self._pauses[-1] = (at_ms, seconds + now_s - self._paused_s)
+        covered_ms = self._covered_ms(2 * latency_s)
+        expiring = self._machine.leases_expiring(now_ms, now_ms + int(slow_s * 1000))
+        waits = any(
+            lease.deadline_ms - lease.ttl_ms >= covered_ms and not is_implicit(lease.id)
+            for lease in islice(expiring, _EXPIRING_MAX)
+        )
+        if waits and self._paused_s is None:
+            self._pauses.append((now_ms, 0.0))
+        self._paused_s = now_s if waits else None
+        return waits
+
+    def _covered_ms(self, grace_s: float) -> int:
+        """Return the log time since which pauses add up to ``grace_s``, or 0 if they do not."""
+        for at_ms, seconds in reversed(self._pauses):
+            grace_s -= seconds
+            if grace_s <= 0:
+                return at_ms
+        return 0
 
 
 class Stamps:

@@ -211,6 +211,36 @@ async def test_a_short_lease_lasts_as_long_as_it_is_renewed(slowdown: str, size:
         await cluster.until(lambda: node.machine.lease_count == 0, timeout_s=10)
 
 
+@pytest.mark.parametrize(
+    ("slowdown", "ttl_ms"), [("syncs of 2 s", 5000), ("round trips of 1 s", 2000)]
+)
+@in_virtual_time
+async def test_a_renewed_lease_survives_while_others_expire(slowdown: str, ttl_ms: int) -> None:
+    async with default_cluster(3) as cluster:
+        node = cluster[cluster.others(await cluster.leader())[0]]
+        for number in range(30):
+            await node.service.grant_lease(next(_request_ids), f"old{number}", 1000 + 500 * number)
+        await node.service.grant_lease(next(_request_ids), "lease", ttl_ms)
+        SLOWDOWNS[slowdown](cluster)
+        async with asyncio.timeout(90):
+            while node.machine.lease_count > 1:
+                await asyncio.sleep(ttl_ms / 3000)
+                outcome = await node.service.keep_alive(next(_request_ids), "lease")
+                assert outcome.status is Status.SUCCESS
+        assert node.machine.lease("lease") is not None
+
+
+@in_virtual_time
+async def test_leases_that_expire_one_after_another_share_a_pause() -> None:
+    async with default_cluster(3) as cluster:
+        node = cluster[await cluster.leader()]
+        for number in range(5):
+            await node.service.grant_lease(next(_request_ids), f"l{number}", 10_000 + 4000 * number)
+        SLOWDOWNS["syncs of 2 s"](cluster)
+        # The longest TTL of 26 s, one pause of two commits, and the commit of the expiry.
+        await cluster.until(lambda: node.machine.lease_count == 0, timeout_s=38)
+
+
 @pytest.mark.parametrize("slowdown", ["syncs of 2 s", "round trips of 1 s"])
 @in_virtual_time
 async def test_nearly_simultaneous_writes_share_a_slow_commit(slowdown: str) -> None:
