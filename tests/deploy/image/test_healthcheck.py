@@ -66,7 +66,7 @@ def test_another_answer_is_unhealthy_and_told() -> None:
     with answering("127.0.0.1", b"HTTP/1.1 503 Service Unavailable\r\n\r\n") as (port, _):
         done = check(f"0.0.0.0:{port}")
     assert done.returncode == 1
-    assert "/livez answers 503" in done.stderr
+    assert "/livez returned 503" in done.stderr
 
 
 def test_a_node_that_asks_for_https_lives() -> None:

@@ -65,7 +65,7 @@ class TestPutAndGet:
         assert ran.err.startswith("kvorum: the value has 1572865 bytes; ")
         ran = kvorum("put", own + "a", "1", "--ttl", "100ms", code=1)
         assert ran.err.startswith("kvorum: the time to live must be 1 to ")
-        assert "it is the store's own" in kvorum("put", "_executed", "1", code=1).err
+        assert "reserved" in kvorum("put", "_executed", "1", code=1).err
 
     def test_json_and_nothing_else(self, kvorum: CommandLine, own: str) -> None:
         ran = kvorum("put", own, "hello", "--json", code=2)
