@@ -66,7 +66,7 @@ class Node:
         authenticator: PeerAuthenticator | None = None,
         audit: Audit | None = None,
     ) -> None:
-        """Assemble the node. Call this inside the event loop that will run it.
+        """Assemble a Raft member and its peer transport, inside the event loop that will run them.
 
         ``assigned`` is called when the cluster gives this node another member id, with which it
         must restart. ``host`` samples the machine's resources. ``spans`` enables tracing, and
@@ -110,9 +110,10 @@ class Node:
         show_member(self.member, metrics.member, self._name_of)
 
     def etcd_address_of(self, member: str) -> str:
-        """Return where a member serves etcd's API, or "" if that is unknown.
+        """Return the address at which a member serves etcd's API, or "" if that is unknown.
 
-        The handshake is more recent than the log, which also covers members that are down.
+        The address from the peer handshake is preferred. The replicated one may be older, but also
+        covers members that are down.
         """
         return self.transport.etcd_address_of(member) or self.member.machine.etcd_address_of(member)
 

@@ -55,7 +55,7 @@ class EtcdServer:
         sockets: Sequence[socket.socket],
         connections_max: int,
     ) -> None:
-        """Create the server. It rejects clients above ``connections_max``.
+        """Create the server of the etcd API port. It rejects clients above ``connections_max``.
 
         ``durations`` holds the latency histogram of each method.
         """
@@ -96,7 +96,9 @@ class EtcdServer:
         self.gate: Gate | None = None  # set to enable TLS
 
     def set_serving(self, state: Serving) -> None:
-        """Accept gRPC connections only while the node serves. HTTP/1.1 is always accepted.
+        """Accept, hold or reject new gRPC connections, according to whether the node can serve.
+
+        HTTP/1.1 is always accepted.
 
         Connected clients are told to send new calls elsewhere. Lease renewals move at once, because
         they would be late here; other streams continue until the node cuts them off.
@@ -111,7 +113,7 @@ class EtcdServer:
             self._go_away(spared=self._server.handlers.stream.keys() - {_KEEP_ALIVE})
 
     def _go_away(self, spared: Collection[str]) -> None:
-        """Send GOAWAY on established gRPC connections, and end the streams that are not spared."""
+        """Send GOAWAY on all gRPC connections, and end the streams of methods not in ``spared``."""
         for each in tuple(self._server.connections):
             if each.connection is not None:  # otherwise its first call may be in flight
                 each.stop(_STOPPED, spared)
@@ -164,12 +166,15 @@ class EtcdServer:
             await asyncio.sleep(_DRAIN_POLL_S)  # polled, because a drain can also expire
 
     def send_away(self, spared: Collection[str] = _SHORT_CALLS) -> None:
-        """Tell all connected clients to reconnect, and end the streams that are not spared."""
+        """Ask all clients to reconnect, and end the streams of methods not in ``spared``."""
         self._go_away(spared)
         self._web.send_away()
 
     def send_to_leader(self) -> None:
-        """Disconnect clients because there is no leader. Snapshots need none, so they continue."""
+        """Disconnect clients while this node has no leader, so that they try another node.
+
+        Snapshot downloads need no leader, so they continue.
+        """
         self.send_away(spared=_SHORT_CALLS | {METHODS["Snapshot"].path})
 
     async def stop(self, *, grace_s: float) -> None:

@@ -48,7 +48,7 @@ class _NoEvent:
 
     @staticmethod
     def set() -> None:
-        """Do nothing: a fast path request has no task."""
+        """Do nothing: a request that bypasses ASGI has no task to wake."""
 
 
 class _FastCycle:
@@ -120,7 +120,7 @@ class HttpProtocol(ExplainingProtocol):
         limiter: ConnectionLimiter,
         **options: Any,
     ) -> None:
-        """Create the protocol for one connection.
+        """Create the HTTP/1.1 protocol for one client connection.
 
         While ``is_draining`` returns true, each response closes its connection. ``is_owners`` marks
         the admin socket. With ``requires_certificate``, other clients that have no certificate get
@@ -245,7 +245,7 @@ class HttpProtocol(ExplainingProtocol):
             self._parse(data)
 
     def _parse(self, data: bytes) -> None:
-        """Parse ``data`` until a request has to wait in the pipeline, and keep the rest."""
+        """Parse HTTP requests until one must wait for an earlier one, and buffer the rest."""
         for start in range(0, len(data), PIECE_BYTES):
             if self.transport.is_closing():
                 return
@@ -327,7 +327,10 @@ class HttpProtocol(ExplainingProtocol):
             self._responded_s = self.loop.time()
 
     def _watch_idleness(self, delay_s: float) -> None:
-        """Start the idle timer. One timer per response would cost more than the response."""
+        """Start the timer that closes an idle keep-alive connection.
+
+        It is not restarted for each response, which would cost more than the response.
+        """
         self._idle_timer = self.loop.call_later(delay_s, self._on_idle_timer)
 
     def _on_idle_timer(self) -> None:

@@ -538,7 +538,7 @@ def _causes(failures: ExceptionGroup[Exception]) -> Iterator[Exception]:
 
 
 async def _prepare(rest: RestApp, node: Node) -> None:
-    """Load Litestar once the node has caught up and its clients have reconnected.
+    """Import the REST framework (Litestar) in the background, shortly after the node is ready.
 
     A request that needs it earlier loads it on demand.
     """

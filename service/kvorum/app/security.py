@@ -121,7 +121,10 @@ class NodeTls:
         return Gate(rules, self._handshakes, free)
 
     def connector(self) -> PeerConnector:
-        """Return the connector for peers. Their TLS handshakes never queue behind clients'."""
+        """Return the factory of peer connections, with the node's peer TLS settings.
+
+        Peers' TLS handshakes never queue behind those of clients.
+        """
         certificates = self._peers
         if certificates is None:
             return PeerConnector()
@@ -263,7 +266,7 @@ def _password_in(file: Path) -> str:
 
 
 async def warn_of_open_peers(auth: Authenticator, *, requires_certificate: bool) -> None:
-    """Log, as soon as clients must authenticate, that the open peer port bypasses that."""
+    """Wait until clients must authenticate, then warn that the peer port is unauthenticated."""
     while auth.allows_anonymous and not requires_certificate:  # noqa: ASYNC110 - a rare change
         await asyncio.sleep(_POLL_S)
     _log.warning(
@@ -379,7 +382,10 @@ async def serve_admin_socket(
 
 
 def _bind(path: Path) -> socket.socket:
-    """Bind the socket with mode 0600. An existing file is stale, since the directory is locked."""
+    """Bind the admin Unix socket with mode 0600.
+
+    An existing socket file is stale, since the data directory is locked.
+    """
     path.unlink(missing_ok=True)
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:

@@ -42,7 +42,10 @@ class Terminal:
         asyncio.get_running_loop().call_later(_CLOSING_S, check)
 
     async def watch_detach(self) -> None:
-        """Detach from a terminal that closes without SIGHUP, so that later signals only reload."""
+        """Wait until the terminal closes, then mark the process as detached from it.
+
+        If the terminal closed without a SIGHUP, a later SIGHUP then reloads instead of stopping.
+        """
         while _has_terminal():  # noqa: ASYNC110 - there is no event for this
             await asyncio.sleep(_POLL_S)
         await asyncio.sleep(_POLL_S)  # a SIGHUP may still arrive

@@ -49,7 +49,7 @@ class WebServer(uvicorn.Server):
         requires_certificate: bool = False,
         protocol: type[HttpProtocol] = HttpProtocol,
     ) -> None:
-        """Create the server. Clients above ``connections_max`` get 503 and are disconnected.
+        """Create the HTTP server for ``app``. Clients above ``connections_max`` get 503.
 
         The other arguments are passed to the :class:`HttpProtocol` of each connection.
         """
@@ -96,7 +96,10 @@ class WebServer(uvicorn.Server):
             self._exit.clear()
 
     async def main_loop(self) -> None:
-        """Refresh the Date header until shutdown. uvicorn's version wakes ten times a second."""
+        """Update the cached Date header periodically, until shutdown.
+
+        This replaces uvicorn's loop, which wakes ten times a second.
+        """
         while not await self.on_tick(0):
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._exit.wait(), _DATE_S)

@@ -63,7 +63,7 @@ def service(
 
 
 class CallWaiter(ABC, Generic[_Result]):
-    """A waiter for the node's service that completes a unary call with the result."""
+    """A future-like object that completes a unary gRPC call with the node's result."""
 
     __slots__ = ("_call", "_is_done")
 
@@ -72,7 +72,7 @@ class CallWaiter(ABC, Generic[_Result]):
         self._is_done = False
 
     def done(self) -> bool:
-        """Return whether a result was set. A cancelled call still waits: its request continues."""
+        """Return whether the result has been set. Cancelling the gRPC call does not set it."""
         return self._is_done
 
     @abstractmethod
@@ -84,7 +84,7 @@ class CallWaiter(ABC, Generic[_Result]):
         self._call.fail(failed.status, failed.text)
 
     def wait_for(self, future: "Future[_Result]") -> None:
-        """Take the result from ``future`` when it is done."""
+        """Use the result or exception of ``future`` for this gRPC call, once it is done."""
         future.add_done_callback(self._on_done)
 
     def _on_done(self, future: "Future[_Result]") -> None:
@@ -97,7 +97,7 @@ class CallWaiter(ABC, Generic[_Result]):
 
 
 class Reply(CallWaiter[_Result]):
-    """A waiter that responds with ``encode(result)``.
+    """A future-like object that responds to a unary call with ``encode(result)``.
 
     ``encode`` returns None if it has arranged for the call to be completed elsewhere.
     """
@@ -122,7 +122,10 @@ class Reply(CallWaiter[_Result]):
 def unary(
     request_type: type[_Request], handle: Callable[[UnaryCall, _Request], None]
 ) -> UnaryHandler:
-    """Adapt ``handle``, which must complete the call now or later, to a unary handler."""
+    """Wrap ``handle`` as a unary gRPC handler that decodes the request.
+
+    ``handle`` must complete the call, now or later.
+    """
 
     def handler(call: UnaryCall, data: bytes) -> None:
         try:
@@ -136,7 +139,7 @@ def unary(
 def async_unary(
     request_type: type[_Request], handle: Callable[[_Request], Coroutine[Any, Any, Message]]
 ) -> StreamHandler:
-    """Adapt a coroutine that returns one response. On the wire, it is a one-message stream."""
+    """Wrap a coroutine that returns one response as a gRPC handler: a one-message stream."""
 
     async def run(messages: "Messages[_Request]") -> None:
         request = await messages.receive()
@@ -170,7 +173,7 @@ def stream(
     request_type: type[_Request],
     run: Callable[[Messages[_Request]], Coroutine[Any, Any, None]],
 ) -> StreamHandler:
-    """Adapt ``run`` to a stream handler. The call ends when ``run`` returns."""
+    """Wrap ``run`` as a streaming gRPC handler. The call ends when ``run`` returns."""
 
     async def handler(call: StreamCall) -> None:
         try:
@@ -229,7 +232,7 @@ _MESSAGE_STEMS = {"Compact": "Compaction", "Observe": "Leader"}
 
 
 def _method(service: str, name: str) -> Method:
-    """Look up a method's messages by its name. Messages without own fields share a generic type."""
+    """Look up a gRPC method's path and its request and response types by name."""
     stem = _MESSAGE_STEMS.get(name, name)
     if service.endswith(".Auth") and not name.startswith("Auth"):
         stem = f"Auth{name}"
@@ -267,7 +270,7 @@ def find_member(node: KvService, number: int) -> MemberView:
 
 
 def member_named(node: KvService, number: int) -> str:
-    """Return the member ID for an etcd ID, or the number in hexadecimal if it is unknown."""
+    """Convert etcd's numeric member ID to kvorum's, or to hexadecimal if no member has it."""
     members = (view.member for view in node.members().members)
     return next((one for one in members if member_number(one) == number), f"{number:x}")
 
@@ -281,20 +284,20 @@ class Headers:
         self.member = member_number(member)
 
     def at(self, revision: int) -> pb.ResponseHeader:
-        """Return a header with the given revision, such as the one that a write created."""
+        """Return a ``ResponseHeader`` with the given revision, such as the one a write created."""
         header = pb.ResponseHeader()
         self.fill(header, revision)
         return header
 
     def fill(self, header: pb.ResponseHeader, revision: int) -> None:
-        """Fill in an existing header, which is faster than creating one."""
+        """Set the cluster ID, member ID, revision and term of an existing ``ResponseHeader``."""
         header.cluster_id = self.cluster
         header.member_id = self.member
         header.revision = revision
         header.raft_term = self._service.term
 
     def now(self) -> pb.ResponseHeader:
-        """Return a header with the store's current revision."""
+        """Return a ``ResponseHeader`` with the store's current revision."""
         return self.at(self._service.revision)
 
 
@@ -311,18 +314,18 @@ class Callers:
         self._auth = auth
 
     def cached_service(self, call: Call) -> KvService | None:
-        """Return the caller's service if that needs no waiting.
+        """Authenticate a call from the cache, and return a service with the caller's permissions.
 
-        If None, use :meth:`service_for`.
+        Return None if the credentials are not cached. Use :meth:`service_for` then.
         """
         auth = self._auth
         return auth.anonymous if auth.ignores_credentials else auth.cached_service(caller_of(call))
 
     async def service_for(self, call: Call, *, may_wait: bool = False) -> KvService:
-        """Authenticate a call and return its service. On a stream, call it for each message.
+        """Authenticate a call, and return a service with the caller's permissions.
 
-        Raises ``CallFailed`` or ``Overloaded``. With ``may_wait``, a user who exceeds the rate
-        limit is delayed instead of rejected.
+        On a stream, call this for each message. Raises ``CallFailed`` or ``Overloaded``. With
+        ``may_wait``, a user who exceeds the rate limit is delayed instead of rejected.
         """
         caller = caller_of(call)
         try:

@@ -53,7 +53,10 @@ def change_handler(
     request_type: type[Message],
     to_change: Callable[[Any], Change],
 ) -> StreamHandler:
-    """Return a root-only handler that converts its request with ``to_change`` and applies it."""
+    """Return a root-only gRPC handler that changes users or roles.
+
+    ``to_change`` converts the request to the change to apply.
+    """
 
     async def handle(request: Message) -> pb.HeaderResponse:
         try:
@@ -153,9 +156,10 @@ class Auth:
         return pb.HeaderResponse(header=self._headers.now())
 
     async def _check_root(self) -> None:
-        """Require root to have a password or a token, so that users can still be managed.
+        """Reject ``AuthEnable`` if the root user has neither a password nor a token.
 
-        A missing root user or role is rejected later, when the change is applied.
+        Users could no longer be managed. A missing root user or role is rejected later, when the
+        change is applied.
         """
         users = self._node.users
         root = next((user for user in await users.users() if user.name == ROOT), None)
@@ -188,10 +192,10 @@ class Logins:
         )
 
     async def _authenticate(self, messages: Messages[pb.AuthenticateRequest]) -> None:
-        """Log in, and report transient errors as UNAVAILABLE without etcd's strings.
+        """Serve ``Authenticate``, and report transient errors as UNAVAILABLE.
 
-        The Go client logs in before it reopens its watches, and those strings would end the
-        watches.
+        etcd's own error strings are avoided: the Go client logs in before it reopens its watches,
+        and those strings would end the watches.
         """
         try:
             await self._login(messages)
@@ -267,7 +271,7 @@ class Roles:
 
 
 def _granted(request: pb.AuthRoleGrantPermissionRequest) -> GrantPermission:
-    """Convert a grant request to a change. Raise ``CallFailed`` if its permission is invalid."""
+    """Convert a ``RoleGrantPermission`` request to a store command, or raise ``CallFailed``."""
     if not request.HasField("perm") or request.perm.permType not in pb.Permission.Type.values():
         raise EtcdError.NO_PERMISSION_GIVEN.error()
     key, end = request.perm.key, request.perm.range_end

@@ -52,7 +52,7 @@ class Promotions:
         self._wake = asyncio.Event()
 
     async def add(self, node: KvService, address: str) -> MembersView:
-        """Add a learner through the caller's service, and promote it even if the caller leaves."""
+        """Add a member as a learner, and promote it in the background once it has caught up."""
         adding = asyncio.ensure_future(self._add(node, address))
         self._adding.add(adding)
         adding.add_done_callback(self._added)
@@ -116,7 +116,10 @@ class Cluster:
         promotions: Promotions,
         etcd_address_of: Callable[[str], str],
     ) -> None:
-        """Create the service. ``etcd_address_of`` returns a member's etcd address, or ""."""
+        """Create etcd's ``Cluster`` (membership) service for one caller.
+
+        ``etcd_address_of`` returns the address at which a member serves etcd's API, or "".
+        """
         self._node = node
         self._headers = headers
         self._promotions = promotions
@@ -186,7 +189,7 @@ class Cluster:
         return pb.MemberPromoteResponse(header=self._headers.at(0), members=members)
 
     async def _update(self, request: pb.MemberUpdateRequest) -> pb.MemberUpdateResponse:
-        """Accept the member's current peer URL, and reject any other: addresses cannot change."""
+        """Serve ``MemberUpdate``, which succeeds only if the peer URL is unchanged."""
         self._node.check_role(OPERATOR, self._asked("memberUpdate", request.ID))
         await self._node.catch_up()
         member, address = find_member(self._node, request.ID), _address_in(request.peerURLs)

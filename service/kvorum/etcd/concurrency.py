@@ -41,7 +41,7 @@ _HELD_MAX: Final = 10_000
 
 
 class Candidate(NamedTuple):
-    """A key in the queue. ``create_revision`` distinguishes it from later keys of that name."""
+    """The key of a lock waiter or candidate, identified by its name and ``create_revision``."""
 
     key: bytes
     lease: int
@@ -51,7 +51,7 @@ class Candidate(NamedTuple):
 
 
 class Held(NamedTuple):
-    """A candidate that is first in its queue, and the store revision at which that was seen."""
+    """A lock holder or election leader, and the store revision at which it was seen to be first."""
 
     candidate: Candidate
     revision: int
@@ -61,14 +61,19 @@ class Candidates:
     """The queue operations of locks and elections, performed for one caller."""
 
     def __init__(self, node: KvService, leases: LeaseIndex, queues: WaitQueues) -> None:
-        """Bind to the caller's service ``node``. ``queues`` is shared by all callers."""
+        """Create the lock and election operations for the caller whose service is ``node``.
+
+        ``queues`` is shared by all callers.
+        """
         self._node = node
         self._leases = leases
         self._queues = queues
         self._held: dict[bytes, int] = {}  # granted keys and their mod revisions
 
     async def hold(self, name: bytes, lease: int, value: bytes) -> Held:
-        """Join the queue and wait until no older key remains. On failure, leave the queue.
+        """Acquire a lock or win an election: put a key, and wait until no older one remains.
+
+        On failure, the key is deleted.
 
         If ``lease`` is 0, a new lease is granted and kept alive during the wait, so its full TTL
         starts when the lock is acquired. Raises ``CallFailed`` if the key is deleted while waiting.
@@ -108,9 +113,9 @@ class Candidates:
             raise
 
     async def _already_held(self, key: bytes, lease: int, value: bytes) -> Held | None:
-        """Return the lock if this node granted it and its key has not changed since.
+        """Return the lock if this node already granted it to ``key``, otherwise None.
 
-        In that case no abandoned request can be about to delete the key.
+        The key must be unchanged since then, so no abandoned request can be about to delete it.
         """
         made = self._held.get(key)
         if made is None:
@@ -139,7 +144,7 @@ class Candidates:
         return number
 
     async def _enqueue(self, prefix: KeyRange, key: bytes, lease: int, value: bytes) -> Candidate:
-        """Write the candidate's key, even if it exists.
+        """Join the queue of a lock or election by putting ``key``, even if it exists.
 
         The new mod revision prevents an earlier, abandoned request from deleting the key.
         """
@@ -177,7 +182,7 @@ class Candidates:
         return PutOp(key, value, self._leases.id_of(lease), 0, content_type_of(value))
 
     def _withdraw(self, enqueuing: "Future[Candidate]", *, has_waited: bool) -> None:
-        """Delete an abandoned candidate's key in the background.
+        """Delete in the background the key of a lock or campaign request that was abandoned.
 
         A key that existed before the request stays if its client may hold the lock. A key that
         another request has written since stays too.
@@ -191,7 +196,7 @@ class Candidates:
     # --- observing the leader --------------------------------------------------------------
 
     async def first(self, name: bytes) -> Item | None:
-        """Return the oldest key in the queue, which is the leader, or None if it is empty."""
+        """Return the oldest key of a lock or election (its holder or leader), or None."""
         return (await self._queues.read_linearizable(self._node, prefix_range(name + b"/"))).first()
 
     async def observe(self, name: bytes) -> LeaderWatch[Item | None]:
@@ -203,7 +208,10 @@ class Candidates:
 
 
 def _predecessor(queue: WaitQueue, candidate: Candidate) -> bytes | None:
-    """Return the key ahead of the candidate, or None if it is first. Raise if it was deleted."""
+    """Return the key just ahead of a lock waiter or candidate, or None if it is first.
+
+    Raises an error if the candidate's own key was deleted.
+    """
     place = queue.place(candidate.key)
     if place is None or place.record.create_revision != candidate.create_revision:
         raise EtcdError.LEASE_NOT_FOUND.error()
@@ -211,15 +219,18 @@ def _predecessor(queue: WaitQueue, candidate: Candidate) -> bytes | None:
 
 
 def queues_of(own: KvService) -> WaitQueues:
-    """Create the node's queues.
+    """Create the node's wait queues for etcd locks and elections.
 
-    Every key under a name counts, since clients can choose their own.
+    Every key under a lock's name counts as a waiter, since clients can choose their own keys.
     """
     return WaitQueues(own.watch, lambda _key, _record: True)
 
 
 def with_unknown_status(handlers: Handlers) -> Handlers:
-    """Report errors with status UNKNOWN, as etcd does. UNAVAILABLE stays, so clients fail over."""
+    """Wrap handlers so that their errors have status UNKNOWN, as etcd's locks and elections do.
+
+    UNAVAILABLE is kept, so that clients fail over.
+    """
     return handlers._replace(
         stream={path: _with_unknown_status(one) for path, one in handlers.stream.items()}
     )

@@ -209,7 +209,7 @@ def unavailable(error: KvorumError) -> CallFailed:
 
 
 async def raise_unavailable(error: KvorumError) -> NoReturn:
-    """Raise :func:`unavailable` after a short delay, which paces clients that reopen streams."""
+    """Raise ``error`` as gRPC UNAVAILABLE after a short delay, which paces client retries."""
     await asyncio.sleep(_RECONNECT_DELAY_S)
     raise unavailable(error) from error
 

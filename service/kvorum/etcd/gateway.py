@@ -166,7 +166,10 @@ class JsonCall:
         self.certificate = certificate_in(scope)
 
     def on_end(self, ended: Callable[[], None]) -> None:
-        """Do nothing: unary calls always finish, and streaming handlers are cancelled instead."""
+        """Ignore the cancellation callback, which HTTP gateway calls do not need.
+
+        Unary calls always finish, and streaming handlers are cancelled instead.
+        """
 
 
 class GatewayMemory:
@@ -197,7 +200,7 @@ class JsonUnaryCall(JsonCall):
             self.memory.waiting_bytes += self._held_bytes
 
     def release(self) -> None:
-        """Stop counting the response, once it has been converted or abandoned."""
+        """Subtract this call's converted or abandoned response from the gateway's memory usage."""
         self.memory.waiting_bytes -= self._held_bytes
         self._held_bytes = 0
 
@@ -334,7 +337,7 @@ async def to_json(kind: type[Message], encoded: bytes) -> bytes:
 
 
 def _parts(message: Message) -> Iterator[bytes]:
-    """Yield a message's JSON in parts, split between fields and list elements.
+    """Yield a protobuf message's JSON in parts, split between fields and list elements.
 
     ``ByteSize`` is not called on messages with nested ones, because it costs as much as encoding.
     """
@@ -601,7 +604,7 @@ _PROBES = frozenset(("/health", "/livez", "/readyz", "/version"))
 
 
 class EtcdHttp:
-    """The ASGI application. ``check`` raises ``InvalidRequest`` for cross-site browser requests."""
+    """The ASGI application of the etcd port. ``check`` rejects cross-site browser requests."""
 
     def __init__(
         self,

@@ -68,7 +68,7 @@ from kvorum.node.types import Action, KeyQuery, LeaseView, ReadResult, is_presen
 
 
 class Slot:
-    """The head of a retry queue. The next transaction starts when it is released."""
+    """A transaction's turn to retry on a contended key. The next one starts when it is released."""
 
     __slots__ = ("_release",)
 
@@ -76,7 +76,7 @@ class Slot:
         self._release = release
 
     def release(self) -> None:
-        """Let the next transaction start. Further calls have no effect."""
+        """Let the next transaction that waits to retry on this key start. This is idempotent."""
         release, self._release = self._release, None
         if release is not None:
             release()
@@ -105,9 +105,9 @@ class RetryQueues:
         return key in self._waiting
 
     def join(self, key: bytes, start: Start) -> None:
-        """Call ``start`` at the head of the queue, never synchronously.
+        """Queue a transaction's retry on a contended key, and call ``start`` when it is first.
 
-        Raise if the queue is full.
+        ``start`` is never called synchronously. Raises ``CallFailed`` if the queue is full.
         """
         context = copy_context()  # otherwise it would run in the releaser's context
         waiting = self._waiting.get(key)
@@ -144,7 +144,10 @@ class SharedState(NamedTuple):
 
     @classmethod
     def of_node(cls, own: KvService, headers: Headers, leases: LeaseIndex) -> "SharedState":
-        """Create the shared objects. ``own`` is the node's unrestricted service."""
+        """Create the caches, scheduler and retry queues that all callers' KV handlers share.
+
+        ``own`` is the node's unrestricted service.
+        """
         state = LocalState(own, leases)
         responses = CachedResponses(headers)
         return cls(headers, responses, state, Scheduler(), RetryQueues(), leases, CountCache())
@@ -175,11 +178,14 @@ class _Decision:
 
     @property
     def guards(self) -> tuple[Compare, ...]:
-        """The native comparisons that hold as long as this decision remains valid."""
+        """The comparisons to submit with the writes, which fail if the keys read have changed."""
         return tuple(self._comparisons.guards)
 
     def evaluate(self, request: pb.TxnRequest) -> Generator[None, None, None]:
-        """Evaluate the transaction. Raise at the first operation that cannot be performed."""
+        """Evaluate a transaction against local state and collect its writes, without applying them.
+
+        Raises an error at the first operation that cannot be performed.
+        """
         succeeded = yield from self._comparisons.all_hold(request.compare)
         self.branches.append(succeeded)
         for op in request.success if succeeded else request.failure:
@@ -228,7 +234,7 @@ class _Cancellation:
 
 
 class _SlotWaiter(Then[Outcome]):
-    """A waiter that releases its slot if the write fails, so that the queue continues."""
+    """A future-like object for a retried write, which lets the next retry start if it fails."""
 
     __slots__ = ("_slot",)
 
@@ -263,11 +269,17 @@ class OptimisticTxns:
         )
 
     def attempt(self, call: UnaryCall, request: pb.TxnRequest, transform: Transform) -> Steps:
-        """Run a transaction. The node must have caught up with all acknowledged writes."""
+        """Evaluate a transaction locally and submit its writes, retrying on a conflict.
+
+        The node must have caught up with all acknowledged writes.
+        """
         return self._attempt(_Txn(call, request, transform), ATTEMPTS, NO_SLOT)
 
     def _attempt(self, pending: _Txn, attempts: int, slot: Slot) -> Steps:
-        """Try the transaction, and release ``slot`` unless a write is still in progress."""
+        """Make one attempt at an optimistic transaction.
+
+        Afterwards release ``slot``, its turn in the retry queue, unless a write is in progress.
+        """
         try:
             encoded = yield from self._try(pending, attempts, slot)
         except BaseException:  # includes cancellation by the client
@@ -310,7 +322,10 @@ class OptimisticTxns:
         return None
 
     def _wait(self, pending: _Txn, key: bytes) -> None:
-        """Queue the transaction for a retry. Raise ``CallFailed`` if the queue is full."""
+        """Queue a transaction that lost a race on ``key`` for a retry.
+
+        Raise if the queue is full.
+        """
         cancellation = _Cancellation(pending.call)
 
         def start(slot: Slot) -> None:
@@ -390,7 +405,7 @@ class KeyRequests:
         self._node.submit(put, Reply(call, transform))
 
     def put_preserving(self, call: UnaryCall, request: pb.PutRequest) -> Steps:
-        """Run a put with ``ignore_value`` or ``ignore_lease`` as an optimistic transaction."""
+        """Run a ``Put`` that keeps the key's current value or lease, as a transaction."""
         if request.lease:
             self._state.check_lease(request.lease)
         txn = pb.TxnRequest(success=[pb.RequestOp(request_put=request)])
@@ -453,7 +468,7 @@ class KeyRequests:
             raise EtcdError.TIMED_OUT.error() from gone
 
     def txn(self, call: UnaryCall, request: pb.TxnRequest) -> Steps:
-        """Run any transaction optimistically."""
+        """Run a ``Txn``: evaluate it locally, submit its writes, and retry on a conflict."""
         return self._optimistic.attempt(call, request, lambda response: response)
 
     def native_txn(self, call: UnaryCall, request: pb.TxnRequest, native: NativeTxn) -> None:
@@ -466,7 +481,7 @@ class KeyRequests:
         self._node.submit(Transaction(self._node.new_request_id(), *native), then)
 
     def conditional_put(self, call: UnaryCall, request: pb.TxnRequest, put: NativeTxn) -> None:
-        """Submit a transaction that :func:`~kvorum.etcd.txn.conditional_put` recognized."""
+        """Submit a transaction of one comparison and one put, as kube-apiserver sends it."""
         reply = Reply(call, partial(self._conditional_put_response, call, request))
         self._node.submit(Transaction(self._node.new_request_id(), *put), reply)
 
@@ -527,7 +542,10 @@ class KeyValues:
         )
 
     def _authorize(self, accesses: Accesses, leases: Iterable[str] = ()) -> KeyRequests:
-        """Check all accesses of a request, and return its executor. Raises ``PermissionDenied``."""
+        """Check that the caller may access these keys and leases, or raise ``PermissionDenied``.
+
+        Return the object that executes the request.
+        """
         if not self._node.is_bounded:
             return self._requests
         return KeyRequests(self._node.checked(*accesses, leases=leases), self._shared)
@@ -535,7 +553,10 @@ class KeyValues:
     # --- reading -------------------------------------------------------------------------
 
     def _range_fast_path(self, other: UnaryHandler) -> UnaryHandler:
-        """Serve requests that contain only a short key without decoding them. Most requests do."""
+        """Return a ``Range`` handler that serves a plain get of a short key without protobuf.
+
+        All other requests are passed to ``other``.
+        """
 
         def handle(call: UnaryCall, request: bytes) -> None:
             size = len(request) - 2
@@ -593,7 +614,10 @@ class KeyValues:
     def _with_leases(
         self, call: UnaryCall, numbers: Iterable[int], proceed: Callable[[], None]
     ) -> None:
-        """Call ``proceed`` once the lease numbers are resolved, which may take a scan."""
+        """Resolve etcd's numeric lease IDs to the store's leases, then call ``proceed``.
+
+        This may take a scan of all leases.
+        """
         unknown = self._leases.unknown(numbers)
         if unknown:
             then: Then[list[LeaseView | None]] = Then(

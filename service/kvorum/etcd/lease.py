@@ -53,11 +53,14 @@ class LeaseIndex:
         self._scan_lock = asyncio.Lock()
 
     def id_of(self, number: int) -> str:
-        """Return the store's ID for a lease number, or "" for 0. The lease may not exist."""
+        """Convert etcd's numeric lease ID to the store's, or 0 to "". The lease may not exist."""
         return self._found.get(number) or lease_id(number)
 
     def get(self, number: int) -> LeaseView | None:
-        """Return a lease from local state, or None if it does not exist or needs a scan."""
+        """Look up a lease by etcd's numeric ID in local state, without scanning all leases.
+
+        Return None if it does not exist, or if only :meth:`find` can find it.
+        """
         try:
             return self._node.lease(self.id_of(number))
         except LeaseNotFound:
@@ -65,11 +68,14 @@ class LeaseIndex:
             return None
 
     def unknown(self, numbers: Iterable[int]) -> list[int]:
-        """Return the nonzero numbers that cannot be resolved without :meth:`find`."""
+        """Return the nonzero etcd lease IDs that :meth:`get` does not find without a scan."""
         return [number for number in numbers if number and self.get(number) is None]
 
     async def find(self, number: int) -> LeaseView | None:
-        """Look up a lease linearizably, scanning if necessary. Concurrent lookups share a scan."""
+        """Look up a lease by etcd's numeric ID, linearizably.
+
+        This scans all leases if necessary. Concurrent lookups share a scan.
+        """
         await self._node.catch_up()
         if (lease := self.get(number)) is not None or number <= 0:
             return lease  # hashed numbers are always positive
@@ -87,7 +93,7 @@ class LeaseIndex:
         return self.get(number)
 
     def _is_missed(self, number: int) -> bool:
-        """Return whether a scan did not find the number, and no newer lease has it either."""
+        """Return whether an earlier scan still proves that no lease has this numeric ID."""
         last = self._missed.pop(number, None)
         if last is not None:
             newest = self._node.newest_leases()
@@ -130,7 +136,10 @@ class Leases:
     def __init__(
         self, node: KvService, headers: Headers, leases: LeaseIndex, *, ttl_s_min: int
     ) -> None:
-        """Create the service. TTLs below ``ttl_s_min`` are raised to it, and reported as such."""
+        """Create etcd's ``Lease`` service for one caller.
+
+        TTLs below ``ttl_s_min`` are raised to it, and reported as such.
+        """
         self._node = node
         self._leases = leases
         self._headers = headers
@@ -281,7 +290,10 @@ async def _read(
     messages: Messages[pb.LeaseKeepAliveRequest],
     waiting: "asyncio.Queue[int | Exception | None]",
 ) -> None:
-    """Queue the lease number of each request, followed by None or by the stream's error."""
+    """Put the lease ID of each ``LeaseKeepAlive`` request into the queue ``waiting``.
+
+    At the end of the stream, put None or the stream's error.
+    """
     try:
         while (request := await messages.receive()) is not None:
             await waiting.put(request.ID)

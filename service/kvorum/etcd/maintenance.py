@@ -127,7 +127,10 @@ class Maintenance:
     """
 
     def __init__(self, node: KvService, own: KvService, headers: Headers) -> None:
-        """Bind to the caller's service ``node``. ``own`` is the node's unrestricted service."""
+        """Create etcd's ``Maintenance`` service for the caller whose service is ``node``.
+
+        ``own`` is the node's unrestricted service.
+        """
         self._node = node
         self._own = own
         self._headers = headers

@@ -51,7 +51,10 @@ class CallCounts(Collector):
     """Counts calls by method and status. Unknown methods are not counted, to bound the series."""
 
     def __init__(self, durations: Mapping[str, Distribution]) -> None:
-        """Create the counters. ``durations`` has a histogram per ``package.Service/Method``."""
+        """Create the metrics of etcd gRPC calls.
+
+        ``durations`` has a latency histogram per ``package.Service/Method``.
+        """
         self._durations = durations
         self._by_path: dict[str, _MethodStats] = {}
 
@@ -120,7 +123,10 @@ class CallCounts(Collector):
                     yield path, status, count
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the metrics. Every method starts at 0: dashboards subtract handled from started."""
+        """Yield the gRPC call metrics for Prometheus.
+
+        Every method starts at 0, because dashboards subtract handled from started.
+        """
         started = CounterMetricFamily(
             "grpc_server_started", "etcd API calls started.", labels=_METHOD
         )

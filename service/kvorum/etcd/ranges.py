@@ -68,7 +68,7 @@ class LocalState:
         return self._node.local_store().get_at(key, revision)
 
     def count(self, parts: Sequence[Part]) -> Generator[None, None, int]:
-        """Count the keys in ``parts``, yielding between slices."""
+        """Count the keys in ``parts``, each a range and a revision, pausing between time slices."""
         count = 0
         for keys, revision in parts:
             if revision:
@@ -97,7 +97,10 @@ class LocalState:
     def pages(
         self, parts: Sequence[Part], *, reverse: bool = False, limit: int = SLICE_KEYS
     ) -> Iterator[tuple[Sequence[Item], bool]]:
-        """Yield the items of ``parts`` in pages of up to ``limit``, and whether more may follow."""
+        """Yield the key-value pairs in ``parts`` in pages, each with whether more may follow.
+
+        Each part is a key range and the revision to read it at. A page has up to ``limit`` keys.
+        """
         left = [part for part in parts if part[1]]
         if not reverse:
             left.reverse()
@@ -210,9 +213,11 @@ class Ranges:
         header: pb.ResponseHeader,
         reservation: Reservation,
     ) -> Building[bytes]:
-        """Build the encoded response from ``parts``, which must cover the range in key order.
+        """Build an encoded ``RangeResponse`` in time slices.
 
-        Raises ``Compacted`` if a part is compacted before it has been read, or ``FutureRevision``.
+        ``parts`` are key ranges, each with the revision to read it at, and must cover the request's
+        range in key order. Raises ``Compacted`` if a part is compacted before it has been read, or
+        ``FutureRevision``.
         """
         if not request.range_end:
             return (yield from self._one(request, parts[0][1], header, reservation))
@@ -261,7 +266,10 @@ class Ranges:
     def _plain(
         self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body, count: int
     ) -> _Found:
-        """Add unfiltered keys in key order, and cache the count for the next page."""
+        """Add the keys of a ``Range`` without filters to the response ``body``, in key order.
+
+        The number of remaining keys is cached for the next page.
+        """
         left = limit = _limit(request)
         reverse = request.sort_order == _Request.DESCEND
         last = b""
@@ -293,7 +301,10 @@ class Ranges:
         return False
 
     def _sorted(self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body) -> _Found:
-        """Add keys in another order than by key: sort each slice, then merge the slices."""
+        """Add the keys of a ``Range`` to the response ``body``, sorted by a non-key field.
+
+        Each page is sorted separately, and the pages are then merged.
+        """
         order, reverse = _SORT_KEYS[request.sort_target], request.sort_order == _Request.DESCEND
         runs: list[list[Item]] = []
         for items, more in self._state.pages(parts):
@@ -340,7 +351,7 @@ def _matching(request: pb.RangeRequest, items: Iterable[Item]) -> Iterator[Item]
 
 
 def _next_slice(items: Iterator[Item], count_max: int) -> list[Item]:
-    """Take up to ``count_max`` items, or fewer if their values fill a page."""
+    """Take up to ``count_max`` key-value pairs, or fewer if their values reach the size limit."""
     taken: list[Item] = []
     size_bytes = 0
     for item in items:

@@ -105,9 +105,9 @@ class Store(Protocol):
         """Read one key, which may be outside the prefix."""
 
     async def write(self, entries: Sequence[Entry], mark: Mark) -> int | None:
-        """Write the entries and the mark atomically, and return the new revision.
+        """Write the entries and the checkpoint key ``mark`` atomically, and return the revision.
 
-        If another writer has changed the mark, write nothing and return None. Raises
+        If another writer has changed that key, write nothing and return None. Raises
         :class:`WriteRejected` or :class:`LeaseExpired`.
         """
 

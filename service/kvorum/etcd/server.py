@@ -40,7 +40,10 @@ class PerCallerHandlers:
         self._authenticating: set[Task[None]] = set()
 
     def handlers(self, template: KvService) -> Handlers:
-        """Return the dispatching handlers. ``template`` is only used to list the methods."""
+        """Return gRPC handlers that authenticate each call and apply the caller's permissions.
+
+        ``template`` is only used to list the methods.
+        """
         methods = self._handlers_for(template)
         return Handlers(
             unary={path: self._unary(path) for path in methods.unary},
@@ -110,7 +113,7 @@ class FirstRevision:
         self._waiting: set[Task[None]] = set()
 
     def wrap(self, handlers: Handlers) -> Handlers:
-        """Return handlers that wait for the first revision before they call ``handlers``."""
+        """Wrap ``handlers`` so that calls wait until the store's revision is above 0."""
         return Handlers(
             unary={path: self._unary(handler) for path, handler in handlers.unary.items()},
             stream={path: self._stream(handler) for path, handler in handlers.stream.items()},
@@ -150,9 +153,9 @@ class FirstRevision:
         return handle
 
     async def _make(self) -> None:
-        """Create the first revision, or join the attempt in progress.
+        """Raise the store's revision above 0 by writing and deleting a temporary key.
 
-        It can fail like any write.
+        Concurrent calls share one attempt, which can fail like any write.
         """
         if self._made is None or self._made.done():
             self._made = asyncio.ensure_future(self._write())

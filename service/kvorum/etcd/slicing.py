@@ -50,7 +50,7 @@ class Reservation:
         self._pending_bytes = 0
 
     def add(self, size_bytes: int) -> Building[None]:
-        """Wait until the response may grow by ``size_bytes``."""
+        """Reserve ``size_bytes`` more memory for a response, pausing until they are available."""
         self._pending_bytes += size_bytes
         if self._pending_bytes > UNCOUNTED_BYTES:
             size_bytes, self._pending_bytes = self._pending_bytes, 0
@@ -58,7 +58,7 @@ class Reservation:
 
 
 def delegated() -> Steps:
-    """Return empty steps, for a call that is completed elsewhere."""
+    """Return a generator that builds no response, for a call that is completed elsewhere."""
     yield from ()
     return None
 
@@ -93,7 +93,7 @@ class _Budget:
         self._changed_s = 0.0
 
     def grant(self, work: _Work) -> bool:
-        """Reserve the bytes that ``work`` wants, if it may have them now."""
+        """Reserve the memory that a response asks for, if the connection's limit allows it now."""
         memory = self._memory
         self.works[work] = None
         is_small = work.held_bytes + work.wanted_bytes <= SMALL_BYTES
@@ -123,7 +123,7 @@ class _Budget:
 
 
 class Scheduler:
-    """Schedules the responses that one server is building."""
+    """Builds large responses in time slices, so that they do not block the event loop."""
 
     def __init__(self) -> None:
         self._runnable: deque[_Work] = deque()
@@ -132,14 +132,17 @@ class Scheduler:
         self._is_scheduled = False
 
     def start(self, call: UnaryCall, steps: Steps) -> None:
-        """Run the first slice immediately, so that a short response needs no scheduling."""
+        """Start building a call's response in time slices, and run the first slice at once."""
         work = _Work(call, steps)
         if self._advance(work):
             call.on_end(work.cancel)
             self._enqueue(work)
 
     def start_later(self, call: UnaryCall, steps: Steps) -> None:
-        """Queue the first slice too, for requests that can arrive in bursts and be expensive."""
+        """Queue a call's response to be built in time slices, without running any of it now.
+
+        This suits expensive requests that can arrive in bursts.
+        """
         work = _Work(call, steps)
         call.on_end(work.cancel)
         self._enqueue(work)
@@ -169,7 +172,10 @@ class Scheduler:
             loop.call_soon(self._run)
 
     def _retry_paused(self) -> None:
-        """Retry the responses that wait for memory. Connections do not signal when they free it."""
+        """Resume the responses that are paused for memory, if it is available now.
+
+        This polls, because connections do not signal when they free memory.
+        """
         now_s = asyncio.get_running_loop().time()
         paused, self._paused = self._paused, []
         for work in paused:
@@ -181,7 +187,7 @@ class Scheduler:
             self._enqueue(work)
 
     def _advance(self, work: _Work) -> bool:
-        """Run one slice. Return whether there is more to do."""
+        """Build a response for one time slice. Send it if complete, or else return True."""
         try:
             if work.is_wanted:
                 self._run_slice(work)
@@ -214,7 +220,7 @@ class Scheduler:
 
 
 class Then(CallWaiter[_Result]):
-    """A waiter that passes its result to ``build``, and the resulting steps to ``submit``.
+    """A future-like object that passes its result to ``build``, and that generator to ``submit``.
 
     ``submit`` is a start method of :class:`Scheduler`. Both run in the ``contextvars`` context in
     which the waiter was created.

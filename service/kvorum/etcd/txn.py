@@ -170,9 +170,10 @@ def _evaluate(relation: int, actual: bytes | int, operand: bytes | int) -> bool:
 
 
 class Comparisons:
-    """Evaluates comparisons at ``revision``, and collects guards for the results.
+    """Evaluates a transaction's comparisons at ``revision``.
 
-    ``guards`` are native comparisons. As long as they all hold, the results remain the same.
+    It collects ``guards``: comparisons that the store can check when it applies the writes. As long
+    as they all hold, the results remain the same.
     """
 
     def __init__(self, state: LocalState, revision: int) -> None:
@@ -181,7 +182,10 @@ class Comparisons:
         self.guards: dict[Compare, None] = {}  # an ordered set
 
     def all_hold(self, compares: Iterable[pb.Compare]) -> Generator[None, None, bool]:
-        """Return whether all comparisons are true, and add the guards that this depends on."""
+        """Return whether all of a transaction's comparisons are true.
+
+        Also add ``guards`` that fail if the result changes before the writes are applied.
+        """
         guards: list[Compare] = []
         for compare in compares:
             succeeded, needed = yield from self._check(compare)
@@ -195,7 +199,7 @@ class Comparisons:
         return succeeded
 
     def keep(self, key: bytes, record: Record | None) -> None:
-        """Add a guard that the key still has this record."""
+        """Make the transaction's writes conditional on ``key`` still having ``record``."""
         self.guards[_unchanged(key, record)] = None
 
     def _check(self, compare: pb.Compare) -> Generator[None, None, _Checked]:
@@ -205,7 +209,10 @@ class Comparisons:
         return holds(compare, record), (_unchanged(compare.key, record),)
 
     def _check_range(self, compare: pb.Compare) -> Generator[None, None, _Checked]:
-        """Compare every key in a range. An empty range is treated as one missing key."""
+        """Evaluate a comparison on every key in its range.
+
+        An empty range counts as a missing key.
+        """
         keys = key_range(compare.key, compare.range_end)
         no_new_writes = Compare(
             keys.start, Field.MOD_REVISION, Relation.LESS, self._revision + 1, keys.end or b""
@@ -226,7 +233,7 @@ class Comparisons:
 
 
 def _unchanged(key: bytes, record: Record | None) -> Compare:
-    """Return a guard that a key has not been modified, or is still missing."""
+    """Return a comparison that holds while the key is unmodified, or is still missing."""
     revision = 0 if record is None else record.mod_revision
     return Compare(key, Field.MOD_REVISION, Relation.EQUAL, revision)
 
@@ -241,7 +248,7 @@ def put_op(request: pb.PutRequest, leases: LeaseIndex) -> PutOp:
 
 
 def _merged_put(request: pb.PutRequest, record: Record, leases: LeaseIndex) -> PutOp:
-    """Convert a put request, taking the value or the lease that it ignores from ``record``."""
+    """Convert a put with ``ignore_value`` or ``ignore_lease``, taking those from ``record``."""
     put = put_op(request, leases)
     return PutOp(
         put.key,
@@ -310,7 +317,10 @@ class NativeTxn(NamedTuple):
 
 
 def native_txn(request: pb.TxnRequest, leases: LeaseIndex) -> NativeTxn | None:
-    """Convert to a native transaction. Return None if it is read-only or cannot be expressed."""
+    """Convert an etcd ``Txn`` to one that the store can apply directly, as one log entry.
+
+    Return None if it is read-only or cannot be expressed that way.
+    """
     compares = tuple(map(_compare, request.compare))
     then, orelse = _writes(request.success, leases), _writes(request.failure, leases)
     if then is None or orelse is None or not (then or orelse):
@@ -344,7 +354,7 @@ def _is_plain_read(request: pb.RangeRequest) -> bool:
 
 
 def _compare(compare: pb.Compare) -> Compare | None:
-    """Convert a comparison to a native one, or return None if the store's semantics differ.
+    """Convert an etcd comparison to the store's, or return None if their semantics differ.
 
     They differ for values, leases and empty ranges.
     """
@@ -427,13 +437,16 @@ class TxnResponseBuilder:
         self._size_bytes = self._work = 0
 
     def steps(self, request: pb.TxnRequest, header: pb.ResponseHeader) -> Building[pb.TxnResponse]:
-        """Build the response in slices. Raises ``Compacted`` or ``CallFailed``."""
+        """Build the ``TxnResponse`` in time slices. Raises ``Compacted`` or ``CallFailed``."""
         response = pb.TxnResponse(header=header)
         yield from self._txn(request, response)
         return response
 
     def _txn(self, request: pb.TxnRequest, out: pb.TxnResponse) -> Building[None]:
-        """Fill ``out`` in place, which is several times faster than copying messages into it."""
+        """Fill ``out`` with the response of each operation in the branch that was executed.
+
+        Filling it in place is several times faster than copying messages into it.
+        """
         out.succeeded = next(self._branches)
         for op in request.success if out.succeeded else request.failure:
             yield from self._op(op, out.responses.add())
@@ -509,7 +522,10 @@ class TxnResponseBuilder:
         self._is_sorted = False
 
     def _parts(self, keys: KeyRange) -> tuple[Part, ...]:
-        """Split a range by the revision at which the current operation sees each part."""
+        """Split a key range into parts, each with the revision at which to read it.
+
+        Keys that earlier operations wrote are read after the transaction, and others before it.
+        """
         if not self._is_sorted:
             self._written = union(self._written)
             self._is_sorted = True
@@ -546,7 +562,10 @@ def range_accesses(request: pb.RangeRequest) -> Accesses:
 
 
 def put_accesses(request: pb.PutRequest) -> Accesses:
-    """Yield the access that a put needs. ``ignore_value`` reveals nothing, so it needs no read."""
+    """Yield the permissions that a put needs: write, and read if it has ``prev_kv``.
+
+    ``ignore_value`` reveals nothing, so it needs no read permission.
+    """
     yield _WRITE, single_key(request.key)
     if request.prev_kv:
         yield _READ, single_key(request.key)
@@ -560,7 +579,10 @@ def delete_accesses(request: pb.DeleteRangeRequest) -> Accesses:
 
 
 def txn_accesses(request: pb.TxnRequest) -> Accesses:
-    """Yield the access that all branches need, since the choice of branch would leak data."""
+    """Yield the read and write permissions that a transaction needs, for both branches.
+
+    Checking only the executed branch would leak the result of the comparisons.
+    """
     for compare in request.compare:
         yield _READ, key_range(compare.key, compare.range_end)
     for op in (*request.success, *request.failure):

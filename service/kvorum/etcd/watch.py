@@ -52,7 +52,7 @@ class ClientWatch:
         create: pb.WatchCreateRequest,
         on_ready: Callable[["ClientWatch"], None],
     ) -> None:
-        """Open the watch. Raises the errors of ``KvService.watch``.
+        """Open one etcd watch for a create request. Raises the errors of ``KvService.watch``.
 
         ``on_ready`` is called once after each :meth:`wait`.
         """
@@ -81,7 +81,7 @@ class ClientWatch:
         """
 
     def _open(self, from_revision: int | None) -> Watch:
-        """Open a watch on the node.
+        """Open the underlying watch on the node's store, starting at ``from_revision``.
 
         If both event types are filtered out, :meth:`take` drops them.
         """
@@ -97,7 +97,7 @@ class ClientWatch:
 
     @property
     def progress(self) -> int:
-        """The revision up to which all events have been taken, at most the store's revision.
+        """The revision up to which :meth:`take` has returned all events, at most the store's.
 
         It is 0 until the store reaches the watch's start revision.
         """
@@ -109,9 +109,10 @@ class ClientWatch:
         return min(self._watch.progress, revision)
 
     def needs_progress(self, revision: int) -> bool:
-        """Return whether progress would move the resume point off history that is about to go.
+        """Return whether to send a progress notification, so that the watch stays resumable.
 
-        ``revision`` is the newest revision that will soon be compacted, or 0 if there is none.
+        It is needed if the client would resume at or before ``revision``, the newest revision that
+        will soon be compacted (0 if there is none), and the watch has advanced since.
         """
         is_asked = 0 < revision >= self.resume_revision
         return is_asked and self.resume_revision < self.progress
@@ -121,7 +122,7 @@ class ClientWatch:
         self.sent_revision = self.resume_revision = revision
 
     def wait(self) -> None:
-        """Arrange for ``on_ready`` to be called when there is something to :meth:`take`."""
+        """Arrange for the ``on_ready`` callback to run when the watch has pending events."""
         self._watch.ready().add_done_callback(self._woken)
 
     def _woken(self, _ready: "Future[None]") -> None:
@@ -149,7 +150,10 @@ class ClientWatch:
         return self._add_to_batch(changes) if self._is_catching_up else changes
 
     def _add_to_batch(self, changes: Changes) -> Changes:
-        """Collect historical changes, and return them once the batch is full or caught up."""
+        """Buffer past events of a watch.
+
+        Return them once the batch is full or the watch caught up.
+        """
         self._batch += changes
         self._batch_bytes += sum(
             len(event.record.value)
@@ -166,7 +170,7 @@ class ClientWatch:
         return changes
 
     def _reopen(self, end: WatchEnded) -> None:
-        """Reopen a lagging watch from history, which is read at the client's pace."""
+        """Reopen a watch that the node ended for lagging, at the revision where it stopped."""
         try:
             self._watch = self._open(end.resume_revision)
         except Overloaded:
@@ -181,7 +185,7 @@ class ClientWatch:
 
 
 def watched_keys(create: pb.WatchCreateRequest) -> KeyRange:
-    """Return the key range of a create request. An empty key means the smallest possible key."""
+    """Return the key range of a watch request. An empty key means the smallest possible key."""
     return key_range(create.key or b"\0", create.range_end)
 
 
@@ -206,7 +210,9 @@ class EventEncoder:
 async def large_responses(
     head: bytes, changes: Changes, *, with_previous: bool, fragment_responses: bool
 ) -> AsyncGenerator[bytes, None]:
-    """Encode ``changes`` after ``head`` one event at a time, yielding to the event loop.
+    """Yield encoded watch responses that start with ``head`` and contain the events of ``changes``.
+
+    Other tasks can run between events.
 
     With ``fragment_responses``, the result is split so that only a response with a single event can
     exceed ``FRAGMENT_BYTES_MAX``. Otherwise there is one response.
@@ -458,7 +464,7 @@ class WatchStream:
     # --- progress --------------------------------------------------------------------------
 
     def keep_resumable(self, fading_revision: int, /) -> None:
-        """Send unrequested progress before the revision that a client would resume at is compacted.
+        """Schedule a progress notification for watches whose resume revision nears compaction.
 
         Watches without ``progress_notify`` get a notification for the whole stream. The Go client
         applies it to every watch. Python's ``etcd3`` ignores it, but would mistake one for a single
@@ -475,9 +481,10 @@ class WatchStream:
                 self._wakeup.set()
 
     async def _send_stream_progress(self) -> None:
-        """Send progress for the whole stream, unless a watch is behind a revision already sent.
+        """Send one progress notification that covers all watches of the stream.
 
-        In that case nothing is sent, and the client asks again.
+        If a watch is behind a revision that was already sent, nothing is sent, and the client asks
+        again.
         """
         await self._send_ready()
         watches = self._watches.values()
@@ -497,7 +504,7 @@ class WatchStream:
         self._set_timer()
 
     async def _send_watch_progress(self) -> None:
-        """Send progress to each watch that asked for it and had no events in this interval."""
+        """Send a progress notification to each idle watch that has ``progress_notify``."""
         self._is_progress_due = False
         for watch in tuple(self._watches.values()):
             is_quiet, watch.sent_events = not watch.sent_events, False
@@ -514,7 +521,7 @@ _Request = tuple[pb.WatchRequest, _Caller]
 
 
 async def _next_request(messages: Messages[pb.WatchRequest], callers: Callers) -> _Request | None:
-    """Receive the next request, and authenticate it if it creates a watch. None ends the input.
+    """Receive a watch stream's next request, or None after the last. Authenticate a create request.
 
     A rate-limited user's new watches are delayed, because the Go client treats a rejection as
     final. A watch from the current revision is delayed while the node catches up after a restart.
@@ -535,7 +542,7 @@ async def _next_request(messages: Messages[pb.WatchRequest], callers: Callers) -
 
 
 def _rejection_reason(create: pb.WatchCreateRequest, taken: Collection[int]) -> str:
-    """Return why a create request is invalid, or "". ``taken`` has the watch IDs in use."""
+    """Return why a watch create request is invalid, or "". ``taken`` has the watch IDs in use."""
     keys = watched_keys(create)
     if keys.end is not None and keys.end <= keys.start:
         return _IS_EMPTY
@@ -598,7 +605,10 @@ class Watches:
         *,
         progress_s: float,
     ) -> None:
-        """Create the service. ``own`` is the node's unrestricted service, never used to watch."""
+        """Create etcd's ``Watch`` service, with progress notifications every ``progress_s``.
+
+        ``own`` is the node's unrestricted service. Watches use the caller's service instead.
+        """
         self._callers = callers
         self._own = own
         self._headers = headers

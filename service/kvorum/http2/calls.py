@@ -92,7 +92,7 @@ class UnaryCall(Call, Protocol):
 
     @property
     def memory(self) -> ResponseMemory:
-        """The response memory that all calls of this connection share."""
+        """The accounting of memory held by responses, shared by all calls of this connection."""
 
     def respond(self, message: bytes) -> None:
         """Send the response with status OK. Do nothing if the client has abandoned the call."""

@@ -230,7 +230,10 @@ class ClientConnection(Connection):
             call.ended(ErrorCode.REFUSED_STREAM)
 
     def fail(self, failed: ConnectionFailed) -> None:
-        """Send GOAWAY. Its last stream ID is 0, because servers do not open streams."""
+        """Send GOAWAY with the error that is closing the connection.
+
+        Its last stream ID is 0, because servers do not open streams.
+        """
         self.outgoing.add(frames.go_away(0, failed.code, failed.text))
 
 

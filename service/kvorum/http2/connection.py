@@ -310,7 +310,10 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
     """
 
     def __init__(self, keepalive: KeepaliveConfig | None = None) -> None:
-        """Create the protocol. Without ``keepalive``, only TCP keepalive detects a dead peer."""
+        """Create the asyncio protocol of one HTTP/2 connection.
+
+        ``keepalive`` configures PINGs. Without it, only TCP keepalive detects a dead peer.
+        """
         self.loop = asyncio.get_running_loop()
         self._keepalive_config = keepalive
         self._keepalive: Keepalive | None = None
@@ -322,9 +325,9 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
 
     @property
     def is_read(self) -> bool:
-        """Whether input is being read.
+        """Whether this side is reading from the socket.
 
-        False while the peer is not reading or input is backlogged.
+        It pauses while the peer is not reading, or while earlier input awaits processing.
         """
         return self.outgoing.is_writable and not self._unread
 

@@ -156,7 +156,10 @@ class FrameReader:
     """
 
     def __init__(self, effort_max: int, clock: Callable[[], float]) -> None:
-        """Create a reader. ``clock`` returns monotonic seconds."""
+        """Create an HTTP/2 frame parser. ``clock`` returns monotonic seconds.
+
+        ``effort_max`` limits the work per second on frames that carry no request.
+        """
         self.clock = clock
         self.rest = b""  # the start of an incomplete frame
         self._block: list[bytes] | None = None  # fragments of an incomplete header block
@@ -217,7 +220,10 @@ class FrameReader:
         self.rest = data[at:]
 
     def spend(self, effort: int) -> None:
-        """Charge work to the effort budget, and fail the connection if it runs out (§10.5)."""
+        """Count ``effort`` toward the per-second flood limit (§10.5).
+
+        Raises ``ConnectionFailed`` above the limit.
+        """
         self._effort_left -= effort
         if self._effort_left < 0:
             now_s = self.clock()
@@ -228,7 +234,7 @@ class FrameReader:
             self._effort_left = self._effort_max
 
     def earn(self, effort: int) -> None:
-        """Add to the effort budget, to allow for the control frames that accompany a call."""
+        """Credit ``effort`` to the flood limit, to allow for the control frames of a call."""
         if self._effort_left < self._effort_max:
             self._effort_left += effort
 

@@ -170,7 +170,7 @@ _NOT_IN_VALUE: Final = re.compile(r"[\0\r\n]")
 
 
 def _bad_block(text: str) -> ConnectionFailed:
-    """Return the error for an undecodable block, after which the dynamic tables are out of sync."""
+    """Return the connection error for a header block that HPACK cannot decode."""
     return ConnectionFailed(ErrorCode.COMPRESSION_ERROR, f"invalid header block: {text}")
 
 
@@ -313,7 +313,7 @@ def _decode_string(block: bytes, at: int) -> tuple[str, int]:
 
 
 def encode(fields: Iterable[Field]) -> bytes:
-    """Encode fields without the dynamic table, so that the block can be reused."""
+    """Encode headers with HPACK, without the dynamic table, so that the block can be reused."""
     block = bytearray()
     for name, value in fields:
         number = _STATIC_INDEXES.get((name, value))

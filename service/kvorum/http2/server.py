@@ -78,7 +78,10 @@ class ServerConnection(Connection):
         certificate: PeerCertificate | None = None,
         has_fallback: bool = False,
     ) -> None:
-        """Create the state. With ``has_fallback``, another server handles unknown methods."""
+        """Create the server side of one HTTP/2 connection, and queue its initial SETTINGS.
+
+        With ``has_fallback``, another server handles methods that are not in ``handlers``.
+        """
         super().__init__(outgoing, limits, clock)
         self.peer = peer
         self.is_tls = is_tls
@@ -133,7 +136,10 @@ class ServerConnection(Connection):
         )
 
     def _start_other(self, stream_id: int, head: RequestHead) -> ServerCall:
-        """Start a streaming call, or return a plain :class:`ServerCall` to be rejected."""
+        """Start a streaming call.
+
+        If it cannot be served, return a call for the caller to reject.
+        """
         stream = self._stream.get(head.path)
         if stream is None and self._has_fallback and head.path not in self._unary:
             self._redirect_to_fallback(stream_id)
@@ -147,7 +153,10 @@ class ServerConnection(Connection):
         return call
 
     def _redirect_to_fallback(self, stream_id: int) -> None:
-        """Mark the call as unprocessed, so that the client retries on a new connection (§6.8)."""
+        """Refuse an unknown method with GOAWAY, so the client retries on a new connection.
+
+        The retry is safe because the call is marked as unprocessed (§6.8).
+        """
         self.accepts_calls = False
         self.outgoing.add(frames.go_away(stream_id - 2, ErrorCode.NO_ERROR))
         raise StreamFailed(ErrorCode.REFUSED_STREAM, "unknown method; retry on a new connection")
@@ -242,7 +251,7 @@ class FirstCall(FrameReader):
 
     @property
     def is_whole(self) -> bool:
-        """Whether the first call has arrived, and no partial header block would be lost."""
+        """Whether the first call's headers have arrived, and no header block is half received."""
         return self.path is not None and not self.is_in_block
 
     def all_bytes(self) -> bytes:
@@ -297,7 +306,7 @@ class Server:
         fallback: Callable[[], asyncio.Protocol] | None = None,
         keepalive: KeepaliveConfig | None = None,
     ) -> None:
-        """Create a server.
+        """Create a gRPC server for ``handlers``.
 
         ``http1`` and ``fallback`` create protocols that take over a connection, including the bytes
         received so far. ``http1`` gets clients that do not send the HTTP/2 preface. ``fallback``
@@ -319,7 +328,10 @@ class Server:
         return ServerProtocol(self)
 
     def set_handshakes(self, handshakes: Handshakes) -> None:
-        """Apply ``handshakes`` to new and held connections. Established ones are not affected."""
+        """Set whether new HTTP/2 connections are accepted, held waiting or rejected.
+
+        This also applies to held connections, but not to established ones.
+        """
         self.handshakes = handshakes
         for protocol in list(self.connections):
             protocol.retry_handshake()
@@ -403,7 +415,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
                 self._wait_for_call(self._first, received[len(PREFACE) :])
 
     def _admit(self) -> bool:
-        """Return whether to complete the handshake now. If not, hold or close the connection."""
+        """Return whether to accept this HTTP/2 connection now. If not, hold or close it."""
         handshakes = self._server.handshakes
         if handshakes is Handshakes.COMPLETE:
             self._is_held = False
@@ -417,12 +429,12 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         return False
 
     def retry_handshake(self) -> None:
-        """Continue a held handshake according to the server's current setting."""
+        """Accept, reject or keep holding a held connection, as the server's setting now says."""
         if self._is_held and not self.transport.is_closing():
             self._detect_protocol(b"")
 
     def _wait_for_call(self, first: FirstCall, data: bytes) -> None:
-        """Buffer input until the first call, then serve it or hand over to the fallback."""
+        """Buffer input until the first gRPC call, then serve it or pass it to ``fallback``."""
         try:
             first.receive(data)
         except ConnectionFailed as failed:
@@ -483,9 +495,9 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         self._reader_check = self.loop.call_later(delay_s, self._check_reader, dequeued_bytes)
 
     def _check_reader(self, dequeued_bytes: int) -> None:
-        """Check whether a backlogged client is reading, and disconnect it if it is far behind.
+        """Disconnect a client that is not reading and has too many unsent responses.
 
-        ``dequeued_bytes`` is the value of that counter when the check was scheduled.
+        ``dequeued_bytes`` is the count of bytes sent when this check was scheduled.
         """
         self._reader_check = None
         connection, outgoing = self.connection, self.outgoing

@@ -59,10 +59,10 @@ class MessageReader:
     __slots__ = ("_bytes_max", "_encoding", "_held_bytes", "_left", "_parts", "_prefix", "_spend")
 
     def __init__(self, encoding: str, bytes_max: int, spend: Callable[[int], None]) -> None:
-        """Create a reader for a stream whose ``grpc-encoding`` header is ``encoding``.
+        """Create a reader that reassembles gRPC messages of up to ``bytes_max`` from DATA frames.
 
-        Each message has a flag that says whether it is compressed. ``spend`` is called with the
-        effort of each decompression.
+        ``encoding`` is the stream's ``grpc-encoding`` header. ``spend`` is called with the cost of
+        each decompression.
         """
         self._bytes_max = bytes_max
         self._encoding = encoding
@@ -190,7 +190,7 @@ class Sender:
         self.tail = b""  # closing frames, sent after the queued data
 
     def sent(self) -> None:
-        """Handle the last queued message having been sent."""
+        """Notify the stream that all its queued messages have been sent."""
 
 
 class Outgoing:
@@ -223,7 +223,7 @@ class Outgoing:
             self._wake()
 
     def lost(self) -> None:
-        """Drop the reference to ``wake``, so that the closed connection can be freed."""
+        """Drop the write callback of a closed connection, so that the connection can be freed."""
         self._wake = _noop
 
     def add(self, data: bytes) -> None:
@@ -298,7 +298,7 @@ class Outgoing:
         return bool(self._ready) and self.window_bytes > 0 and self.is_writable
 
     def take(self) -> bytes | list[Part]:
-        """Return the bytes to write in this loop iteration, and reset the budget for the next.
+        """Remove and return the frames to write to the socket in this loop iteration.
 
         A large amount is returned as a list of buffers, to avoid copying it.
         """
@@ -315,7 +315,7 @@ class Outgoing:
         return data
 
     def _fill(self) -> None:
-        """Move queued data into ``frames``, as far as the windows and the budget allow."""
+        """Move queued messages into ``frames``, within the flow control and write limits."""
         while self.has_more and self._budget_bytes > 0:
             sender = next(iter(self._ready))
             del self._ready[sender]
@@ -370,10 +370,13 @@ class Host(Protocol):
     streams: "dict[int, Stream[Any]]"
 
     def hold(self, more: int) -> None:
-        """Account for ``more`` buffered bytes. Raise ``CallFailed`` if that exceeds the limit."""
+        """Count ``more`` received bytes as buffered. Raise ``CallFailed`` above the limit."""
 
     def spend(self, effort: int) -> None:
-        """Charge work to the effort budget. Raise ``ConnectionFailed`` if it runs out."""
+        """Count ``effort`` toward the connection's flood limit.
+
+        Raise ``ConnectionFailed`` above it.
+        """
 
     def abandon(self, stream_id: int, code: ErrorCode) -> None:
         """Send RST_STREAM, and ignore the frames that are already in flight (RFC 9113 §5.1)."""
@@ -402,7 +405,7 @@ class Stream(Sender, Generic[HostT]):
         raise NotImplementedError
 
     def message(self, message: bytes) -> None:
-        """Handle a complete message."""
+        """Handle a complete gRPC message received on this stream."""
         raise NotImplementedError
 
     def remote_ended(self) -> None:

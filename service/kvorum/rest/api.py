@@ -61,7 +61,7 @@ _DISCARDED_BYTES_MAX = 16 << 20
 
 @cache
 def create_api() -> Litestar:
-    """Build the application. It holds no node state, so one serves every node of a process."""
+    """Build the Litestar application of the REST API. All nodes of a process can share it."""
     # Litestar's types do not know that hooks receive the ``request_class``.
     before_request: Any = _before_request
     exception_handlers: Any = {
@@ -120,7 +120,10 @@ def route_finder(app: Litestar) -> Callable[[str], str]:
 
 
 async def _before_request(request: Request) -> Response[None] | None:
-    """Validate the request. This is a hook because Litestar copies the handler for each guard."""
+    """Respond to OPTIONS, or validate the request against what its handler declares.
+
+    This is a hook rather than a guard, because Litestar copies the handler for each guard.
+    """
     if request.method == "OPTIONS":
         return _options(request, request.context.route)
     validate_request(request)

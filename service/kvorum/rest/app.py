@@ -111,7 +111,7 @@ def _load() -> _Loaded:
 
 
 async def _serve_probe(scope: HTTPScope, receive: Receive, send: Send) -> None:
-    """Serve a probe as ``HealthController`` would, while Litestar is not loaded."""
+    """Serve a health or metrics request directly, while Litestar is not loaded yet."""
     context, response = context_of(scope), OK
     probes, query = context.backend.probes, scope["query_string"]
     try:

@@ -192,7 +192,7 @@ class UnreadResponses:
         self._freed = asyncio.Event()
 
     def fell_behind(self, transport: Transport) -> None:
-        """Count the transport's buffer, or abort the connection if it exceeds the limit."""
+        """Count a slow client's write buffer toward the memory limit, or disconnect it if over."""
         self.caught_up(transport)
         size = transport.get_write_buffer_size()
         if self._has_room(size, self._bytes_max):
@@ -201,13 +201,13 @@ class UnreadResponses:
             self._abort(transport)
 
     def caught_up(self, transport: Transport) -> None:
-        """Stop counting a transport that has drained or closed."""
+        """Stop counting a connection's write buffer toward the limit, once it drains or closes."""
         size, _ = self._behind.pop(transport, (0, 0.0))
         self.bytes -= size
         self._freed.set()
 
     def make_room(self, size: int) -> None:
-        """Raise ``Overloaded`` if a read response of ``size`` bytes does not fit."""
+        """Raise ``Overloaded`` if a read response of ``size`` bytes exceeds the memory left."""
         if not self._has_room(size, self._bytes_max * 3 // 4):
             raise Overloaded(
                 "too many large responses are waiting for clients to read them; use another "
@@ -215,10 +215,10 @@ class UnreadResponses:
             )
 
     async def wait_for_room(self, heartbeat_s: float) -> AsyncGenerator[None, None]:
-        """Yield every ``heartbeat_s`` until a stream may send a large chunk.
+        """Wait until the write buffers have room for a large chunk of a streaming response.
 
-        Streams are served in order of arrival. The caller must send at once, because the next
-        stream then checks the buffers.
+        Yields every ``heartbeat_s`` meanwhile. Streams are served in order of arrival. The caller
+        must send at once, because the next stream then checks the buffers.
         """
         granted: Future[None] = asyncio.get_running_loop().create_future()
         holder = asyncio.ensure_future(self._hold_lock(granted))
@@ -229,7 +229,10 @@ class UnreadResponses:
             holder.cancel()  # Takes effect after the caller has sent its chunk.
 
     async def _hold_lock(self, granted: "Future[None]") -> None:
-        """Resolve ``granted`` when there is room, and keep the lock until cancelled."""
+        """Wait for this stream's turn and for room in the write buffers, then resolve ``granted``.
+
+        Later streams keep waiting until this task is cancelled.
+        """
         async with self._stream_lock:
             while not self._has_room(0, self._bytes_max // 2):
                 self._freed.clear()
@@ -240,7 +243,7 @@ class UnreadResponses:
             await asyncio.get_running_loop().create_future()
 
     def _has_room(self, size: int, bytes_max: int) -> bool:
-        """Return whether ``size`` bytes fit, disconnecting stalled clients if necessary."""
+        """Return whether ``size`` more bytes can be buffered. Drop stalled clients if needed."""
         now_s = self._clock_s()
         while self._behind and self.bytes + size > bytes_max:
             transport, (seen_size, seen_s) = next(iter(self._behind.items()))

@@ -42,7 +42,7 @@ class BrowserRules(Struct, frozen=True):
         return _HOST.fullmatch(host) is not None and (not self.only_known or self.knows(host))
 
     def knows(self, host: bytes) -> bool:
-        """Return whether ``host`` is configured, or is immune to rebinding (an IP, localhost)."""
+        """Return whether ``host`` is configured, or is safe from DNS rebinding (IP, localhost)."""
         match = _HOST.fullmatch(host)
         if match is None:
             return False
@@ -86,10 +86,10 @@ class BrowserRules(Struct, frozen=True):
             )
 
     def _is_same_origin(self, origin: bytes, host: bytes) -> bool:
-        """Compare Origin with Host, because browsers omit ``Sec-Fetch-Site`` over plain HTTP.
+        """Return whether the Origin header matches Host, and that host name is trusted.
 
-        A rebound name also matches its origin, so the host must be known. Some proxies add the
-        default port.
+        Browsers omit ``Sec-Fetch-Site`` over plain HTTP. A name used for DNS rebinding also matches
+        its origin, hence the second check. Some proxies add the default port.
         """
         named = origin.partition(b"://")[2]
         return named in (host, host.removesuffix(b":80")) and self.knows(host)
@@ -98,7 +98,10 @@ class BrowserRules(Struct, frozen=True):
 def build_rules(
     listens_on: str, own: Iterable[str], hosts: Iterable[str], origins: Iterable[str]
 ) -> BrowserRules:
-    """Build the rules from the listen address, the node's own names and the two settings."""
+    """Build the rules for which Host and Origin headers the node accepts.
+
+    ``own`` are the node's own host names. ``hosts`` and ``origins`` are the configured ones.
+    """
     hosts = frozenset(hosts)
     is_loopback = listens_on == "localhost" or (
         _is_ip_address(listens_on) and ip_address(listens_on).is_loopback
@@ -128,7 +131,7 @@ def _excerpt(value: bytes) -> str:
 
 
 def _cookie_names(cluster_id: str) -> tuple[bytes, bytes, bytes, bytes]:
-    """Return the names for HTTPS, for HTTP and of older releases, in order of precedence."""
+    """Return the login cookie's names in order of precedence: HTTPS, HTTP and two legacy ones."""
     cluster = cluster_id.encode("ascii")
     return (
         b"kvorum-login-https-" + cluster,

@@ -311,7 +311,7 @@ def command_location(request_id: str) -> str:
 
 
 def replay_headers(outcome: Outcome) -> Headers:
-    """Return Idempotent-Replayed if the outcome is that of an earlier attempt."""
+    """Return the Idempotent-Replayed header if a retry got an earlier attempt's outcome."""
     return _REPLAYED if type(outcome) is Repeated else ()
 
 
@@ -355,7 +355,7 @@ _KEY_OVERHEAD_BYTES_MAX = 128 << 10
 
 
 def quota_detail(message: str, store: StoreInfo, value_bytes: int | None = None) -> str:
-    """Explain a quota error, or return "" if ``message`` is about something else.
+    """Return a detailed message for a storage quota error, or "" for any other ``message``.
 
     ``value_bytes`` is the size of the value, if the request wrote exactly one.
     """

@@ -155,7 +155,10 @@ class RequestParser:
     def __init__(
         self, serves_host: Callable[[bytes], bool] = bool, *, is_tracing: bool = True
     ) -> None:
-        """Create a parser. With ``is_tracing``, it declines requests that have a trace context."""
+        """Create a parser for the simple HTTP/1.1 requests that can bypass the web framework.
+
+        With ``is_tracing``, it declines requests that have a trace context.
+        """
         self.missing_bytes = 0
         """If :meth:`parse` returned None only because the body is incomplete, what it lacks."""
         self._serves_host = serves_host
@@ -261,7 +264,7 @@ class ResponseTemplates:
     def refresh(
         self, default_headers: Sequence[tuple[bytes, bytes]], leadership: Leadership
     ) -> None:
-        """Rebuild the templates if either argument is a new object."""
+        """Rebuild the cached response prefixes if the default headers or the leader changed."""
         if default_headers is self._default_headers and leadership is self._leadership:
             return
         self._default_headers, self._leadership = default_headers, leadership
@@ -279,7 +282,10 @@ class ResponseTemplates:
         return b"%s%d\r\n\r\n%s" % (self._head, len(body), body)
 
     def read(self, result: ReadResult) -> bytes:
-        """Format a read of a small JSON value without a lease, or else return no bytes."""
+        """Format the HTTP response to a key read from a cached template.
+
+        Return b"" unless the key has a small JSON value and no lease.
+        """
         record = result.record
         if record is None or record.content_type or record.lease or len(record.value) > LARGE_BYTES:
             return b""
@@ -304,7 +310,7 @@ class ResponseTemplates:
         )
 
     def format(self, response: EncodedResponse, *, last: bool) -> bytes:
-        """Format any response. ``last`` adds ``Connection: close``."""
+        """Serialize a response as HTTP/1.1 bytes. ``last`` adds ``Connection: close``."""
         if response.status == 200 and not response.headers and not last:  # Always JSON.
             return b"%s%d\r\n\r\n%s" % (self._head, len(response.body), response.body)
         headers = [*self._default_headers, *response.all_headers()]
@@ -335,7 +341,7 @@ def _staleness(staleness: Staleness) -> bytes:
 
 
 class FastRequest(ABC):
-    """A request in progress, and the node's waiter for its result.
+    """A fast path request in progress, which receives its result from the node like a future.
 
     Writes with a client's id use the service's future-based methods, because only those look for
     the outcome of an earlier attempt.
@@ -364,7 +370,10 @@ class FastRequest(ABC):
     def start(
         self, kv: KvService, connection: Connection, on_done: Callable[["FastRequest"], None]
     ) -> None:
-        """Call the node. ``on_done`` is called exactly once, possibly before this returns."""
+        """Submit this request to the node's service ``kv``.
+
+        ``on_done`` is called exactly once when it completes, possibly before this returns.
+        """
         self.start_s = perf_counter()
         self.kv, self.connection, self._on_done = kv, connection, on_done
         is_retryable = bool(self.request_id)
@@ -376,7 +385,7 @@ class FastRequest(ABC):
             self.set_exception(error)
 
     def done(self) -> bool:
-        """Return whether there is a result. A disconnect does not cancel the request."""
+        """Return whether the request has completed. A client disconnect does not cancel it."""
         return self.result is not None or self.error is not None
 
     def set_result(self, result: Any) -> None:
@@ -388,7 +397,7 @@ class FastRequest(ABC):
         self._on_done(self)
 
     def _follow(self, future: "Future[Any]") -> None:
-        """Adopt the result of a future that is done."""
+        """Complete this request with the result or exception of a finished future."""
         try:
             self.set_result(future.result())
         except asyncio.CancelledError:  # The event loop is shutting down.
@@ -400,7 +409,7 @@ class FastRequest(ABC):
     def _submit(self, kv: KvService, *, is_retryable: bool) -> None: ...
 
     def from_template(self, _templates: ResponseTemplates) -> bytes:
-        """Format the result with a template, or return b"" if none fits."""
+        """Format the HTTP response from a cached template, or return b"" if none fits."""
         return b""
 
     @abstractmethod
@@ -515,7 +524,10 @@ class _Txn(FastRequest):
 
 
 def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
-    """Validate a request. Return None or raise to leave it to Litestar."""
+    """Validate a parsed HTTP request, and return the fast path request that serves it.
+
+    If this returns None or raises, Litestar serves the request instead.
+    """
     content_type = parsed.head.content_type
     if content_type and not (parsed.method == "PUT" and is_raw(content_type)):
         check_json_type(content_type)
@@ -569,7 +581,10 @@ def _new_value(body: bytes, content_type: bytes, value_bytes_max: int) -> NewVal
 
 
 def _prepare_page(parsed: ParsedRequest, key_bytes_max: int) -> FastRequest | None:
-    """Accept a short page of keys. ``countOnly`` and ``delimiter`` stay unread, so it declines."""
+    """Prepare a ``GET /keys`` for the fast path, or return None to leave it to Litestar.
+
+    Only short pages without ``countOnly`` or ``delimiter`` qualify.
+    """
     raw = Query(parsed.query)
     key, prefix, start, end = (
         raw.take("key"),
@@ -623,7 +638,10 @@ class FastPath:
         call_soon: Callable[[Callable[[], None]], object],
         spans: RequestSpans | None = None,
     ) -> None:
-        """Create the fast path. It declines the requests that ``spans`` samples for tracing."""
+        """Create the fast path, which serves common key requests without the web framework.
+
+        It declines the requests that ``spans`` samples for tracing.
+        """
         self._auth = auth
         self._options = options
         self._observer = observer
@@ -636,7 +654,7 @@ class FastPath:
         self._on_done = self._finish  # Binding the method once saves an object per request.
 
     def take(self, data: bytes, connection: Connection) -> bool:
-        """Start the request in ``data`` and return True, or decline it and return False."""
+        """Start serving the raw HTTP request in ``data``. Return False if it is declined."""
         parsed = self._parser.parse(data)
         if parsed is None:
             return False
@@ -661,7 +679,7 @@ class FastPath:
         return True
 
     def lacks_only_body(self) -> bool:
-        """Return whether :meth:`take` has just declined a request for lack of a small body."""
+        """Return whether the last request was declined only because its small body is missing."""
         return 0 < self._parser.missing_bytes <= self._split_bytes_max
 
     def _finish(self, request: FastRequest) -> None:

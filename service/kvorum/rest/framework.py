@@ -122,7 +122,7 @@ class Request(litestar.Request[Any, Any, Any]):
         return dict(self.scope["headers"])
 
     def header(self, name: bytes) -> bytes:
-        """Return a header as it was sent, or no bytes. ``name`` must be in lower case."""
+        """Return a request header's raw value, or b"" if absent. ``name`` must be in lower case."""
         return self.raw_headers.get(name, b"")
 
     async def body(self) -> bytes:
@@ -142,7 +142,7 @@ class Request(litestar.Request[Any, Any, Any]):
         return body
 
     async def json(self) -> Any:
-        """Return what :meth:`body` has decoded. Litestar always calls that first."""
+        """Return the decoded request body. Litestar always calls :meth:`body` first."""
         return self._data
 
     def selection(
@@ -168,7 +168,10 @@ def _utf8(text: str | None) -> bytes | None:
 
 
 def validate_request(request: Request) -> None:
-    """Reject what the handler does not declare, and normalize parameters for Litestar's parsers."""
+    """Reject query parameters and conditional headers that the route does not declare.
+
+    The remaining parameters are normalized for Litestar's parsers.
+    """
     scope, handler = request.scope, request.route_handler
     declared = declarations(handler)
     if scope["method"] != "GET":

@@ -103,7 +103,10 @@ def is_raw(content_type: bytes) -> bool:
 
 
 def is_valid_for_bytes(content_type: bytes) -> bool:
-    """Return whether ``contentType`` may have this value. Here ``+json`` is unambiguous."""
+    """Return whether a raw (``valueBase64``) value may be stored with this media type.
+
+    Unlike in a Content-Type header, ``+json`` types are allowed.
+    """
     return _essence(content_type).endswith(b"+json") or is_raw(content_type)
 
 
@@ -144,7 +147,7 @@ def check_encoding(transfer_encoding: bytes, content_encoding: bytes) -> None:
 
 
 def parse_content_length(field: bytes) -> int | None:
-    """Return the length, or None if the header is absent."""
+    """Parse a Content-Length header. Return None if it is absent."""
     if not field:
         return None
     if not field.isdigit():
@@ -168,7 +171,7 @@ def prefers_async(prefer: bytes) -> bool:
 
 
 def parse_idempotency_key(field: bytes) -> str:
-    """Return the request id, given as a structured-field string (RFC 8941 §3.3.3) or bare."""
+    """Parse the request id from an Idempotency-Key header, quoted (RFC 8941 §3.3.3) or bare."""
     text = field.strip()
     if text.startswith(b'"'):
         match = _SF_STRING.fullmatch(text)
@@ -233,7 +236,10 @@ def preconditions(key: bytes, if_match: bytes, if_none_match: bytes) -> tuple[Co
 
 
 def _revisions(name: str, field: bytes) -> list[int]:
-    """Parse entity tags. Bare numbers are accepted, as are tags that a proxy has made weak."""
+    """Parse the revisions from the entity tags of an If-Match or If-None-Match header.
+
+    Bare numbers are accepted, as are tags that a proxy has made weak.
+    """
     if not _TAG_LIST.fullmatch(field):
         raise _invalid_tag(name, field)
     revisions = []

@@ -93,7 +93,10 @@ def valid_ttl_ms(ttl_seconds: float, name: str) -> int:
 def lifetime(
     lease: str | UnsetType, ttl_seconds: float | UnsetType, path: str = ""
 ) -> tuple[str, int]:
-    """Return the lease id (or "") and the TTL in milliseconds (or 0). At most one may be given."""
+    """Validate a put's ``lease`` and ``ttlSeconds``, of which at most one may be given.
+
+    Return the lease id (or "") and the TTL in milliseconds (or 0).
+    """
     if lease is not UNSET and ttl_seconds is not UNSET:
         raise InvalidRequest(f"{path}lease and {path}ttlSeconds are mutually exclusive; give one")
     return (
@@ -103,7 +106,7 @@ def lifetime(
 
 
 def with_lifetime(new: NewValue, lease: str | None, ttl_seconds: float | None) -> NewValue:
-    """Add the lease or TTL that was given as a query parameter."""
+    """Return the value to store, with the lease or TTL from the query parameters attached."""
     if lease is None and ttl_seconds is None:
         return new
     given = lifetime(
@@ -128,7 +131,7 @@ def parse_put(body: bytes, value_bytes_max: int) -> NewValue:
 
 
 def new_value(fields: PutBody, value_bytes_max: int, path: str = "") -> NewValue:
-    """Validate the fields of a put."""
+    """Validate the fields of a put, and return the value to store with its lease or TTL."""
     content_type = ""
     if fields.value_base64 is not UNSET:
         content_type = _bytes_type(fields.content_type, path)
@@ -233,7 +236,7 @@ def preview_fields(record: Record, characters: int) -> PreviewFields:
 
 
 def staleness_fields(staleness: Staleness | None) -> StalenessFields:
-    """Return the extra fields of a stale read, or none for a linearizable read."""
+    """Return the JSON fields that say how far a stale read may lag, or none if linearizable."""
     if staleness is None:
         return {}
     return {
@@ -336,7 +339,10 @@ def read_response(
 
 
 def authorize_write(kv: KvService, write: KeyWrite) -> KvService:
-    """Return the service to write with. ``previous`` needs read permission, checked up front."""
+    """Check read and write permission on the key if the write asks for its previous value.
+
+    Return the service to submit the write with.
+    """
     if not write.previous:
         return kv
     key = single_key(write.key)
@@ -344,7 +350,10 @@ def authorize_write(kv: KvService, write: KeyWrite) -> KvService:
 
 
 def submit_write(kv: KvService, request_id: str, write: KeyWrite) -> "Future[Outcome]":
-    """Submit a write. A swap ignores its conditions, since it always requires the key to exist."""
+    """Submit a put, delete or compare-and-set of one key, and return a future of its outcome.
+
+    A compare-and-set ignores ``write.conditions``, since it always requires the key to exist.
+    """
     key, new = write.key, write.new
     if new is None:
         if write.conditions:
@@ -424,7 +433,7 @@ def _holds(condition: Compare, record: Record | None) -> bool:
 
 
 def _record_before(kv: KvService, key: bytes, outcome: Outcome) -> Record | UnsetType | None:
-    """Return the record that the write found, or UNSET if a retry came after compaction."""
+    """Return the key's record before a write, or UNSET if that revision has been compacted."""
     try:
         return kv.previous(outcome, key)
     except Compacted:

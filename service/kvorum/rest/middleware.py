@@ -71,7 +71,10 @@ def context_of(scope: Scope) -> RequestContext:
 
 
 def error_response(scope: HTTPScope, error: Exception) -> EncodedResponse:
-    """Build a problem document. It names the leader only to callers that may use the cluster."""
+    """Build the RFC 9457 error response for an exception.
+
+    It names the leader only to callers that may use the cluster.
+    """
     context = context_of(scope)
     auth, kv = context.backend.auth, context.kv
     leadership = (
@@ -167,7 +170,10 @@ def _is_public(path: str, auth: Authenticator) -> bool:
 
 
 async def _optional_login(auth: Authenticator, caller: Caller) -> KvService:
-    """Ignore missing or invalid credentials, which must not make a node appear unready."""
+    """Authenticate the caller, but treat missing or invalid credentials as anonymous.
+
+    Bad credentials on a probe must not make a node appear unready.
+    """
     if caller == Caller(address=caller.address):
         return auth.anonymous
     try:
@@ -177,7 +183,10 @@ async def _optional_login(auth: Authenticator, caller: Caller) -> KvService:
 
 
 def _is_script(headers: dict[bytes, bytes]) -> bool:
-    """Return whether a page's script sent the request. Offering it Basic would open a dialog."""
+    """Return whether a web page's script sent the request.
+
+    A Basic authentication challenge would then make the browser open a login dialog.
+    """
     mode = headers.get(b"sec-fetch-mode")  # Sent only over trusted connections.
     if mode is not None:
         return mode != b"navigate"

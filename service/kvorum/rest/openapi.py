@@ -86,13 +86,16 @@ WRITE_ERRORS = (*READ_ERRORS, OUTCOME_UNKNOWN)
 
 
 def errors(*types: ProblemType, public: bool = False) -> dict[int, ResponseSpec]:
-    """Declare a route's errors, in addition to 400, 500 and, unless it is public, 401 and 403."""
+    """Declare a route's error responses for OpenAPI.
+
+    400 and 500 are always included, as are 401 and 403 unless the route is ``public``.
+    """
     guarded = () if public else (UNAUTHENTICATED, PERMISSION_DENIED)
     return {each.status: _shared(_name(each)) for each in (INVALID, *guarded, *types, INTERNAL)}
 
 
 def header(name: str, description: str, example: str | int) -> ResponseHeader:
-    """Document a header of a successful response."""
+    """Describe a header of a successful response for the OpenAPI document."""
     return ResponseHeader(
         name=name,
         description=description,
@@ -103,7 +106,7 @@ def header(name: str, description: str, example: str | int) -> ResponseHeader:
 
 
 def _shared(name: str) -> ResponseSpec:
-    """Return a placeholder that :func:`build_document` replaces with a reference."""
+    """Return a placeholder for a shared OpenAPI response, which later becomes a ``$ref``."""
     return ResponseSpec(None, description=_RESPONSES + name, generate_examples=False)
 
 
@@ -181,7 +184,7 @@ def openapi_config() -> OpenAPIConfig:
 
 
 def build_document(app: Litestar) -> Json:
-    """Return a new copy of the document, which is the same on every node."""
+    """Build a new copy of the OpenAPI document, which is the same on every node."""
     document: Json = json.loads(json.dumps(app.openapi_schema.to_schema(), default=bytes.decode))
     handlers = {
         handler.operation_id: handler
@@ -236,7 +239,10 @@ def _schemas(structs: set[type[Struct]]) -> Json:
 
 
 def _finish_operation(operation: Json, schemas: Json) -> None:
-    """Split the docstring into summary and description, and complete the inputs and responses."""
+    """Complete an OpenAPI operation's parameters, body and responses in place.
+
+    The handler's docstring is split into the summary and the description.
+    """
     del operation["deprecated"]
     summary, _, details = operation["description"].partition("\n\n")
     operation |= {"summary": summary.removesuffix("."), "description": _unwrap(details) or summary}
@@ -273,7 +279,7 @@ def _unwrap(docstring: str) -> str:
 
 
 def _parameter(generated: Json) -> Json:
-    """Simplify a parameter. An optional one is absent rather than null."""
+    """Simplify a generated OpenAPI parameter. An optional one is absent rather than null."""
     schema = generated["schema"]
     schema = {**schema.pop("oneOf", [{}])[0], **schema}
     schema.pop("description", None)
@@ -288,7 +294,10 @@ def _parameter(generated: Json) -> Json:
 
 
 def _split_media_types(content: Json, bytes_type: str) -> None:
-    """Give the ``bytes`` of a union their own media type, and let the structs overlap."""
+    """List the raw-bytes alternative of an OpenAPI body under its own media type.
+
+    The remaining JSON alternatives may overlap.
+    """
     media = next(iter(content.values()))
     if "oneOf" not in media["schema"]:
         return
@@ -300,7 +309,7 @@ def _split_media_types(content: Json, bytes_type: str) -> None:
 
 
 def _example(schema: Json, schemas: Json) -> Any:
-    """Assemble an example from the examples of the required fields, and of ``value``."""
+    """Build an example for a JSON schema from those of its required fields and of ``value``."""
     if "examples" in schema:
         return schema["examples"][0]
     if "$ref" in schema:

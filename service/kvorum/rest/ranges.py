@@ -83,7 +83,7 @@ def _is_one_character(text: bytes) -> bool:
 
 
 def plan_listing(query: ListQuery) -> Listing | LevelCursor:
-    """Check that the parameters are compatible, and return where the page starts.
+    """Validate the parameters of ``GET /keys``, and return where the page starts.
 
     A parameter with its default value never conflicts, because generated clients send defaults.
     """
@@ -143,7 +143,7 @@ def _plan_level(
 
 
 def _reject_with(parameter: str, **others: object) -> None:
-    """Raise if any of ``others`` is set, because it conflicts with ``parameter``."""
+    """Raise ``InvalidRequest`` if a query parameter that conflicts with ``parameter`` is set."""
     for name, value in others.items():
         if value:
             raise InvalidRequest(f"{name} cannot be combined with {parameter}")
@@ -158,7 +158,7 @@ def _wrong_cursor(name: str) -> InvalidRequest:
 def read_page(
     kv: KvService, waiter: Waiter[KeyRead], request_id: str, query: ListQuery, listing: Listing
 ) -> None:
-    """Start reading a page. ``waiter`` receives it."""
+    """Start reading one page of keys for ``GET /keys``. ``waiter`` receives the result."""
     page = RangeQuery(
         request_id,
         listing.rest,

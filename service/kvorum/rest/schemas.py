@@ -22,7 +22,7 @@ PAGE_LIMIT = 100
 
 
 def doc(description: str, *examples: object, **schema: Any) -> Meta:
-    """Describe a field. JSON Schema keywords are only documented; handlers check them."""
+    """Describe a field for OpenAPI. JSON Schema keywords are not enforced; handlers check them."""
     return Meta(
         description=description, examples=list(examples) or None, extra_json_schema=schema or None
     )
@@ -128,13 +128,13 @@ class CommonFields(LeaderFields):
 
 
 def leader_fields(kv: KvService) -> LeaderFields:
-    """Return the fields of a :class:`NodeResponse`."""
+    """Return the ``isLeader`` and ``leaderId`` fields of a JSON response."""
     leadership = kv.leadership()
     return {"is_leader": leadership.is_leader, "leader_id": leadership.leader_id}
 
 
 def common_fields(kv: KvService, request_id: str) -> CommonFields:
-    """Return the fields of an :class:`IdentifiedResponse`."""
+    """Return the ``isLeader``, ``leaderId`` and ``requestId`` fields of a JSON response."""
     leadership = kv.leadership()
     return {
         "is_leader": leadership.is_leader,

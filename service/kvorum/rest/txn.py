@@ -127,7 +127,10 @@ def _get_of(operation: schemas.WriteOperation) -> schemas.GetOperation | UnsetTy
 
 
 def _plain_put(operation: schemas.WriteOperation, options: RestOptions) -> PutOp | None:
-    """Convert a valid put of only a JSON value, without building error paths. Else return None."""
+    """Convert a transaction's put of just a key and a JSON value, as a shortcut.
+
+    Return None for any other or invalid operation, which the general parser then handles.
+    """
     put = operation.put
     if (
         put is UNSET
@@ -225,7 +228,7 @@ def _compare_exists(
 
 
 def _operand(fields: schemas.Compare, decode: Callable[[bytes], _Operand], error: str) -> _Operand:
-    """Decode ``value`` as the type of its target, or raise ``InvalidRequest(error)``."""
+    """Decode the ``value`` of a transaction's comparison, or raise ``InvalidRequest(error)``."""
     if fields.value is UNSET or fields.value_base64 is not UNSET:
         raise InvalidRequest(error)
     try:

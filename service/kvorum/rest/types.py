@@ -77,7 +77,7 @@ class Selection(Struct, frozen=True, gc=False):
 
     @property
     def end(self) -> bytes | None:
-        """The end as commands store it: None for one key, and b"" for an unbounded range."""
+        """The range end for store commands: None for one key, and b"" for an unbounded range."""
         return None if self.is_single else self.range.end or b""
 
 

@@ -26,7 +26,7 @@ _EXCERPT_MAX: Final = 40
 
 
 def canonical_path(raw_path: bytes) -> bytes:
-    """Undo what clients and proxies do to a path.
+    """Normalize a URL path that a client or proxy may have altered.
 
     A base URL that ends in a slash doubles the first one, any letter may be percent-encoded, and
     some proxies decode the slashes in a lock's name.
@@ -125,7 +125,7 @@ class Query:
         return Query(b"&".join(pairs))
 
     def take(self, name: str) -> bytes | None:
-        """Return a parameter as UTF-8, or None if it is absent."""
+        """Consume a query parameter, and return its UTF-8 bytes, or None if it is absent."""
         values = self.unread.pop(name.encode("ascii"), None)
         if values is None:
             return None
@@ -160,7 +160,7 @@ class Query:
         return float(value)
 
     def choice(self, name: str, choices: tuple[str, ...]) -> str | None:
-        """Return one of ``choices``. If the parameter is repeated, the last value is used."""
+        """Return a parameter's value, which must be in ``choices``. The last occurrence wins."""
         chosen = None
         for value in self.unread.pop(name.encode("ascii"), []):
             chosen = _check_choice(name, unquote_to_bytes(value), choices)
@@ -200,7 +200,7 @@ def select(
     *,
     path: str = "",
 ) -> Selection | None:
-    """Return the selected keys, or None if all four selectors are absent.
+    """Convert ``key``, ``prefix`` or ``start``/``end`` to a key range, or None if all are absent.
 
     ``path`` locates them in a JSON body for errors, as in ``then[0].get.``.
     """

@@ -65,7 +65,7 @@ _PARTS = (WAL, SNAPSHOTS)
 def reinitialize(
     fs: FileSystem, path: Path, identity: Identity, new: Identity, *, segment_bytes: int
 ) -> Identity:
-    """Archive a removed member's data, give the directory to ``new``, and return its identity.
+    """Archive a removed member's data, reuse the directory for ``new``, and return its identity.
 
     This is for a node that was removed from the cluster and whose address was added again. The old
     member ID is never reused, so its votes and entries are no longer needed (thesis §3.8). Like an
@@ -90,7 +90,7 @@ def reinitialize(
 def finish_reinitialize(
     fs: FileSystem, path: Path, identity: Identity, *, segment_bytes: int
 ) -> Identity:
-    """Complete the archiving in ``identity.putting_aside``, from wherever it was interrupted.
+    """Complete ``reinitialize``, even after a crash: archive the old data and create an empty log.
 
     The caller must hold the lock. Raises OSError.
     """
@@ -242,7 +242,7 @@ class DataDirectory:
             self.identity = identity
 
     def close(self) -> None:
-        """Release the lock."""
+        """Release the lock on the data directory."""
         self._lock.close()
 
 
@@ -264,7 +264,7 @@ def make_directories(fs: FileSystem, path: Path) -> None:
 
 
 def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> Identity:
-    """Check and return the recorded identity, or record ``given`` on the first start.
+    """Return the data directory's verified identity, or record ``given`` on the first start.
 
     Also upgrades format 1 and finishes an interrupted reinitialization or recovery.
     """
@@ -295,7 +295,10 @@ def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> 
 
 
 def _prepare_log(fs: FileSystem, path: Path, segment_bytes: int) -> None:
-    """Create the log before the identity, so that an identity without a log proves data loss."""
+    """Create the empty WAL of a new data directory.
+
+    It is created before the identity file, so an identity without a WAL proves data loss.
+    """
     wal = path / WAL
     make_durably(fs, wal)
     if not [name for name in fs.names(wal) if not name.endswith(TEMPORARY_SUFFIX)]:

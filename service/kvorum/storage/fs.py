@@ -141,7 +141,7 @@ class OsReader:
         return b"".join(parts)
 
     def _part(self, offset: int, size_bytes: int) -> bytes:
-        """Read from a single window. The result is empty only at the end of the file."""
+        """Read up to ``size_bytes`` from one read-ahead buffer, or b"" at the end of the file."""
         windows = self._windows
         window = windows[-1]
         if not window.start <= offset < window.end:
@@ -153,7 +153,7 @@ class OsReader:
         return window.memory[skip : min(skip + size_bytes, window.end - window.start)]
 
     def _read_window(self, offset: int, size_bytes: int) -> "_Window":
-        """Fill and return a window that starts at ``offset``, rounded down to the alignment."""
+        """Read the file into a read-ahead buffer, from ``offset`` rounded down to the alignment."""
         before = offset % _ALIGNMENT
         window = next((one for one in self._windows if one.end == offset), None)
         wanted = self._window_bytes
@@ -167,7 +167,7 @@ class OsReader:
         return window
 
     def _unused_window(self) -> "_Window":
-        """Return a new window, or the least recently used one if there are too many."""
+        """Return a free read-ahead buffer, or the least recently used one if all are taken."""
         first = self._windows[0]
         if not first.end or len(self._windows) >= WINDOWS_MAX:
             return first
@@ -175,7 +175,7 @@ class OsReader:
         return self._windows[0]
 
     def _fill(self, memory: mmap.mmap, offset: int, wanted: int) -> int:
-        """Read at least ``wanted`` bytes, or up to the end of the file, and return the count."""
+        """Read ``wanted`` or more bytes into ``memory``, fewer at end of file. Return the count."""
         filled = 0
         end = -(-wanted // _ALIGNMENT) * _ALIGNMENT
         while filled < end:
@@ -288,7 +288,7 @@ class File(Protocol):
         ...
 
     def shows(self, content: Content) -> bool:
-        """Return whether the page cache holds exactly this content.
+        """Return whether the file, as read through the page cache, equals ``content``.
 
         Later writes flush whole cached pages, so stale ones would reach the disk.
         """
@@ -329,7 +329,7 @@ class FileSystem(Opener, Protocol):
         ...
 
     def lock(self, path: Path) -> File | None:
-        """Create or open a file and lock it until it is closed. Return None if it is locked."""
+        """Create or open a file and lock it until closed. Return None if it is already locked."""
         ...
 
     def read(self, path: Path) -> bytes:
@@ -558,7 +558,7 @@ class SequentialFile:
     """An append-only file, such as a snapshot or an export, that syncs every ``SYNC_BYTES``."""
 
     def __init__(self, file: File, size_bytes: int = 0) -> None:
-        """Prepare to append at offset ``size_bytes``."""
+        """Wrap ``file`` for appending after its first ``size_bytes`` bytes."""
         self._file = file
         self.size_bytes = size_bytes
         self._unsynced_bytes = 0

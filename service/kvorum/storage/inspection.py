@@ -112,10 +112,13 @@ def read_log(fs: FileSystem, directory: Path) -> Iterator[Found]:
 
 
 class _SegmentInspection:
-    """A single pass over a segment that continues after damage."""
+    """A diagnostic pass over one WAL segment, which continues after damage."""
 
     def __init__(self, path: Path, data: bytes, first: int, checksum: int | None) -> None:
-        """Prepare to read. ``checksum`` is the preceding record's, or None if it is unknown."""
+        """Start inspecting a WAL segment whose first record has sequence number ``first``.
+
+        ``checksum`` is that of the preceding record, or None if it is unknown.
+        """
         self._path = path
         self._data = data
         self._offset = RECORDS_OFFSET
@@ -152,7 +155,7 @@ class _SegmentInspection:
             yield Damage(self._path, len(self._data), reason)
 
     def _next(self) -> tuple[str, Header | None]:
-        """Check the current record. Return its defect or "", and its header if it is readable."""
+        """Check the current WAL record. Return its defect or "", and its header if readable."""
         try:
             header = decode_header(self._data, self._offset)
         except BadRecord as bad:
@@ -183,7 +186,7 @@ class _SegmentInspection:
         return FoundRecord(self._path, offset, size, header.sequence, batch)
 
     def _skip(self, end: int) -> None:
-        """Advance to the next record with valid checksums and a sequence number not yet seen."""
+        """Skip damaged bytes, up to the next valid WAL record with a new sequence number."""
         self.checksum = None
         self._offset += ALIGNMENT
         while self._offset < end:
@@ -274,7 +277,10 @@ def _predict_once(
     *,
     is_last_copy: bool = False,
 ) -> Verdict:
-    """Dry-run recovery once. ``damage`` caches each snapshot's defect and is updated in place."""
+    """Dry-run recovery of the data directory once, and return whether a node would start.
+
+    ``damage`` caches each snapshot's defect and is updated in place.
+    """
     log, directory = path / WAL, path / SNAPSHOTS
     # A start would finish the recovery.
     rescue = identity.rescue if isinstance(identity, Identity) else None

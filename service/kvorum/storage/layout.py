@@ -53,7 +53,7 @@ FORMAT_VERSION = 2
 
 
 class Rescue(Struct, frozen=True, gc=False):
-    """A ``kvorum recover`` in progress, which appends the new membership at ``index``, ``term``."""
+    """A ``kvorum recover`` in progress. Its membership entry will have ``index`` and ``term``."""
 
     former_cluster_id: str
     term: int
@@ -61,7 +61,7 @@ class Rescue(Struct, frozen=True, gc=False):
 
 
 class PendingArchive(Struct, frozen=True, gc=False):
-    """An archiving in progress of the data that belonged to the former member ``member_id``.
+    """An unfinished move of the former member ``member_id``'s data to an archive directory.
 
     ``is_done`` means that its files have been moved, so the ``wal`` directory is the new member's.
     """
@@ -148,7 +148,7 @@ def write_identity(fs: FileSystem, path: Path, identity: Identity) -> None:
 
 
 def remove_leftover(fs: FileSystem, path: Path) -> None:
-    """Remove temporary identity and mismatch files left by a crash, and sync the directory."""
+    """Remove the data directory's temporary metadata files that a crash left, and sync it."""
     for name in (IDENTITY, MISMATCH):
         leftover = path / (name + TEMPORARY_SUFFIX)
         if fs.exists(leftover):
@@ -165,14 +165,17 @@ class _Mismatch(Struct, frozen=True, gc=False):
 
 
 class StateMark:
-    """The on-disk ``StateMark``: records that this member's state diverged from the majority's.
+    """A marker file that records that this member's state diverged from the majority's.
 
     The file names the member, so it does not apply to a later owner of the directory. Releases that
     do not know the file ignore it.
     """
 
     def __init__(self, fs: FileSystem, path: Path, member_id: str, worker: Worker) -> None:
-        """Read the mark of ``member_id`` from the directory ``path``. Blocks; raises OSError."""
+        """Load the marker file, if any, that says the state of ``member_id`` has diverged.
+
+        ``path`` is the data directory. Blocks; raises OSError.
+        """
         self.wrong_at = wrong_state_at(fs, path, member_id)
         self._fs = fs
         self._file = path / MISMATCH

@@ -80,7 +80,7 @@ def rescue(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RescueRe
 def finish_rescue(
     fs: FileSystem, path: Path, identity: Identity, *, segment_bytes: int = SEGMENT_BYTES
 ) -> Identity:
-    """Complete the recovery recorded in ``identity.rescue``, from wherever it was interrupted.
+    """Finish the ``kvorum recover`` recorded in ``identity.rescue``, even if it was interrupted.
 
     The caller must hold the lock. Raises CorruptLog, SnapshotDamaged or OSError.
     """
@@ -118,7 +118,7 @@ def _rescue(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> RescueRepo
 
 
 class _SurvivingData:
-    """The survivor's newest valid snapshot and its log, verified as at a normal start."""
+    """The newest valid snapshot and the log of the node that ``kvorum recover`` runs on."""
 
     def __init__(self, fs: FileSystem, path: Path, identity: Identity) -> None:
         self._fs = fs
@@ -136,7 +136,10 @@ class _SurvivingData:
         self._warnings += self._log.warnings
 
     def new_identity(self, cluster_id: str, uid: str) -> Identity:
-        """Build the identity that commits the directory to the new cluster once it is written."""
+        """Build this node's identity in the new single-member cluster, with a new member ID.
+
+        Once that identity is written, the recovery cannot be undone.
+        """
         identity, last = self._identity, self._last_id()
         term, index = max(self._log.hard_state.term, last.term) + 1, Index(last.index + 1)
         return replace(
@@ -149,7 +152,7 @@ class _SurvivingData:
         )
 
     def report(self, identity: Identity) -> RescueReport:
-        """Summarize the surviving data under the given, current identity."""
+        """Summarize the log and snapshot that ``kvorum recover`` keeps, for the operator."""
         last, commit = self._last_id(), self._log.hard_state.commit
         return RescueReport(
             identity.cluster_id,
@@ -220,7 +223,7 @@ class _SurvivingData:
         return None
 
     def _last_id(self) -> EntryId:
-        """Return the ID of the last surviving entry, not counting the new membership."""
+        """Return the ID of the last log entry, except the one that ``kvorum recover`` appends."""
         rescue = self._identity.rescue
         kept = [e for e in self._log.entries[-2:] if rescue is None or e.index < rescue.index]
         return kept[-1].id if kept else self._log.base

@@ -60,7 +60,7 @@ class FileContent:
     """A view of a file that can be sliced like ``bytes``. Sequential access is the fastest."""
 
     def __init__(self, reader: Reader) -> None:
-        """Wrap ``reader``, which must stay open while the view is in use."""
+        """Create a sliceable view of the file in ``reader``, which must stay open."""
         self._reader = reader
         self._size_bytes = reader.size_bytes()
 
@@ -81,7 +81,7 @@ class _Segment(Struct, gc=False):
 
 
 class SegmentUsage:
-    """Tracks what each segment contains, to decide when the oldest can be removed."""
+    """Tracks what each WAL segment contains, to decide when the oldest can be removed."""
 
     def __init__(self) -> None:
         self._segments: list[_Segment] = []
@@ -92,14 +92,17 @@ class SegmentUsage:
         return self._segments[0].path
 
     def start_segment(self, path: Path, size_bytes: int) -> None:
-        """Make this the current segment. Naming the current one again only updates its size."""
+        """Track ``path`` as the current WAL segment, or update its size if it already is."""
         if not self._segments or self._segments[-1].path != path:
             self._segments.append(_Segment(path, 0))
         self.size_bytes += size_bytes - self._segments[-1].size_bytes
         self._segments[-1].size_bytes = size_bytes
 
     def note(self, batch: Batch) -> None:
-        """Record a batch in the current segment. A base invalidates all earlier entries."""
+        """Record a batch's highest index in the current segment, and whether it has a hard state.
+
+        A batch with a snapshot base makes all earlier entries obsolete.
+        """
         if batch.base is not None:
             for before in self._segments:
                 before.highest = 0
@@ -108,7 +111,7 @@ class SegmentUsage:
         segment.has_state |= batch.hard_state is not None
 
     def releasable(self, index: int) -> Path | None:
-        """Return the oldest segment if it can be removed, otherwise None.
+        """Return the oldest WAL segment if it can be removed, otherwise None.
 
         It must have no entry after ``index``, and a later segment must contain a hard state.
         """
@@ -132,10 +135,13 @@ The limit is needed because a stored value can look like the headers of many lar
 
 
 class SegmentScan:
-    """A single pass over a segment, which stops after the last valid record."""
+    """A single pass over a WAL segment, which stops after the last valid record."""
 
     def __init__(self, path: Path, data: Content, checksum: int | None) -> None:
-        """Read the header. ``checksum`` is the preceding record's, or None if that was removed."""
+        """Start scanning a WAL segment, and validate its header.
+
+        ``checksum`` is that of the previous segment's last record, or None if it was removed.
+        """
         self.path = path
         self.data = data
         self.header: SegmentHeader = read_header(path, data)
@@ -154,14 +160,17 @@ class SegmentScan:
             yield found
 
     def require(self, following: int) -> None:
-        """Raise CorruptLog unless every record before the next segment's first was read."""
+        """Raise CorruptLog unless the scan has read all records of this WAL segment.
+
+        ``following`` is the sequence number at which the next segment starts.
+        """
         if self.sequence != following:
             raise self._damage(
                 f"record {self.sequence} is damaged or missing, or a segment is missing"
             )
 
     def check_unsealed(self) -> None:
-        """Raise CorruptLog if the newest segment is sealed, which means a later one is lost."""
+        """Raise CorruptLog if the last segment found records a successor, which must be lost."""
         seal = read_seal(self.path, self.data)
         if seal is not None:
             missing = segment_path(Path(), seal)
@@ -193,7 +202,10 @@ class SegmentScan:
         return payload if is_valid else None
 
     def _header(self, offset: int) -> Header | None:
-        """Decode a record header. A bad one is corruption, because a sector cannot be torn."""
+        """Decode the WAL record header at ``offset``, or return None if it is all zeros.
+
+        An invalid header raises CorruptLog, because a crash cannot tear a single sector.
+        """
         try:
             return decode_header(self.data, offset)
         except BadRecord as bad:
@@ -250,7 +262,7 @@ class SegmentScan:
             raise self._damage(f"record {self.sequence} is missing, but a later one exists")
 
     def _has_later_record(self, start: int) -> bool:
-        """Return whether there is a complete record that could follow the missing one.
+        """Return whether a complete WAL record follows the missing one, from offset ``start``.
 
         The data of a torn record may contain what looks like records, such as a copy of a log.
         """
@@ -319,7 +331,10 @@ class Replay:
     """
 
     def __init__(self, snapshot: EntryId, *, whole: bool) -> None:
-        """Start a replay after ``snapshot``. ``whole`` means that no segment was ever removed."""
+        """Start rebuilding the Raft log that follows the snapshot's last entry, ``snapshot``.
+
+        ``whole`` means that no WAL segment was ever removed.
+        """
         self.hard_state = HardState()
         self.entries: list[Entry] = []
         self.usage = SegmentUsage()
@@ -334,7 +349,7 @@ class Replay:
         self._has_state = False
 
     def apply(self, path: Path, size_bytes: int, batches: Iterator[tuple[int, Batch]]) -> None:
-        """Apply all batches of one segment. Each comes with its offset, for error messages."""
+        """Replay the batches of one WAL segment. Each has its offset, for error messages."""
         self.usage.start_segment(path, size_bytes)
         for offset, batch in batches:
             if batch.hard_state is not None:
@@ -387,11 +402,11 @@ class Replay:
     # --- Checks against the snapshot ------------------------------------------------------
 
     def settle(self, path: Path, offset: int) -> bool:
-        """Check the replayed log against the snapshot, and return whether the log is void.
+        """Finish the replay. Return True if the log does not continue the snapshot and is void.
 
-        A void log does not continue the snapshot. Either a crash came between storing the snapshot
-        and recording it as the base, or the snapshot covers entries that were committed before this
-        node stored them. Raises CorruptLog if the two contradict each other.
+        In that case, either a crash came between storing the snapshot and recording it as the base,
+        or the snapshot covers entries that were committed before this node stored them. Raises
+        CorruptLog if the log and the snapshot contradict each other.
         """
         snapshot = self._snapshot
         reason = self._impossible()
@@ -486,7 +501,7 @@ class Recovered(Struct, frozen=True):
 def recover(
     fs: FileSystem, directory: Path, base: EntryId = ORIGIN, *, is_last_copy: bool = False
 ) -> Recovered:
-    """Read the log after ``base``, discard a torn tail, and make the result durable.
+    """Read the WAL after entry ``base``, discard a torn tail, and make the result durable.
 
     With ``is_last_copy``, a truncated last segment is accepted although records may be lost. Raises
     CorruptLog, without changing anything, if acknowledged batches are damaged or missing. Raises
@@ -520,7 +535,10 @@ def recover(
 def _replay_full(
     fs: FileSystem, path: Path, checksum: int | None, following: int, replay: Replay
 ) -> tuple[int, bool]:
-    """Replay a segment other than the newest. Return its last checksum and whether it is sealed."""
+    """Replay a WAL segment other than the newest.
+
+    Return its last checksum, and whether it is sealed (records that it has a successor).
+    """
     with closing(fs.open_to_read(path)) as reader:
         scan = SegmentScan(path, FileContent(reader), checksum)
         replay.apply(path, scan.header.size_bytes, scan.batches(following))
@@ -579,7 +597,7 @@ def _repair(fs: FileSystem, directory: Path, scan: SegmentScan, leftovers: list[
 
 
 def _check_page_cache(file: File, scan: SegmentScan) -> None:
-    """Raise OSError if the page cache differs from the disk.
+    """Raise OSError if a WAL segment's cached pages differ from its content on disk.
 
     Pages left by a failed write would otherwise be flushed along with the next records.
     """
@@ -600,6 +618,9 @@ def _seal(fs: FileSystem, path: Path, following: int) -> None:
 
 
 def is_empty(fs: FileSystem, directory: Path) -> bool:
-    """Return whether no record was ever written. Raises CorruptLog if the only segment is bad."""
+    """Return whether the WAL has never had a record.
+
+    Raises CorruptLog if its only segment is bad.
+    """
     firsts = [first for name in fs.names(directory) if (first := first_sequence(name)) is not None]
     return firsts == [FIRST_SEQUENCE] and recover(fs, directory).tail.sequence == FIRST_SEQUENCE

@@ -59,7 +59,7 @@ class Header(Struct, frozen=True, gc=False):
 
 
 class Batch(Struct, frozen=True, gc=False):
-    """The content of one record. A ``base`` invalidates all earlier entries."""
+    """The content of one WAL record. A snapshot ``base`` invalidates all earlier entries."""
 
     hard_state: HardState | None
     entries: Sequence[Entry]
@@ -95,7 +95,7 @@ def encode(
     entries: Sequence[Entry],
     base: EntryId | None = None,
 ) -> Frame:
-    """Encode a batch as a record. Raises ValueError if it exceeds 2^28 bytes or has index gaps."""
+    """Encode one WAL record. Raises ValueError if it exceeds 2^28 bytes or has index gaps."""
     flags, parts = _encode_state(hard_state)
     if base is not None:
         flags |= _HAS_BASE
@@ -138,7 +138,10 @@ def decode_header(data: Content, offset: int) -> Header | None:
 
 
 def decode_payload(header: Header, payload: bytes) -> Batch:
-    """Decode a payload whose CRC the caller has verified. Raises BadRecord if it is malformed."""
+    """Decode a WAL record's payload, whose CRC was verified.
+
+    Raises BadRecord if it is malformed.
+    """
     if header.flags & ~_KNOWN_FLAGS:
         raise BadRecord(f"the record has flags unknown to this release: {header.flags}")
     try:
@@ -236,7 +239,10 @@ def segment_path(directory: Path, first: int) -> Path:
 
 
 def first_sequence(name: str) -> int | None:
-    """Parse the first sequence number from a file name. Return None if it is not a segment's."""
+    """Parse a WAL segment's first sequence number from its file name.
+
+    Return None for other files.
+    """
     digits = name.removesuffix(_SUFFIX)
     if len(digits) != _NAME_DIGITS or not name.endswith(_SUFFIX):
         return None
@@ -266,7 +272,7 @@ def create_segment(
 
 
 def seal_segment(file: File, following: int) -> None:
-    """Record in a full segment that the next one exists, so that losing it can be detected."""
+    """Mark a full WAL segment as having a successor, so that losing the successor is detected."""
     number = _SEAL.pack(following)
     file.write_durably([number, _CRC.pack(crc32c(number))], SECTOR_BYTES)
 

@@ -84,7 +84,7 @@ def encode_head(head: Head) -> bytes:
 
 
 def head_size_bytes(fixed: bytes) -> int:
-    """Compute the size of the header from its first 32 bytes. Raises BadSnapshot."""
+    """Compute a snapshot header's size from its first 32 bytes. Raises BadSnapshot."""
     if len(fixed) < HEAD_BYTES:
         raise BadSnapshot("it ends inside its header")
     magic, _, _, cluster, members = _HEAD.unpack(fixed)
@@ -102,7 +102,7 @@ def head_size_bytes(fixed: bytes) -> int:
 
 
 def decode_head(head: bytes) -> tuple[Head, int]:
-    """Decode a complete header and return it with its CRC. Raises BadSnapshot."""
+    """Decode a snapshot file's header and return it with its CRC. Raises BadSnapshot."""
     content = head[: -_CRC.size]
     (crc,) = _CRC.unpack(head[-_CRC.size :])
     if crc != crc32c(content):
@@ -120,7 +120,7 @@ def decode_head(head: bytes) -> tuple[Head, int]:
 
 
 def block_prefix(chain: int, block: bytes) -> tuple[bytes, int]:
-    """Return a block's length-and-CRC prefix, and the CRC that the next block is chained to."""
+    """Return a snapshot block's length-and-CRC prefix, and the CRC that seeds the next block's."""
     if not 0 < len(block) <= BLOCK_BYTES_MAX:
         raise ValueError(f"a block of {len(block)} bytes cannot be written")
     crc = chained_crc(chain, len(block), block)
@@ -132,7 +132,7 @@ def chained_crc(chain: int, length: int, content: bytes) -> int:
 
 
 def decode_prefix(prefix: bytes) -> tuple[int, int]:
-    """Decode the length and CRC of the next block. Length 0 marks the trailer."""
+    """Decode the length and CRC of a snapshot's next block. Length 0 marks the trailer."""
     if len(prefix) < PREFIX_BYTES:
         raise BadSnapshot("it ends before its trailer")
     length, crc = _PREFIX.unpack(prefix)
@@ -205,7 +205,10 @@ class SnapshotScan:
         cluster_ids: Collection[str] | None,
         expected: Snapshot | None = None,
     ) -> None:
-        """Read the header, which must name one of ``cluster_ids``. None accepts any cluster."""
+        """Open a snapshot file for verified reading, and check its header.
+
+        The header must name one of ``cluster_ids``. None accepts any cluster.
+        """
         self.path = path
         self._expected = expected
         self._reader = fs.open_to_read(path)

@@ -52,7 +52,7 @@ class SnapshotFiles:
     def __init__(
         self, fs: FileSystem, directory: Path, cluster_id: str, former_ids: Sequence[str] = ()
     ) -> None:
-        """Read the header of every snapshot, without changing anything.
+        """Find the snapshots in ``directory`` by reading their headers. No file is changed.
 
         Snapshots of the clusters in ``former_ids`` are accepted too. Raises ForeignFile or OSError.
         """
@@ -80,13 +80,13 @@ class SnapshotFiles:
         return self.directory / (snapshot_name(snapshot) + PART_SUFFIX)
 
     def scan(self, snapshot: Snapshot) -> SnapshotScan:
-        """Open a kept or received snapshot for reading. Raises SnapshotDamaged or OSError."""
+        """Open a stored snapshot for verified reading. Raises SnapshotDamaged or OSError."""
         is_kept = snapshot in self.kept
         path = self.path_of(snapshot) if is_kept else self.part_path(snapshot)
         return SnapshotScan(self.fs, path, self.cluster_ids, snapshot)
 
     def write(self, head: Head, blocks: Iterable[bytes]) -> Snapshot:
-        """Write a new snapshot and keep it. Raises OSError, or any error from ``blocks``."""
+        """Write and store a new snapshot file. Raises OSError, or any error from ``blocks``."""
         path = self.temporary_path(head.last)
         writer = SnapshotWriter(self.fs, path, head)
         try:
@@ -99,7 +99,7 @@ class SnapshotFiles:
         return snapshot
 
     def adopt(self, unnamed: Path, snapshot: Snapshot) -> None:
-        """Durably rename a complete, synced file to its final name, and remove older snapshots."""
+        """Durably rename a finished snapshot file to its final name, and remove old snapshots."""
         self.fs.rename(unnamed, self.path_of(snapshot))
         self.fs.sync_directory(self.directory)
         others = [kept for kept in self.kept if kept != snapshot]
@@ -127,7 +127,7 @@ class SnapshotFiles:
         self._surplus = []
 
     def drop_others(self) -> None:
-        """Remove the snapshots that are not kept. This is durable only after a directory sync."""
+        """Remove all snapshot files except those in ``kept``. The directory is not synced."""
         names = {self.path_of(kept).name for kept in self.kept}
         for name in self.fs.names(self.directory):
             if _named(name) is not None and name not in names:
@@ -135,13 +135,13 @@ class SnapshotFiles:
         self._surplus = []
 
     def drop_old_parts(self) -> None:
-        """Remove partial downloads that are not newer than the newest snapshot."""
+        """Remove partially received snapshots that are not newer than the newest complete one."""
         for name in self.fs.names(self.directory):
             if self.is_old_part(name):
                 self.fs.remove(self.directory / name)
 
     def is_old_part(self, name: str) -> bool:
-        """Return whether a file is a partial download no newer than the newest snapshot."""
+        """Return whether a file is a partial snapshot no newer than the newest complete one."""
         part = parse_name(name.removesuffix(PART_SUFFIX)) if name.endswith(PART_SUFFIX) else None
         return part is not None and bool(self.kept) and part[0] <= self.kept[-1].last
 
@@ -297,7 +297,7 @@ class Snapshots:
         return self._worker.submit(partial(self._distrust, snapshot))
 
     def tidy(self) -> "Future[None]":
-        """Remove the files that a crash left behind."""
+        """Remove the temporary and surplus snapshot files that a crash left behind."""
         return self._worker.submit(self._files.tidy)
 
     async def close(self) -> None:
@@ -320,7 +320,7 @@ class Snapshots:
 
 
 class _Loading:
-    """A snapshot that is being loaded. It is used only on the worker.
+    """A snapshot that is being loaded. It is used only on the worker thread.
 
     A received snapshot occupies disk space until this is closed.
     """
@@ -351,7 +351,7 @@ class _Loading:
 
 
 def _reclaim(inbound: "_Inbound", readers: "_Readers", reclaimer: SpaceReclaimer) -> None:
-    """Free disk space for the WAL by dropping downloads and closing unlinked files."""
+    """Free disk space for the WAL: drop partially received snapshots and close deleted ones."""
     try:
         inbound.forget()
         readers.close_removed()
@@ -393,7 +393,7 @@ class _Sink(ABC):
         return self._writer
 
     def _close(self) -> None:
-        """Stop tracking the file, after it was finished or aborted."""
+        """Notify the space reclaimer that this snapshot file is no longer being written."""
         if self._writer is not None:
             self._writer = None
             self._reclaimer.release()
@@ -403,7 +403,7 @@ class _Sink(ABC):
 
     @abstractmethod
     def _finish(self) -> Snapshot:
-        """Complete the file. This runs on the worker."""
+        """Finish writing the snapshot file and return its metadata. Runs on the worker thread."""
 
     def _abort(self) -> None:
         try:
@@ -463,7 +463,7 @@ class _Readers:
         self._count[name] = self._count.get(name, 0) + 1
 
     def add_open(self, snapshot: Snapshot, reader: Reader) -> None:
-        """Add a reference to a snapshot, taking ownership of an open ``reader``."""
+        """Take ownership of a snapshot's open ``reader``, and increment its reference count."""
         name = snapshot_name(snapshot)
         if name in self._open:
             reader.close()  # The file that is already open has the same content.
@@ -498,7 +498,7 @@ class _Readers:
             reader.close()
 
     def close_removed(self) -> None:
-        """Close unlinked files to free their space. Further reads of them fail."""
+        """Close deleted snapshot files to free their disk space. Further reads of them fail."""
         names = self._files.fs.names(self._files.directory)
         for name in [name for name in self._open if name + SUFFIX not in names]:
             self._open.pop(name).close()
@@ -584,7 +584,7 @@ class _Inbound:
             self._files.fs.remove(path)
 
     def drop_old(self) -> None:
-        """Remove a download that a newer snapshot has made obsolete."""
+        """Remove the partially received snapshot if a newer snapshot has made it obsolete."""
         if self._files.is_old_part(self._name):
             self.close()
         self._files.drop_old_parts()
@@ -596,7 +596,7 @@ class _Inbound:
             self._file = None
 
     def _reopened(self, snapshot: Snapshot) -> SequentialFile | None:
-        """Return this snapshot's partial file, positioned after its valid prefix, or None."""
+        """Open a partially received snapshot to append after its valid bytes, or return None."""
         fs, path = self._files.fs, self._files.part_path(snapshot)
         if self._file is not None and self._name == path.name:
             return self._file
@@ -614,7 +614,7 @@ class _Inbound:
         return self._file
 
     def forget(self) -> None:
-        """Remove all partial downloads."""
+        """Remove all partially received snapshot files."""
         self.close()
         for name in self._files.fs.names(self._files.directory):
             if name.endswith(PART_SUFFIX):

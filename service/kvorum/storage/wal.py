@@ -60,15 +60,15 @@ class LogWriteError(KvorumError):
 
 
 def ignore(_seconds: float, _size_bytes: int, _entries: int) -> None:
-    """Discard a measurement. This is the default ``Observe``."""
+    """Do nothing. This is the default callback for the metrics of WAL writes."""
 
 
 def free_nothing() -> None:
-    """Free no space. This is the default ``FreeSpace``."""
+    """Do nothing. This is the default callback for freeing space when the disk is full."""
 
 
 def any_level(_level: int) -> None:
-    """Record nothing. This is the ``UseLevel`` of a log outside a data directory."""
+    """Do nothing. This is the default callback for recording the data format level."""
 
 
 def create_log(fs: FileSystem, directory: Path, *, segment_bytes: int = SEGMENT_BYTES) -> None:
@@ -106,7 +106,10 @@ def continue_log(
     segment_bytes: int = SEGMENT_BYTES,
     free_space: FreeSpace = free_nothing,
 ) -> "LogWriter":
-    """Open a recovered log for appending, and write a base record if it is void. This blocks."""
+    """Open a recovered WAL for appending. This blocks.
+
+    If the log does not continue the snapshot, first record the snapshot as its new base.
+    """
     writer = LogWriter(fs, recovered, segment_bytes=segment_bytes, free_space=free_space)
     if recovered.void:
         try:
@@ -155,7 +158,7 @@ class LogWriter:
     def frame(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
     ) -> Frame:
-        """Encode the next record. Records must be written in the order in which they were encoded.
+        """Encode the next WAL record. Records must be written in the order they were encoded.
 
         Raises ValueError, without changing any state, if the batch cannot be encoded.
         """
@@ -165,7 +168,7 @@ class LogWriter:
         return frame
 
     def write(self, frame: Frame) -> None:
-        """Write one frame durably; raises OSError."""
+        """Write one encoded record to the WAL durably. Raises OSError."""
         size_bytes = frame.size_bytes
         if self._offset + size_bytes > self._size_bytes:
             self._roll(frame)
@@ -283,7 +286,7 @@ class Wal:
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
     ) -> "Future[None]":
-        """Write one batch, and return a future that completes when the batch is durable.
+        """Append to the WAL, and return a future that completes when the write is durable.
 
         Raises ValueError if the batch cannot be encoded. The future fails with LogWriteError.
         """
@@ -328,7 +331,7 @@ class Wal:
         return self._worker.submit(partial(self._do, job))
 
     def _do(self, job: Callable[[], T]) -> T:
-        """Run a job on the worker, unless an earlier job has failed."""
+        """Run a WAL operation on the worker thread. After one fails, all later ones fail too."""
         if self._failure is not None:
             raise self._failure
         try:

@@ -105,12 +105,12 @@ class SpaceReclaimer:
         self._callbacks.append(callback)
 
     def acquire(self) -> None:
-        """Record that one more file is in use."""
+        """Count one more snapshot file whose space could be reclaimed if the disk fills up."""
         with self._changed:
             self._count += 1
 
     def release(self) -> None:
-        """Record that a file was completed or removed."""
+        """Stop counting a snapshot file as reclaimable, because it was completed or removed."""
         with self._changed:
             self._count -= 1
             if not self._count:
@@ -123,7 +123,7 @@ class SpaceReclaimer:
             raise OSError(errno.ENOSPC, "the remaining disk space is needed for the log")
 
     def reclaim(self) -> bool:
-        """Ask all users to remove their files and wait.
+        """Ask for all snapshot files in progress to be dropped, and wait until they are.
 
         Return whether space may have been freed.
         """

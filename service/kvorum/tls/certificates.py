@@ -125,7 +125,7 @@ def _read(variable: str, path: Path) -> bytes:
 
 
 def load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
-    """Load the files, with one server context for each list of ALPN protocols (RFC 7301).
+    """Load the TLS files, with one server context for each list of ALPN protocols (RFC 7301).
 
     Raises :class:`UnusableFiles`.
     """
@@ -327,7 +327,10 @@ class Certificates:
     """
 
     def __init__(self, files: Files, protocols: Sequence[Sequence[str]]) -> None:
-        """Load the files, with a context for each ALPN protocol list. Raises ``StartError``."""
+        """Load the TLS certificate, key and CA, with an SSL context for each ALPN protocol list.
+
+        Raises ``StartError``.
+        """
         self._files = files
         self._protocols = protocols
         self._wakeup = asyncio.Event()
@@ -363,11 +366,11 @@ class Certificates:
         return client
 
     def reload_soon(self) -> None:
-        """Make :meth:`run` check the files now instead of at the next poll."""
+        """Make :meth:`run` check the TLS files for changes now instead of at the next poll."""
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Poll the files for changes until cancelled."""
+        """Reload the TLS files whenever they change, until cancelled."""
         while True:
             try:
                 async with asyncio.timeout(POLL_INTERVAL_S):
@@ -378,7 +381,7 @@ class Certificates:
             await self.reload()
 
     async def reload(self) -> None:
-        """Switch to changed files if they are usable. Otherwise log a warning and keep the old."""
+        """Load the TLS files if they changed. If they are unusable, warn and keep the old ones."""
         try:
             found = await asyncio.to_thread(self._renewed)
         except UnusableFiles as error:
@@ -399,7 +402,7 @@ class Certificates:
         self._warn_if_expired()
 
     def _renewed(self) -> Credentials | None:
-        """Load and validate the files if they changed, otherwise return None."""
+        """Load and validate the TLS files if they changed, otherwise return None."""
         if contents_of(self._files) == self._credentials.contents:
             return None
         found = load(self._files, self._protocols)
@@ -409,7 +412,7 @@ class Certificates:
         return found
 
     def _fault_of(self, found: Credentials) -> str:
-        """Return why ``found`` would be rejected where the current certificate is not, or ""."""
+        """Return why the reloaded certificate ``found`` must not replace the current one, or ""."""
         present = self._credentials
         if found.usage_error and not present.usage_error:
             return found.usage_error

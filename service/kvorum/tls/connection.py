@@ -164,7 +164,10 @@ class TlsProtocol(asyncio.Protocol):
         server_name: str | None = None,
         failed: Callable[[Exception], None] = lambda _: None,
     ) -> None:
-        """Act as a client if ``server_name`` is given to verify, otherwise as a server."""
+        """Create a TLS layer for one connection, below the protocol that ``make`` returns.
+
+        It is a client if ``server_name`` is given to verify, and otherwise a server.
+        """
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(
             self._incoming,
@@ -216,7 +219,7 @@ class TlsProtocol(asyncio.Protocol):
             self._read(transport)
 
     def handshake_done(self, transport: TlsTransport) -> None:
-        """React to a completed handshake. Subclasses may override this."""
+        """Run when the TLS handshake completes. Does nothing unless a subclass overrides it."""
 
     def _read(self, transport: TlsTransport) -> None:
         if transport.is_paused:
@@ -282,7 +285,7 @@ EVERY_S: Final = 0.1
 
 
 class Handshakes:
-    """A time budget for handshakes, so that they cannot cost a node its leadership.
+    """A limit on the time spent on TLS handshakes, so that they cannot cost a node its leadership.
 
     A handshake takes about a millisecond, and all clients reconnect at once after a network fault.
     Waiting steps run newest first. So some handshakes, such as a probe's, always complete, while
@@ -294,7 +297,10 @@ class Handshakes:
         call_later: Callable[[float, Callable[[], None]], object],
         clock: Callable[[], float],
     ) -> None:
-        """Use an event loop's ``call_later``, and any ``clock`` that counts seconds."""
+        """Create a throttle that limits the event loop's time spent on TLS handshakes.
+
+        ``call_later`` is the event loop's, and ``clock`` returns seconds.
+        """
         self._call_later = call_later
         self._clock = clock
         self._taken_s = 0.0  # time used in this interval
@@ -302,7 +308,7 @@ class Handshakes:
         self._waiting: dict[Callable[[], None], None] = {}
 
     def take(self, step: Callable[[], None]) -> bool:
-        """Run ``step`` and return True, or queue it and return False if the budget is used up."""
+        """Run a TLS handshake step and return True, or queue it and return False if throttled."""
         if self._taken_s >= SHARE_S:
             self._waiting[step] = None
             return False
@@ -310,7 +316,7 @@ class Handshakes:
         return True
 
     def forget(self, step: Callable[[], None]) -> None:
-        """Remove a queued step whose connection has closed."""
+        """Remove a queued TLS handshake step whose connection has closed."""
         self._waiting.pop(step, None)
 
     def _run(self, step: Callable[[], None]) -> None:
@@ -364,7 +370,10 @@ class Gate:
         *,
         date: Callable[[], float] = time.time,
     ) -> None:
-        """Create a gate. ``free`` returns how many more connections the server can accept."""
+        """Create an acceptor that detects TLS or plaintext on each new connection.
+
+        ``free`` returns how many more connections the server can accept.
+        """
         self.date = date
         self.rules = rules
         self.handshakes = handshakes
@@ -382,13 +391,13 @@ class Gate:
         self._pending[transport] = later(HANDSHAKE_TIMEOUT_S, transport.abort)
 
     def leave(self, transport: asyncio.Transport) -> None:
-        """Stop tracking a pending connection that is now being served or has closed."""
+        """Stop tracking a connection that has finished its TLS negotiation or has closed."""
         timer = self._pending.pop(transport, None)
         if timer is not None:
             timer.cancel()
 
     def close(self) -> None:
-        """Abort all pending connections, because the server is stopping."""
+        """Abort the connections that are still negotiating TLS, because the server is stopping."""
         for transport in tuple(self._pending):
             transport.abort()
 

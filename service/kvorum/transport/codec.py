@@ -78,7 +78,7 @@ def parse(kind: type[_Wire], raw: bytes) -> _Wire:
 
 
 def log_index(number: int) -> Index:
-    """Validate a log index. Raises MalformedMessage."""
+    """Validate a Raft log index received from a peer. Raises MalformedMessage."""
     if number > NUMBER_MAX:
         malformed(f"index {number} is out of range")
     return Index(number)
@@ -293,13 +293,13 @@ class FrameEncoder:
     """
 
     def __init__(self, frame_bytes_max: int) -> None:
-        """Create an encoder for receivers that accept frames of up to ``frame_bytes_max``."""
+        """Create an encoder of Raft messages into frames of at most ``frame_bytes_max``."""
         self._frame_bytes_max = frame_bytes_max
         self._append: AppendEntries | None = None
         self._frame = b""
 
     def encode(self, messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -> bytes:
-        """Encode one frame. Omit ``notes`` if they would make it too large."""
+        """Encode Raft messages as one frame. Omit the trace ``notes`` if they do not fit."""
         if notes:
             frame = encode_batch(messages, notes)
             if len(frame) <= self._frame_bytes_max:
@@ -350,7 +350,10 @@ def _same_sender(named: str, sender: NodeId) -> None:
 
 
 def _readable(what: str, decode: Callable[[bytes], object], data: bytes) -> None:
-    """Reject data that this release cannot decode. In the log it would stop every node."""
+    """Raise MalformedMessage if ``decode`` rejects ``data`` received from a peer.
+
+    Once in the log, undecodable data would stop every node.
+    """
     try:
         decode(data)
     except ValueError as error:

@@ -116,7 +116,11 @@ class Dialler:
         alias: str = "",
         lookup_delay_s: float = 0.0,
     ) -> None:
-        """Create a dialler. In ``alias``, {} stands for the first label of the peer's name."""
+        """Create a dialler, which opens connections to the peer at ``address``.
+
+        ``alias`` is a DNS name to try first, in which {} stands for the first label of the peer's
+        name.
+        """
         self._host, self._port = split_address(address)
         label = self._host.partition(".")[0]
         self._alias = "" if _is_ip_address(self._host) else alias.replace("{}", label)
@@ -143,7 +147,7 @@ class Dialler:
         return self._hint if self._hint_expires_s is None else ""
 
     def set_hint(self, host: str) -> None:
-        """Dial ``host`` from now on, or use DNS if it is not an IP address.
+        """Dial the peer at IP address ``host`` from now on, or use DNS if it is not an IP address.
 
         An attempt at another address is aborted: a stale address usually takes the whole timeout.
         """
@@ -153,7 +157,7 @@ class Dialler:
             attempt.reschedule(0)
 
     async def dial(self, make: Callable[[], ProtocolT], *, within_s: float) -> ProtocolT:
-        """Try the hint if there is one, otherwise each address of the name. Raises OSError."""
+        """Connect to the peer's known IP address, or else to those from DNS. Raises OSError."""
         if not self._is_plain:
             self.certificate_error = ""
         self._was_unreachable = False
@@ -185,7 +189,7 @@ class Dialler:
         raise failure
 
     def learn(self, *, has_responded: bool) -> None:
-        """Record the outcome of an attempt, and choose how to make the next one.
+        """Record whether the peer responded, and choose the address and TLS mode to dial next.
 
         If TLS is optional, failed attempts alternate between TLS and plaintext. A peer that is
         unreachable is always retried with TLS.
@@ -203,7 +207,7 @@ class Dialler:
             self._hint_failed()
 
     def try_other_name(self) -> None:
-        """Choose between the alias and the peer's own name after a failed attempt."""
+        """After a failed dial, choose whether to resolve the peer's DNS alias or its name next."""
         now_s = time.monotonic()
         if self._alias_fails_since_s is None:
             self._alias_fails_since_s = now_s
@@ -235,10 +239,10 @@ class Dialler:
 
 
 def direct_host(local_host: str, self_address: str, listen_address: str) -> str:
-    """Return ``local_host`` if it is a useful hint for this node, otherwise "".
+    """Return the IP address ``local_host`` if peers can dial it to skip DNS, otherwise "".
 
-    It is useful if peers know this node by a name, and it listens on ``local_host`` at the
-    advertised port.
+    They can if they know this node by a name, and it listens on ``local_host`` at the advertised
+    port.
     """
     name, port = split_address(self_address)
     listen_host, listen_port = split_address(listen_address)
@@ -255,7 +259,10 @@ def _is_ip_address(host: str) -> bool:
 
 
 def _is_unreachable(error: OSError) -> bool:
-    """Return whether nothing responded. A node without TLS does: it aborts the handshake."""
+    """Return whether a connection error means that the peer did not respond at all.
+
+    An aborted TLS handshake counts as a response: a node without TLS does that.
+    """
     was_there = isinstance(error, ssl.SSLError | ConnectionError)
     return not was_there or isinstance(error, ConnectionRefusedError)
 

@@ -39,7 +39,10 @@ class Relays:
     """
 
     def __init__(self, clients_max: int, on_rejected: Callable[[], None] = lambda: None) -> None:
-        """Create the factory, which calls ``on_rejected`` for each client above the limit."""
+        """Create a factory of relays that forward up to ``clients_max`` connections to grpcio.
+
+        ``on_rejected`` is called for each client above the limit.
+        """
         self._clients_max = clients_max
         self._on_rejected = on_rejected
         self._descriptor: int | None = None
@@ -173,7 +176,7 @@ class Relay(_End):
             self.transport.resume_reading()
 
     async def _reach(self) -> socket.socket:
-        """Connect to grpcio from a kernel-assigned address, which identifies the client there."""
+        """Connect to grpcio's Unix socket, from a unique address that identifies this client."""
         connection = socket.socket(socket.AF_UNIX)
         try:
             connection.setblocking(False)

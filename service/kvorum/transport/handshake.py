@@ -89,7 +89,7 @@ class ReplyEffects:
         self._pause_reason = ""
 
     def apply_reply(self, peer: NodeId, reply: HelloReply) -> None:
-        """Notify the node of what a reply from ``peer`` implies, whether it accepts or rejects."""
+        """Act on what a peer's handshake reply reveals, such as this node's removal or new id."""
         if reply.protocol_version != PROTOCOL_VERSION:
             return
         has_empty_log = self._own_node.has_empty_log()
@@ -116,7 +116,7 @@ class ReplyEffects:
                 self._pause_until_added(peer, reply)
 
     def apply_call(self, hello: Hello, rejection: Rejection) -> None:
-        """Handle a rejected caller that reveals a cluster unknown to this node.
+        """Stop this node from voting if a rejected handshake shows that it needs a new member id.
 
         If the caller expects a later member at this address, this node has lost its disk or is
         returning after a removal. It may not learn that any other way: its initial members may all
@@ -165,7 +165,7 @@ class ReplyEffects:
         return f"{peer} refuses this node: {shown(reply.reason, REASON_CHARACTERS_MAX)}"
 
     def _prevent_second_cluster(self, peer: NodeId, reply: HelloReply) -> None:
-        """Exclude this node because one of its initial members belongs to another cluster.
+        """Stop this node from voting, because one of its initial members is in another cluster.
 
         This happens if the other nodes were emptied after `kvorum recover`, or if the new nodes for
         a single-node cluster are started before they are added.
@@ -181,7 +181,7 @@ class ReplyEffects:
         )
 
     def _pause_until_added(self, peer: NodeId, reply: HelloReply) -> None:
-        """Exclude this node because the cluster that it would form already exists without it.
+        """Stop this node from voting, because its cluster already exists without it.
 
         This happens when a removed initial member returns with an empty data directory. Two such
         nodes would form a majority of the original three. After REMOVED the exclusion is permanent,
@@ -200,13 +200,16 @@ class ReplyEffects:
             self._pause_reason = ""
 
     def _pause(self, why: str) -> None:
-        """Exclude this node until a peer confirms that it is a member."""
+        """Stop this node from voting and sending until a peer confirms that it is a member."""
         if not self._known.exclusion:
             self._pause_reason = why
             self._known.exclude(why)
 
     def _resume(self) -> None:
-        """End a pause: an uncommitted removal was rolled back, so this node is still a member."""
+        """Let this node vote and send again, because a peer has confirmed that it is a member.
+
+        This happens when an uncommitted removal is rolled back.
+        """
         if self._pause_reason and self._known.exclusion == self._pause_reason:
             self._pause_reason = ""
             self._known.include()
@@ -219,7 +222,7 @@ class ReplyEffects:
             self.take_id(assigned, reply.cluster_id)
 
     def take_id(self, member: NodeId, cluster_id: str) -> None:
-        """Restart as ``member`` if the log is still empty. Any stored entries would be lost."""
+        """Restart this node with the member id ``member``, but only if its log is still empty."""
         self._exclude_until_restart(member)
         if self._own_node.has_empty_log():
             self._own_node.on_assigned(Assignment(member, cluster_id))
@@ -231,9 +234,9 @@ class ReplyEffects:
         self._known.exclude(f"{self._options.node_id} is restarting as member {member}")
 
     def _handle_removal(self, reply: HelloReply) -> None:
-        """Report this node's removal, or start over if its address was added again.
+        """Report this node's removal, or restart it empty if its address was added again.
 
-        :meth:`MemberRules._added_again` explains why starting over is safe.
+        :meth:`MemberRules._added_again` explains why restarting empty is safe.
         """
         own, assigned = self._options.member_id, _assigned(reply)
         if assigned is None or not is_successor(assigned, own):
@@ -302,7 +305,7 @@ class Handshake:
         return self.options.asks_to_join and not self.own_node.has_heard_leader()
 
     def hello(self, receiver: NodeId, address: str) -> Hello:
-        """Build the hello for dialling member ``receiver`` at ``address``."""
+        """Build the first handshake message for a stream to member ``receiver`` at ``address``."""
         options, known = self.options, self.known
         return Hello(
             protocol_version=PROTOCOL_VERSION,
@@ -343,7 +346,7 @@ class Handshake:
         )
 
     def check_caller(self, hello: Hello, *, streaming_as: str | None) -> Rejection | None:
-        """Return the first rule that the caller violates, or None to accept it.
+        """Check a calling peer's handshake. Return why it is rejected, or None to accept it.
 
         ``streaming_as`` is the SELF_ID of the stream that is already open from the caller's
         address, if there is one.
@@ -361,9 +364,10 @@ class Handshake:
         return rejection
 
     def check_unverified_caller(self, hello: Hello, *, streaming_as: str | None) -> Rejection:
-        """Reject a caller whose certificate proves only its address, and that no member lists.
+        """Return the rejection for a calling peer whose address no known member lists.
 
-        Such a caller can neither add itself to the cluster nor assign this node an id.
+        Its certificate proves only that address, so it can neither add itself to the cluster nor
+        assign this node an id.
         """
         own = self.options
         restricted = replace(hello, receiver_vacant=False, asks_to_join=False)
@@ -401,18 +405,24 @@ class Handshake:
         )
 
     def take_id(self, hello: Hello, rejection: Rejection) -> None:
-        """Take the new member id from a RENAMED rejection. Call it after the reply was sent."""
+        """Adopt the new member id that a calling peer assigned, if the rejection is RENAMED.
+
+        Call this after the handshake reply was sent.
+        """
         if rejection.kind is RejectionKind.RENAMED and rejection.assigned is not None:
             self._reply_effects.take_id(rejection.assigned, hello.cluster_id)
 
     def recheck(self, hello: Hello) -> Rejection | None:
-        """Check an accepted caller against the current state. Its log may no longer be empty."""
+        """Check that a connected peer is still a member and supports the cluster's format.
+
+        Its log is no longer assumed to be empty. Return the rejection, or None.
+        """
         return self._check_level(name(hello), hello.level_max) or self._rules.check_member(
             replace(hello, has_empty_log=False)
         )
 
     def check_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
-        """Check the reply from ``peer`` and apply its effects. Return None if both sides accept."""
+        """Check and act on a peer's handshake reply. Return None if both sides accept."""
         self._reply_effects.apply_reply(peer, reply)
         if not reply.accepted:
             return self._rejected_by(peer, reply)

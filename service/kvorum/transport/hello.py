@@ -130,7 +130,7 @@ def encode_hello(hello: Hello) -> bytes:
 
 
 def decode_hello(raw: bytes) -> Hello:
-    """Decode the first frame of a stream. Raises MalformedMessage.
+    """Decode the handshake message that opens a peer stream. Raises MalformedMessage.
 
     Member ids are not validated here. Another protocol version may format them differently, and the
     handshake should report the version mismatch instead.
@@ -148,7 +148,7 @@ def encode_reply(reply: HelloReply) -> bytes:
 
 
 def decode_reply(raw: bytes) -> HelloReply:
-    """Decode the response to a hello. Raises MalformedMessage."""
+    """Decode a peer's handshake reply. Raises MalformedMessage."""
     if len(raw) > HELLO_BYTES_MAX:
         malformed(f"a reply of {len(raw)} bytes to the hello")
     reply = parse(pb.StreamReply, raw)
@@ -186,7 +186,7 @@ class PeerAuthenticator:
 
     @property
     def is_open(self) -> bool:
-        """Whether a caller without credentials is accepted."""
+        """Whether peers are accepted without a certificate or cluster secret."""
         return not self.needs_certificate and (not self._secrets or WITHOUT_SECRET in self._secrets)
 
     @property

@@ -149,7 +149,7 @@ class OutgoingLink:
         metadata: Metadata = (),
         traces: FrameTraces | None = None,
     ) -> None:
-        """Create a disconnected link.
+        """Create the link that will carry this node's Raft messages to ``peer``, not yet dialled.
 
         ``metadata`` is sent with the call and can hold the cluster secret. ``on_member_hosts``
         receives the peer's hints for other members after each handshake.
@@ -211,7 +211,10 @@ class OutgoingLink:
         return self._dialler.hint
 
     def retry_soon(self, hint: str) -> None:
-        """Skip the backoff because the peer is up. Dial the IP address ``hint``, or DNS if ""."""
+        """Redial the peer without waiting for the backoff, because it is known to be up.
+
+        ``hint`` is the IP address to dial, or "" to use DNS.
+        """
         self._dialler.set_hint(hint)
         self._retry.set()
 
@@ -223,7 +226,7 @@ class OutgoingLink:
         return self._outbox.is_open
 
     def expect(self, uid: str | None) -> None:
-        """Disconnect if the peer's data directory differs from ``uid``, the one in the log."""
+        """Disconnect if the peer's data directory id is not ``uid``, which the Raft log records."""
         if self._call is not None and self._uid is not None and uid not in (None, self._uid):
             self._call.cancel()  # the next handshake reports the reason on both sides
 
@@ -249,7 +252,10 @@ class OutgoingLink:
         self._retry.clear()
 
     async def _session(self) -> bool:
-        """Dial, shake hands, and send until the stream ends. Return whether it was rejected."""
+        """Connect to the peer and send until the stream ends.
+
+        Return True if the handshake was rejected.
+        """
         self._observer.dialled(self._peer)
         try:
             async with self._dialled() as (call, client):
@@ -266,7 +272,10 @@ class OutgoingLink:
         return False
 
     def _log_rejection(self, rejection: Rejection) -> None:
-        """Log a rejection. Those that are a normal part of joining are logged if they persist."""
+        """Log a rejected handshake.
+
+        One that is a normal part of joining is logged only if it persists.
+        """
         lasting, key = self._warnings.lasting, ("dial", self._peer)
         if rejection.is_joining and self._options.asks_to_join:
             if lasting.is_new("joining"):
@@ -276,7 +285,10 @@ class OutgoingLink:
             self._warnings.warn(key, rejection.text)
 
     def _unreachable(self, error: Exception) -> None:
-        """Record a failed attempt. Warn only after several, as nodes never start all at once."""
+        """Count a failed dial of the peer.
+
+        Warn only after several, as nodes never start at once.
+        """
         self._failures += 1
         self._dialler.learn(has_responded=isinstance(error, _NotYet))
         why = str(error) or "no response"
@@ -380,7 +392,10 @@ class OutgoingLink:
         self._warnings.warn(("plain", self._peer), text)
 
     async def _pump(self, call: ClientCall, flush: Flush) -> None:
-        """Send what :meth:`push` could not. Return when retired; otherwise raise _Ended."""
+        """Send queued messages to the peer as the connection accepts them.
+
+        Returns when the link is retired and its queue is empty. Raises _Ended if the stream ends.
+        """
         while not call.is_over:
             if call.waiting:  # back-pressure from the peer
                 flush()
@@ -438,7 +453,7 @@ class OutgoingLink:
 
 @contextmanager
 def _ending() -> Iterator[None]:
-    """Convert CallFailed into _Ended."""
+    """Re-raise a gRPC error in the ``with`` block as _Ended, which means the peer stream ended."""
     try:
         yield
     except CallFailed as failed:
@@ -465,7 +480,10 @@ class LinkSet:
     """The outgoing links of a node, one per peer. Callers must not modify ``by_member``."""
 
     def __init__(self, dial: Callable[[NodeId], OutgoingLink], *, linger_s: float) -> None:
-        """Create an empty set. A retired link gets ``linger_s`` to send its queued messages."""
+        """Create an empty set of outgoing peer links. ``dial`` creates the link to a member.
+
+        A link that is being closed gets ``linger_s`` to send its queued messages.
+        """
         self._dial = dial
         self._linger_s = linger_s
         self._group: TaskGroup | None = None
@@ -473,7 +491,7 @@ class LinkSet:
         self.by_member: dict[NodeId, OutgoingLink] = {}
 
     def keep(self, members: Collection[NodeId]) -> None:
-        """Start links to new ``members``, and retire the links to all others."""
+        """Start links to the ``members`` that have none, and close the links to all others."""
         for member in [each for each in self.by_member if each not in members]:
             self._end(member)
         for member in members:

@@ -73,7 +73,7 @@ class KnownMembers:
         self._own_node.on_excluded(is_excluded=True)
 
     def include(self) -> None:
-        """Undo :meth:`exclude`."""
+        """Let this node send messages, vote and campaign again after :meth:`exclude`."""
         self.exclusion = ""
         self._own_node.on_excluded(is_excluded=False)
 
@@ -98,7 +98,7 @@ class KnownMembers:
 
     @property
     def peers(self) -> tuple[NodeId, ...]:
-        """The current and leaving members to keep links to.
+        """The members to stay connected to: current ones, and removed ones in their grace period.
 
         This node's own address is excluded, and with it a member that this node replaces.
         """
@@ -110,7 +110,7 @@ class KnownMembers:
         return self.index <= self._own_node.commit_index()
 
     def knows(self, member: NodeId) -> bool:
-        """Return whether ``member`` is a current or leaving member."""
+        """Return whether ``member`` is a current member, or a removed one in its grace period."""
         return member in self.members or member in self._leaving
 
     def at(self, address: str) -> NodeId | None:
@@ -123,10 +123,11 @@ class KnownMembers:
         return generation(member) <= self._own_node.commit_index()
 
     def is_gone(self, member: NodeId, index: Index) -> bool:
-        """Return whether ``member``, whose own membership is from ``index``, is surely no member.
+        """Return whether ``member`` is certainly not in the cluster.
 
-        Ids are never reused, so an id that a committed membership omits never returns. This node
-        cannot conclude that if it is still joining, or if its membership is older than ``index``.
+        ``index`` is the log index of the membership that ``member`` itself knows. Ids are never
+        reused, so an id that a committed membership omits never returns. This node cannot conclude
+        that if it is still joining, or if its membership is older than ``index``.
         """
         behind = not self.members or index > self.index
         return not (
@@ -148,7 +149,7 @@ class KnownNames:
         self._members = {self_id: self_member}
 
     def id_of(self, member: str) -> str | None:
-        """Return the SELF_ID of ``member``, or None if it has not completed a handshake."""
+        """Return the node name (SELF_ID) of ``member``, or None before its first handshake."""
         return self._ids.get(NodeId(member))
 
     def member_of(self, node_id: str) -> NodeId | None:
@@ -156,7 +157,7 @@ class KnownNames:
         return self._members.get(node_id)
 
     def may_use(self, member: NodeId, node_id: str) -> bool:
-        """Return whether ``node_id`` is unused, or used only at the address of ``member``."""
+        """Return whether ``member`` may use the name ``node_id``: no other address has it."""
         owner = self._members.get(node_id)
         return owner is None or address_of(owner) == address_of(member)
 
@@ -168,7 +169,7 @@ class KnownNames:
         self._members[node_id] = member
 
     def keep(self, peers: Collection[NodeId]) -> None:
-        """Forget all members except ``peers`` and this node, which frees their SELF_IDs."""
+        """Forget the node names (SELF_IDs) of all members except ``peers`` and this node."""
         for member in self._ids.keys() - {*peers, self._self_member}:
             node_id = self._ids.pop(member)
             if self._members.get(node_id) == member:  # a replacement may have taken it over
@@ -187,11 +188,12 @@ class KnownDisks:
         self._own_node = own_node
 
     def can_check(self, member: NodeId, uid: str) -> bool:
-        """Return whether this node can tell a new node from a member that lost its data.
+        """Return whether this node knows enough to verify a peer's data directory id ``uid``.
 
-        It cannot while another data directory's registration for ``member`` is pending. If the
-        empty directory were accepted, it would receive entries. Once the other registration was
-        applied, it would belong to no member and no longer be empty.
+        It does not while it is catching up, or while the registration of another directory for
+        ``member`` is pending. If an empty directory were accepted then, it would receive entries.
+        Once the other registration was applied, it would belong to no member and no longer be
+        empty.
         """
         own_node = self._own_node
         if own_node.has_empty_log():
@@ -260,7 +262,7 @@ class MemberRules:
         )
 
     def check_empty_caller(self, hello: Hello) -> Rejection | None:
-        """Check whether a caller with an empty log has lost its disk or must take another id.
+        """Reject a calling peer with an empty log if it has lost its disk or needs another id.
 
         Its cluster id is ignored. That id is derived from its initial configuration, which may be
         newer than the cluster.
@@ -297,7 +299,7 @@ class MemberRules:
         )
 
     def check_renamed(self, hello: Hello) -> Rejection | None:
-        """Reject the call with RENAMED if the caller's cluster has assigned this node a new id."""
+        """Reject a handshake with RENAMED if the calling peer has a new member id for this node."""
         sought = hello.receiver_member
         if not self._is_renamed(hello):
             return None
@@ -331,7 +333,7 @@ class MemberRules:
         )
 
     def check_member(self, hello: Hello) -> Rejection | None:
-        """Accept a caller that is a member, or that may be one in entries this node lacks."""
+        """Reject a calling peer unless it is a member, or may be one in entries this node lacks."""
         known, member = self._known, hello.member
         if known.exclusion:
             return Rejection(RejectionKind.DISOWNED, known.exclusion)
@@ -365,7 +367,7 @@ class MemberRules:
         return Rejection(RejectionKind.REMOVED, f"{removed}. {advice}")
 
     def _added_again(self, removed: str, member: NodeId) -> Rejection:
-        """Build the rejection that lets a removed caller start over as ``member``.
+        """Build the handshake rejection that tells a removed node to restart empty as ``member``.
 
         This is as safe as an empty data directory. A committed membership omits the old id, and ids
         are never reused, so its promises no longer matter (§3.8). The new id belongs to a learner
@@ -412,7 +414,7 @@ class MemberRules:
     # --- Checks of dialled peers ------------------------------------------------------------------
 
     def check_receiver(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
-        """Check that the node that accepted this node's hello really is ``peer``."""
+        """Check that the node that accepted this node's handshake really is member ``peer``."""
         if reply.member != peer:
             return Rejection(
                 RejectionKind.WRONG_RECEIVER,
@@ -485,5 +487,5 @@ def is_successor(member: str, of: NodeId) -> bool:
 
 
 def name(hello: Hello) -> str:
-    """Format the caller's SELF_ID and address for a message."""
+    """Format a calling peer's node name (SELF_ID) and address for a log or error message."""
     return f"{shown(hello.node_id)} ({shown(hello.sender_address)})"

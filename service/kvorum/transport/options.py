@@ -143,10 +143,10 @@ class TransportObserver(Protocol):
     """
 
     def sent(self, peer: str, messages: int, size_bytes: int) -> None:
-        """Record a frame that was passed to the network."""
+        """Record metrics for a frame of Raft messages that was sent to ``peer``."""
 
     def received(self, peer: str, messages: int, size_bytes: int) -> None:
-        """Record a frame that was decoded and delivered."""
+        """Record metrics for a frame of Raft messages that was received from ``peer``."""
 
     def dropped(self, peer: str, messages: int, reason: DropReason) -> None:
         """Record messages that were discarded. ``peer`` is "" if it is not a member."""
@@ -158,7 +158,7 @@ class TransportObserver(Protocol):
         """Record a connection attempt."""
 
     def removed(self, peer: str) -> None:
-        """Record that the link was removed because the peer left or this node is stopping."""
+        """Record that the link to ``peer`` was removed: it has left or this node is stopping."""
 
     def rejected(self, kind: str) -> None:
         """Record an incoming call that was rejected or aborted. ``kind`` is from a fixed set."""

@@ -131,7 +131,7 @@ class IncomingStreams:
         authenticator: PeerAuthenticator,
         traces: FrameTraces | None = None,
     ) -> None:
-        """Create the handler.
+        """Create the handler of incoming peer streams, which passes Raft messages to ``deliver``.
 
         ``on_caller`` receives each accepted member and its verified IP address, or "".
         ``member_hosts`` returns the IP addresses that are passed on to accepted callers.
@@ -151,7 +151,7 @@ class IncomingStreams:
 
     @property
     def guests(self) -> tuple[NodeId, ...]:
-        """The accepted callers that are not in this node's membership, which may be out of date."""
+        """The connected peers that are not in this node's membership, which may be out of date."""
         knows = self._known.knows
         return tuple(
             caller.member
@@ -195,7 +195,10 @@ class IncomingStreams:
                 del self._callers[caller.address]
 
     async def _admit(self, call: PeerCall) -> Hello | None:
-        """Perform the handshake. Return None if the caller is rejected. Raises MalformedMessage."""
+        """Perform the handshake with a calling peer. Return its hello, or None if it is rejected.
+
+        Raises MalformedMessage.
+        """
         hello = await self._hello(call)
         if hello is None:
             return None
@@ -235,14 +238,17 @@ class IncomingStreams:
         )
 
     def _is_listed(self, address: str) -> bool:
-        """Return whether the log, OTHER_NODES or an accepted caller lists ``address``."""
+        """Return whether the log, OTHER_NODES or a connected peer lists a member at ``address``."""
         named = [*self._options.other_nodes, *self._known.peers]
         for caller in self._callers.values():
             named += () if caller.cut else caller.hello.members
         return address in {address_of(NodeId(member)) for member in named}
 
     def _refresh_member_lists(self) -> None:
-        """Make callers reconnect with current member lists, which may include the new leader."""
+        """While there is no leader, abort old peer streams so that they repeat the handshake.
+
+        The handshake brings a current member list, which may include the new leader.
+        """
         if self._handshake.own_node.leaderless_s() < MEMBER_LIST_AGE_S_MAX:
             return
         for caller in self._callers.values():
@@ -251,7 +257,10 @@ class IncomingStreams:
                 caller.call.fail(Status.ABORTED, "reconnect with a current member list")
 
     async def _hello(self, call: PeerCall) -> Hello | None:
-        """Read the hello. Return None if the caller disconnects first. Raises MalformedMessage."""
+        """Read a peer's first handshake message, or return None if it disconnects first.
+
+        Raises MalformedMessage.
+        """
         try:
             async with asyncio.timeout(self._options.handshake_timeout_ms / 1000):
                 raw = await call.receive()
@@ -260,7 +269,7 @@ class IncomingStreams:
         return None if raw is None else decode_hello(raw)
 
     def _take(self, caller: _Caller, raw: bytes) -> None:
-        """Decode and deliver one frame. Raises MalformedMessage or CallFailed."""
+        """Decode one frame and deliver its Raft messages. Raises MalformedMessage or CallFailed."""
         if self._callers.get(caller.address) is not caller:
             raise CallFailed(
                 Status.ABORTED,
@@ -316,7 +325,7 @@ class UnaryCalls:
         self.waiting: dict[asyncio.Future[Response], _Key] = {}
 
     def expect(self, request: Request) -> "asyncio.Future[Response] | None":
-        """Return a future for the response, or None if too many calls are waiting.
+        """Register a unary Raft RPC, and return a future of its response, or None if too many wait.
 
         The caller must pass the future to :meth:`forget` afterwards.
         """
@@ -331,7 +340,10 @@ class UnaryCalls:
         del self.waiting[response]
 
     def resolve(self, message: Message) -> bool:
-        """Complete the oldest call waiting for ``message``. Return whether there was one."""
+        """Respond with ``message`` to the oldest unary RPC that awaits it.
+
+        Return False if none does.
+        """
         if not isinstance(message, VoteResponse | AppendResponse):
             return False
         pre = isinstance(message, VoteResponse) and message.pre
@@ -356,7 +368,10 @@ class UnaryService:
         authenticator: PeerAuthenticator,
         certificate_of: Callable[[str], PeerCertificate | None],
     ) -> None:
-        """Create the handlers. ``certificate_of`` maps grpcio's peer name to a certificate."""
+        """Create the handlers of the unary ``RequestForVote`` and ``AppendEntries`` RPCs.
+
+        ``certificate_of`` maps grpcio's peer name to the caller's TLS certificate.
+        """
         self._authenticator = authenticator
         self._certificate_of = certificate_of
         self._options = handshake.options
@@ -509,7 +524,10 @@ _Serve = Callable[[StreamServerCall], Coroutine[Any, Any, None]]
 def _peer_handlers(
     incoming: IncomingStreams, unary: UnaryService, relays: Relays
 ) -> grpc.GenericRpcHandler:
-    """Register raw-byte handlers, so that malformed input gets an error and logs no traceback."""
+    """Return grpcio's handlers for the Raft RPCs.
+
+    They take raw bytes, so that malformed input gets an error and logs no traceback.
+    """
     return grpc.method_handlers_generic_handler(
         RAFT_SERVICE,
         {

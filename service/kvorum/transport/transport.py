@@ -48,7 +48,7 @@ class Transport:
         connector: PeerConnector | None = None,
         authenticator: PeerAuthenticator | None = None,
     ) -> None:
-        """Create the transport without opening any socket.
+        """Create the node's peer transport, without opening any socket.
 
         ``deliver`` receives the messages of each frame in order. ``open_watch`` opens a client's
         watch. ``traces`` supplies the trace context of outgoing frames and receives that of
@@ -133,7 +133,7 @@ class Transport:
         return 0 if link is None else link.level_max
 
     def release_of(self, member: NodeId) -> str:
-        """Return the member's release, or "" if it has not connected or is too old to report it."""
+        """Return the member's kvorum version, or "" if it has not reported one in a handshake."""
         link = self._links.by_member.get(member)
         return "" if link is None else link.release
 
@@ -180,7 +180,7 @@ class Transport:
     # --- Membership -------------------------------------------------------------------------------
 
     async def _sweep(self) -> None:
-        """Recheck peers against the log periodically, which is cheaper than once per frame."""
+        """Periodically drop peer connections that the current membership no longer allows."""
         while True:
             await asyncio.sleep(self._options.sweep_interval_ms / 1000)
             self._review()
@@ -197,7 +197,10 @@ class Transport:
         self._links.keep(dict.fromkeys((*self._known.peers, *self._incoming.guests)))
 
     def _on_caller(self, member: NodeId, hint: str) -> None:
-        """Dial a peer that has just called this node. This is also how a guest gets responses."""
+        """Dial back at once a peer that has just connected, at the IP address ``hint`` if given.
+
+        This is also how a peer that is not in this node's membership gets responses.
+        """
         self._keep_links()
         self._links.by_member[member].retry_soon(hint)
 
@@ -206,7 +209,7 @@ class Transport:
         return dict(islice(hints, _MEMBER_HOSTS_MAX))
 
     def _on_member_hosts(self, hosts: Mapping[str, str]) -> None:
-        """Use a peer's hints for the members whose IP address this node does not know."""
+        """Dial disconnected members at the IP addresses that a peer reported, if none is known."""
         if self._authenticator.metadata and not self._authenticator.needs_certificate:
             # On this node's network the address may belong to an unrelated host, which would
             # receive the cluster secret.

@@ -123,13 +123,13 @@ def encode_cancelled(reason: str, resume_revision: int, detail: str) -> bytes:
 
 
 def encode_change(change: Change, *, previous: bool) -> Iterator[bytes]:
-    """Yield the responses for a change, encoding each on demand. A large change has several."""
+    """Yield the encoded watch responses for one revision's events. A large change has several."""
     for events, continued in _parts(change):
         yield _encode_part(change.revision, events, previous=previous, continued=continued)
 
 
 def _parts(change: Change) -> Iterator[tuple[list[Event], bool]]:
-    """Yield the events of each response, and whether another response follows."""
+    """Split a change into watch responses. Yield each one's events, and whether more follow."""
     part, part_bytes = list[Event](), 0
     for event in change.events:
         size = event_bytes(event)
@@ -173,7 +173,7 @@ class ChangeEncoder:
         self._with_previous = FrameCache(lambda change: next(encode_change(change, previous=True)))
 
     def encode(self, change: Change, *, previous: bool) -> Iterable[bytes]:
-        """Return the same responses as :func:`encode_change`, from the cache if possible."""
+        """Return the encoded watch responses for one revision's events, cached if possible."""
         _, continued = next(_parts(change))
         if continued:
             return encode_change(change, previous=previous)
@@ -209,7 +209,10 @@ class WatchService:
     def __init__(
         self, open_watch: OpenWatch, address_of: Callable[[str], str], *, streams_max: int
     ) -> None:
-        """Create the service. ``address_of`` maps grpcio's peer name to ``host:port``."""
+        """Create the gRPC ``Watch`` service, which serves up to ``streams_max`` watches.
+
+        ``address_of`` maps grpcio's peer name to ``host:port``.
+        """
         self._open_watch = open_watch
         self._address_of = address_of
         self._streams_max = streams_max

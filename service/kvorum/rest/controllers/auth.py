@@ -722,7 +722,11 @@ async def _as_user(request: Request, user: str, password: str) -> KvService:
 async def _set_password(
     request: Request, kv: KvService, request_id: str, user: str, body: PasswordBody
 ) -> DoneResponse:
-    """Change a password, as that user if the current one is given, and otherwise as the caller."""
+    """Change a user's password.
+
+    If the body has ``currentPassword``, that authorizes the change instead of the caller's
+    permissions.
+    """
     users = kv.users
     if body.current_password is not UNSET:
         try:
@@ -752,7 +756,10 @@ async def _change_role(kv: KvService, request_id: str, name: str, change: Change
 async def _revoke(
     kv: KvService, request_id: str, change: RevokeTokens | RevokeAllTokens
 ) -> EndedResponse:
-    """Revoke tokens. They are counted beforehand, so a retry has no count."""
+    """Revoke tokens, and return a response with their number.
+
+    A retry omits the number, because the tokens are already gone.
+    """
     kv.users.check(change)
     ended: int | UnsetType = await kv.users.count_revoked(change)
     if kv.find_command(request_id) is not None:
@@ -763,7 +770,7 @@ async def _revoke(
 
 @contextmanager
 def _rephrased(stored: AuthReason, message: str) -> Iterator[None]:
-    """Replace one of etcd's error strings, which outcomes store, with a more helpful message."""
+    """Re-raise the user or role error ``stored`` with the more helpful ``message``."""
     try:
         yield
     except UserChangeRefused as error:
@@ -813,7 +820,7 @@ def _role_response(kv: KvService, request_id: str, role: RoleView) -> RoleRespon
 
 
 def _permission_item(permission: Permission) -> PermissionItem:
-    """Express a permission in the shortest form that a request could use."""
+    """Convert a permission to its JSON form: a key, a prefix or a range, whichever is shortest."""
     access, keys = _ACCESS_NAMES[permission.access], permission.keys
     start = key_text(keys.start)
     if keys == single_key(keys.start):

@@ -397,7 +397,7 @@ async def _resolve(kv: KvService, name: str) -> NodeId:
 
 
 async def _confirmed(change: Awaitable[_T]) -> _T:
-    """Await a change. It has no request id, so a timeout needs different advice than a write's."""
+    """Await a membership change. If its outcome is unknown, tell the client how to check it."""
     try:
         return await change
     except OutcomeUnknown as error:

@@ -391,10 +391,10 @@ async def _write(
 async def _submit_conditional_swap(
     kv: KvService, request_id: str, write: KeyWrite
 ) -> "Future[Outcome]":
-    """Submit a swap with If-Match as a transaction.
+    """Submit a compare-and-set that also has an If-Match header, as a transaction.
 
-    A swap keeps the key's lease and never matches a non-JSON value. Both can be read beforehand,
-    because neither can change while If-Match holds.
+    A compare-and-set keeps the key's lease and never matches a non-JSON value. Both can be read
+    beforehand, because neither can change while If-Match holds.
     """
     key, (if_match,) = write.key, write.conditions
     assert write.new is not None, "a swap has a new value"
@@ -410,7 +410,7 @@ async def _submit_conditional_swap(
 
 
 def _accepted(kv: KvService, request_id: str, future: "Future[Any]") -> Response[Any]:
-    """Return 202 (RFC 7240), unless the request has already failed."""
+    """Return 202 Accepted for ``Prefer: respond-async``, or raise if the request already failed."""
     if future.done():
         future.result()
     else:
@@ -695,7 +695,7 @@ async def _list_level(
 
 
 async def _items(found: Sequence[tuple[bytes, Record]], query: ListQuery) -> list[KeyValue]:
-    """Convert a page in slices, so that a long one does not block the event loop."""
+    """Convert a page of keys to JSON items, yielding to the event loop between batches."""
     items: list[KeyValue] = []
     for first in range(0, len(found), SLICE_ITEMS):
         if first:

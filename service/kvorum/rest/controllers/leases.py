@@ -244,7 +244,11 @@ class LeaseController(Controller):
 
 
 async def _prepare_change(kv: KvService, lease_id: str) -> None:
-    """Validate the id, and catch up if permissions apply: they depend on all attached keys."""
+    """Validate a lease id before a change to the lease, and prepare for the permission check.
+
+    For a caller with limited permissions, wait until this node has caught up, because the check
+    covers all attached keys.
+    """
     valid_lease(lease_id, "the id in the path")
     if kv.is_bounded:
         await kv.catch_up()

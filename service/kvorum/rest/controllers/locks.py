@@ -336,7 +336,7 @@ async def _names(
 async def _queue(
     claims: LockService, name: str, limit: int
 ) -> tuple[ClaimItem | None, list[ClaimItem], bool]:
-    """Return the holder, up to ``limit`` waiters, and whether there are more."""
+    """Return a lock holder or leader, up to ``limit`` waiters, and whether there are more."""
     found = await claims.queue(_check_name(name), limit + 2)
     items = [_item(claim) for claim in found[: limit + 1]]
     return items[0] if items else None, items[1:], len(found) > limit + 1
@@ -385,7 +385,10 @@ async def _acquire(
 
 @contextmanager
 def _writing(kv: KvService, claims: LockService, name: str) -> Iterator[None]:
-    """Check the permissions for a queue before it is read, and add details to quota errors."""
+    """Require read and write permission on the keys of a lock or election.
+
+    Quota errors from the ``with`` block get a detailed message.
+    """
     keys = prefix_range(claims.key_prefix(name))
     kv.checked((Access.READ, keys), (Access.WRITE, keys))
     try:

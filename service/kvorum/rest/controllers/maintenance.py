@@ -133,7 +133,10 @@ LogLimit = Annotated[int, in_query("Maximum number of log entries to return.", g
 
 
 async def _may_compact(connection: ASGIConnection[Any, Any, Any, Any], _handler: object) -> None:
-    """Check the role up front, because a request with nothing to compact submits no command."""
+    """Reject a compaction request unless the caller has the operator role.
+
+    This is checked up front, because a request with nothing to compact submits no command.
+    """
     context_of(connection.scope).kv.check_role(OPERATOR, Action("compact"))
 
 

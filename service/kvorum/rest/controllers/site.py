@@ -205,7 +205,10 @@ def _console_response(request: Request, name: str) -> EncodedResponse:
 
 @lru_cache(32)
 def _console_asset(path: Path, _version: tuple[int, int], *, gzip: bool) -> _Asset:
-    """Read a file. The version is part of the cache key, so a rebuilt console needs no restart."""
+    """Read and cache a static file of the web console.
+
+    ``_version`` is part of the cache key, so a rebuilt console needs no restart.
+    """
     return _Asset.of(path.name, path.read_bytes(), gzip=gzip)
 
 

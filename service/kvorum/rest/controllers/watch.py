@@ -261,7 +261,7 @@ def _event_id(text: str) -> int:
 
 
 async def _check_start(kv: KvService, from_revision: int) -> None:
-    """Reject a future revision, which a client may have obtained from another cluster."""
+    """Reject a watch from a future revision, which may come from another cluster."""
     if from_revision <= kv.store_info().revision + 1:
         return
     await kv.catch_up()
@@ -280,7 +280,10 @@ class EventFormat(Struct, frozen=True):
     preview: int = 0
 
     def cache(self, caches: dict[tuple[bool, int], FrameCache]) -> FrameCache:
-        """Return the shared cache of this format. Only recently used preview caches are kept."""
+        """Return the cache of encoded events that all watches with these options share.
+
+        Of the caches for value previews, only the recently used ones are kept.
+        """
         key = self.previous, self.preview
         frames = caches.pop(key, None)
         if frames is None:
@@ -296,7 +299,7 @@ class EventFormat(Struct, frozen=True):
         return sse_event(b"change", WatchChange(change.revision, events), change.revision)
 
     def encode_large(self, cache: FrameCache, change: Change) -> Iterator[bytes]:
-        """Return the bytes of :meth:`encode` in chunks, without building them all at once."""
+        """Encode a large change as a server-sent event, in chunks that are built on demand."""
         if is_cacheable((change,)):
             return cache.parts((change,))
         return joined(self._pieces(change))
@@ -349,7 +352,7 @@ class WatchStream:
         self._bookmarks = bookmarks
 
     def keep_resumable(self, fading_revision: int, /) -> None:
-        """Send a heartbeat with a newer id before the client's last one is compacted."""
+        """Send a heartbeat with a newer event id if the client's last one nears compaction."""
         if self._last_id < fading_revision:
             self._watch.wake(timed_out=True)
 
@@ -359,7 +362,10 @@ class WatchStream:
         progress_notifier: ProgressNotifier,
         unread: UnreadResponses | None,
     ) -> AsyncGenerator[bytes, None]:
-        """Yield the stream. Sent data is deleted, because the next change may be hours away."""
+        """Yield the watch's server-sent events and heartbeats as bytes, until it ends.
+
+        References to sent data are dropped, because the next change may be hours away.
+        """
         cache = self._format.cache(caches)
         yield RETRY + sse_event(b"opened", WatchOpened(self._watch.revision), self._last_id)
         with progress_notifier.register(self):
@@ -398,7 +404,7 @@ class WatchStream:
         return sse_heartbeat(self._last_id if self._last_id > before else None)
 
     def _split_large(self, changes: Changes) -> Iterator[tuple[Changes, bool]]:
-        """Yield each large change alone and the runs between them, with a flag for large."""
+        """Group changes for sending: each large one alone, others together. Flag the large ones."""
         estimate = self._format.estimate_bytes
         if estimate(changes) <= LARGE_BYTES:
             yield changes, False
@@ -416,18 +422,24 @@ def sse_event(name: bytes, data: object, event_id: int | None = None) -> bytes:
 
 
 def sse_heartbeat(event_id: int | None = None) -> bytes:
-    """Encode a comment. A client remembers its id, although it dispatches no event."""
+    """Encode a heartbeat as a server-sent event comment, with ``event_id`` if given.
+
+    The client resumes from that id, although it dispatches no event.
+    """
     return b": heartbeat\n\n" if event_id is None else b": heartbeat\nid: %d\n\n" % event_id
 
 
 def cancelled(end: WatchEnded, event_id: int | None = None) -> bytes:
-    """Encode the last event of a stream that the node has ended."""
+    """Encode the ``cancelled`` server-sent event, the last of a stream that the node has ended."""
     data = WatchCancelled(cast("Any", end.reason), end.resume_revision, str(end))
     return sse_event(b"cancelled", data, event_id)
 
 
 def _one_line(json: bytes) -> bytes:
-    """Replace line breaks, which would end the field. In JSON they can only be white space."""
+    """Put JSON on one line, for the ``data`` field of a server-sent event.
+
+    This is safe, because line breaks in JSON can only be white space.
+    """
     if b"\n" in json or b"\r" in json:
         return json.replace(b"\n", b" ").replace(b"\r", b" ")
     return json
