@@ -1,4 +1,4 @@
-"""``make chaos``: every scenario in turn for a given time, then a table."""
+"""``make chaos``: run each scenario for a share of the given time and print a report."""
 
 import argparse
 import asyncio

@@ -1,4 +1,4 @@
-"""One scenario played on a running cluster: clients, faults one after the other, a verdict."""
+"""Run one scenario on a live cluster: start the clients, inject faults, and check the history."""
 
 import asyncio
 import itertools
@@ -47,7 +47,7 @@ class Arena(Struct):
         await asyncio.sleep(self.random.uniform(1.5, 2.5))
 
     async def without_leader(self) -> None:
-        """Wait until every node says that it knows no leader."""
+        """Wait until no node reports a leader."""
 
         async def all_know_none() -> bool:
             infos = [await self.processes.info(node) for node in self.processes.running]
@@ -76,13 +76,13 @@ class Need(Enum):
 
 
 class Scenario(Struct, frozen=True):
-    """Its steps are played in turn, as often as there is time, all of them at least once."""
+    """A sequence of fault steps that repeats until the time is up. Each runs at least once."""
 
     name: str
     steps: Sequence[Step]
     needs: frozenset[Need] = frozenset()
     habits: Habits = field(default_factory=Habits)
-    judge: Callable[[Workload], list[str]] = lambda _workload: []  # demands of its own
+    judge: Callable[[Workload], list[str]] = lambda _workload: []  # Additional checks.
 
 
 FAILURES = (AssertionError, CommandFailed, NotSent, Broken, OSError)
@@ -94,7 +94,7 @@ class Row(Struct, frozen=True):
 
     scenario: str
     ok: int
-    writes: int  # that were acknowledged and changed something
+    writes: int  # Acknowledged writes that changed something.
     failed: int
     unknown: int
     faults: dict[str, int]
@@ -146,7 +146,7 @@ async def play(scenario: Scenario, processes: Processes, *, seconds: float, seed
 
 
 async def _steps(scenario: Scenario, arena: Arena, seconds: float) -> list[str]:
-    """Play them; what went wrong. Whatever it was, all nodes run again afterwards."""
+    """Run the steps and return their problems. All nodes are running again afterwards."""
     loop = asyncio.get_running_loop()
     ends_s = loop.time() + seconds
     problems = []
@@ -174,7 +174,7 @@ async def _different_states(processes: Processes) -> list[str]:
 
 
 def heal(processes: Processes) -> None:
-    """No fault is left: cables, filters, disks, paused and stopped nodes."""
+    """Undo all network, disk and process faults."""
     if isinstance(processes.places, Namespaces):
         processes.places.heal()
     for disk in processes.disks.values():

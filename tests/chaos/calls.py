@@ -1,4 +1,4 @@
-"""What one client asked and what it learned: the entries of a history."""
+"""The entries of a history: each client request and its outcome."""
 
 from enum import Enum, auto
 
@@ -13,12 +13,12 @@ class Outcome(Enum):
     OK = auto()
     MISSING = auto()
     MISMATCH = auto()
-    FAILED = auto()  # certainly not applied
+    FAILED = auto()  # Definitely not applied.
     UNKNOWN = auto()
 
     @property
     def is_definite(self) -> bool:
-        """An answer by the state machine."""
+        """Whether the outcome came from the state machine."""
         return self in {Outcome.OK, Outcome.MISSING, Outcome.MISMATCH}
 
 
@@ -31,7 +31,7 @@ RESULTS = {
 
 
 class Call(Struct):
-    """One operation, over all its attempts. Times in seconds of the monotonic clock."""
+    """One operation including its retries. Times are seconds on the monotonic clock."""
 
     client: str
     key: str
@@ -43,7 +43,7 @@ class Call(Struct):
     outcome: Outcome = Outcome.FAILED
     value: str | None = None
     revision: int | None = None
-    resolved: bool = False  # learned afterwards, by its request id
+    resolved: bool = False  # The outcome was looked up later by request ID.
 
     @property
     def is_write(self) -> bool:
@@ -51,7 +51,7 @@ class Call(Struct):
 
     @property
     def changed(self) -> bool:
-        """Whether it certainly made a revision."""
+        """Whether the call definitely created a revision."""
         return self.is_write and self.outcome is Outcome.OK
 
     def operation(self) -> Operation:

@@ -1,4 +1,4 @@
-"""All scenarios, and which of them this machine can play."""
+"""All scenarios, and which of them this host can run."""
 
 import os
 from collections.abc import Iterable

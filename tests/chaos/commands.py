@@ -1,7 +1,7 @@
-"""System commands that the harness runs, and what is left of harnesses that died.
+"""Run system commands, and clean up after harnesses that have died.
 
-Whatever a harness makes outside its own memory (namespaces, interfaces, mounts, directories)
-carries its process id in its name, so that the next one can tell what nobody owns any more.
+The name of every namespace, interface, mount and directory that a harness creates contains its
+process ID, so that the next run can recognise orphans.
 """
 
 import os
@@ -16,11 +16,11 @@ LINK_PREFIX = "kvch"
 
 
 class CommandFailed(Exception):
-    """A system command failed; the text has the command and what it said."""
+    """A failed system command. The message contains the command and its output."""
 
 
 def run(*command: str, stdin: str = "") -> str:
-    """Its output; raises :class:`CommandFailed`."""
+    """Run a command and return its output. Raises :class:`CommandFailed`."""
     done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
     if done.returncode != 0:
         said = (done.stderr or done.stdout).strip()
@@ -29,7 +29,7 @@ def run(*command: str, stdin: str = "") -> str:
 
 
 def attempt(*command: str) -> str:
-    """Run it; the answer is empty if it worked, else what it said."""
+    """Run a command and return its error message, or "" if it succeeds."""
     try:
         run(*command)
     except (CommandFailed, OSError) as error:
@@ -42,7 +42,7 @@ def missing(programs: Sequence[str]) -> list[str]:
 
 
 def remove_leftovers(temporary: Path) -> list[str]:
-    """Remove what dead harnesses left; the names of it. Does nothing if not root."""
+    """Remove what dead harnesses left behind and return the names. Do nothing unless root."""
     if os.geteuid() != 0:
         return []
     return [*_remove_namespaces(), *_remove_links(), *remove_directories(temporary)]
@@ -61,7 +61,7 @@ def _remove_namespaces() -> Iterator[str]:
 def _remove_links() -> Iterator[str]:
     for path in sorted(Path("/sys/class/net").glob(f"{LINK_PREFIX}*")):
         if not _is_alive(path.name.removeprefix(LINK_PREFIX).split("x")[0]):
-            attempt("ip", "link", "del", path.name)  # its pair's removal may have removed it
+            attempt("ip", "link", "del", path.name)  # Removing its veth peer may have removed it.
             yield path.name
 
 

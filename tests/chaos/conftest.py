@@ -1,4 +1,4 @@
-"""One cluster for all scenarios, in namespaces if possible; the table at the end of the run."""
+"""A shared cluster for the scenarios, in namespaces if possible, and the final report."""
 
 import asyncio
 import shutil
@@ -21,18 +21,18 @@ SKIPPED = pytest.StashKey[dict[str, str]]()
 
 @pytest.fixture(scope="session")
 def rows(pytestconfig: pytest.Config) -> list[Row]:
-    """Where tests put what the summary tells."""
+    """Return the list of results that the terminal summary shows."""
     return pytestconfig.stash.setdefault(ROWS, [])
 
 
 @pytest.fixture(scope="session")
 def not_run(pytestconfig: pytest.Config) -> dict[str, str]:
-    """Scenarios that this machine cannot play, and why."""
+    """Return the mapping from skipped scenarios to reasons that the terminal summary shows."""
     return pytestconfig.stash.setdefault(SKIPPED, {})
 
 
 class Clusters:
-    """The cluster that tests share, and a new one after a test has left it in a bad state."""
+    """The shared cluster, which is replaced after a test has left it in a bad state."""
 
     def __init__(self) -> None:
         self._open: tuple[Places, Processes] | None = None

@@ -1,6 +1,6 @@
-"""Files of a node that was down, damaged: it refuses with a clear message or recovers correctly.
+"""Corrupt the files of a stopped node, which must then fail clearly or recover correctly.
 
-What a damaged node says while it runs is a part of the history, like everything else.
+If the node starts, its responses are checked as part of the history.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ def snapshot_files(data: Path) -> list[Path]:
 
 
 def flip_bit(files: Sequence[Path], random: Random) -> None:
-    """Somewhere in what was written: the log's files end in zeros that were only reserved."""
+    """Flip a random bit, avoiding the preallocated zeros at the end of a log segment."""
     path = random.choice(files)
     content = bytearray(path.read_bytes())
     used = len(bytes(content).rstrip(b"\0"))
@@ -55,7 +55,7 @@ def garbage(files: Sequence[Path], random: Random) -> None:
 
 
 def another_nodes(files: Sequence[Path], random: Random) -> None:
-    """Sound, but of another node: at the place of the newest file, its newest file."""
+    """Replace the newest file with the intact newest file of another node."""
     path = files[-1]
     home = path.parents[1]
     others = [other for other in home.parent.glob("Node-?") if other != home and other.is_dir()]
@@ -79,7 +79,7 @@ KINDS: dict[str, Callable[[Sequence[Path], Random], None]] = {
 
 
 def damaged(what: str, files: Callable[[Path], list[Path]], kind: str) -> Step:
-    """One kind of damage to files of one sort, if there are any yet."""
+    """Return a step that applies one kind of damage to a node's ``files``, if it has any."""
 
     async def step(arena: Arena) -> None:
         processes = arena.processes
@@ -105,12 +105,12 @@ def damaged(what: str, files: Callable[[Path], list[Path]], kind: str) -> Step:
 
 
 async def _refuses(arena: Arena, node: int) -> bool:
-    """Whether the node ended instead of getting ready."""
+    """Wait until the node exits or is ready, and return whether it exited."""
     processes = arena.processes
 
     async def decided() -> str | None:
         if not processes.is_alive(node):
-            return "ended"  # first: asking would take it for a surprise
+            return "ended"  # Checked first, because is_ready() fails on an exit.
         return "ready" if await processes.is_ready(node) else None
 
     if await eventually(f"node {node} starts or refuses to", decided) == "ready":

@@ -1,4 +1,4 @@
-"""Disks that are full, slow, stuck or faulty under running nodes."""
+"""Faults that make a running node's disk full, slow, stuck or failing."""
 
 import asyncio
 import errno
@@ -72,7 +72,7 @@ async def stops_for(arena: Arena, node: int, why: str) -> None:
 
 
 async def _starts_or_explains(arena: Arena, node: int, why: str) -> None:
-    """On a disk that is still full it may refuse, or run without taking part; it must say so."""
+    """Start the node on the still full disk. Whether it exits or not, it must log ``why``."""
     arena.processes.start([node])
 
     async def explained() -> bool:

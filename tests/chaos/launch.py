@@ -1,10 +1,10 @@
-"""``python launch.py [--notify FD] PROGRAM ARGUMENT…``: become a node that the harness controls.
+"""``python launch.py [--notify FD] PROGRAM ARGUMENT…``: exec a node under the harness's control.
 
-It dies with its parent, however that dies. With ``--notify`` its syncs, and writes that sync what
-they write, wait for the harness: a seccomp filter sends them there (seccomp(2),
-SECCOMP_RET_USER_NOTIF), and the descriptor on which they arrive goes through the socket FD. The
-program itself is as shipped.
-Only the standard library and no package of ours: this runs before every node.
+The node dies with its parent, however the parent dies. With ``--notify``, its syncs and synchronous
+writes wait for the harness. A seccomp filter intercepts them (seccomp(2), SECCOMP_RET_USER_NOTIF),
+and its notification descriptor is sent over the socket FD. The program itself is unmodified.
+
+This script runs before every node, so it imports only the standard library.
 """
 
 import array
@@ -23,7 +23,7 @@ FILTER_FLAG_NEW_LISTENER = 1 << 3
 RET_ALLOW = 0x7FFF0000
 RET_USER_NOTIF = 0x7FC00000
 LOAD_WORD, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06  # classic BPF
-CALL, MACHINE, LAST_ARGUMENT = 0, 4, 56  # places in ``struct seccomp_data``
+CALL, MACHINE, LAST_ARGUMENT = 0, 4, 56  # offsets in ``struct seccomp_data``
 
 
 class Processor:
@@ -48,7 +48,7 @@ class _Program(ctypes.Structure):
 
 
 def sync_filter(processor: Processor) -> bytes:
-    """Ask about syncs, allow the rest. A jump tells how many steps to leave out."""
+    """Build a BPF filter that intercepts only syncs. A jump is a number of steps to skip."""
     steps = [
         (LOAD_WORD, 0, 0, MACHINE),
         (JUMP_IF_EQUAL, 0, 6, processor.audit),

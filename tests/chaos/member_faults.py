@@ -1,4 +1,4 @@
-"""Members that come, go, lose their disks, lag, and hand over, under load."""
+"""Membership changes, lost disks, lagging followers and leadership transfers under load."""
 
 import asyncio
 import itertools
@@ -37,9 +37,9 @@ async def change(
     leaving: int | None = None,
     done: Callable[[Members], bool],
 ) -> None:
-    """Ask again until it is so: any node takes changes, and each may fail under way.
+    """Retry a membership change on one node after another until ``done`` holds.
 
-    A node that is ``leaving`` need not know how it ends.
+    The ``leaving`` node is not asked for the result, because it may never learn it.
     """
     nodes = itertools.cycle(arena.others())
     staying = [node for node in arena.processes.running if node != leaving]
@@ -79,7 +79,7 @@ async def add(arena: Arena, node: int) -> None:
 
 
 async def remove(arena: Arena, node: int) -> None:
-    """Its process may go on; its data are worth nothing any more."""
+    """Remove the member. Its process may keep running, but its data is now useless."""
     arena.faults["member removed"] += 1
     address = arena.processes.address(node)
     await change(
@@ -129,7 +129,7 @@ async def leader_dies_during_change(arena: Arena) -> None:
     )
     await asyncio.sleep(arena.random.uniform(0, 0.02))
     arena.processes.kill([leader])
-    await asyncio.gather(asking, return_exceptions=True)  # whatever it said is checked below
+    await asyncio.gather(asking, return_exceptions=True)  # The result is checked below.
     await arena.workload.progress(20)
     arena.processes.start([leader])
     await add(arena, SPARE)
@@ -162,7 +162,7 @@ async def transfer(arena: Arena) -> None:
 
 
 async def hand_over(arena: Arena, target: int) -> None:
-    """Any node may be asked for it."""
+    """Transfer leadership to ``target`` through a random node."""
     arena.faults["transfer of leadership"] += 1
     asked = arena.random.choice(arena.processes.places.nodes)
     body = {"target": f"Node-{target}"}
@@ -197,7 +197,7 @@ async def killed_while_installing(arena: Arena) -> None:
 
 
 async def killed_while_taking(arena: Arena) -> None:
-    """Snapshots are taken all the time here; a kill seldom misses one."""
+    """Kill the leader at a random moment, which with frequent snapshots usually interrupts one."""
     arena.faults["kill -9 leader"] += 1
     leader = await arena.leader()
     await arena.workload.progress(arena.random.randrange(1, 200))
@@ -207,7 +207,7 @@ async def killed_while_taking(arena: Arena) -> None:
 
 
 async def snapshots_taken(arena: Arena) -> None:
-    """Until the leader's log begins behind where it ends now."""
+    """Wait until the leader has compacted its log beyond its current last entry."""
     ended = await _log_index(arena, "lastIndex")
 
     async def moved() -> bool:

@@ -1,4 +1,4 @@
-"""Partitions of every shape, and networks that are merely bad."""
+"""Network partitions of various shapes, and lossy, slow or narrow links."""
 
 import itertools
 from collections.abc import Collection, Iterable
@@ -8,7 +8,7 @@ from tests.chaos.places import NODES, Link, why_no_netem
 
 
 def between(some: Iterable[int], others: Collection[int]) -> set[Link]:
-    """All links between the two groups, in both directions."""
+    """Return all links between the two groups, in both directions."""
     return {link for a in some for b in others if a != b for link in ((a, b), (b, a))}
 
 
@@ -33,7 +33,7 @@ async def followers_in_minority(arena: Arena) -> None:
 
 
 async def leader_hears_nobody(arena: Arena) -> None:
-    """Its heartbeats arrive, the answers do not: CheckQuorum must depose it."""
+    """Drop all peer traffic to the leader, but not from it. CheckQuorum must depose it."""
     leader = await arena.leader()
     links = {(other, leader) for other in arena.others(leader)}
     await _through(arena, "leader hears nobody", links)
@@ -53,7 +53,7 @@ async def follower_hears_nobody(arena: Arena) -> None:
 
 
 async def ring(arena: Arena) -> None:
-    """Everybody reaches two neighbours: a majority, but another one for each."""
+    """Let each node reach only two neighbours, so that each sees a different majority."""
     order = arena.others()
     neighbours = between(order[:1], order[-1:])
     for node, following in itertools.pairwise(order):
@@ -62,7 +62,7 @@ async def ring(arena: Arena) -> None:
 
 
 async def bridge(arena: Arena) -> None:
-    """Two halves that meet in one node, and the leader in one of the halves."""
+    """Split the cluster into two halves that share one node, with the leader in one half."""
     leader = await arena.leader()
     first, _middle, third, fourth = arena.others(leader)
     await _through(arena, "bridge", between([leader, first], [third, fourth]))
@@ -75,13 +75,13 @@ async def bridge_over_leader(arena: Arena) -> None:
 
 
 async def no_majority(arena: Arena) -> None:
-    """Two, two and one: nobody can decide; it works again after the cure."""
+    """Partition into groups of two, two and one, so that nothing can commit until healed."""
     arena.faults["no majority"] += 1
     first, second, third, fourth, fifth = arena.others()
     halves = between([first, second], [third, fourth, fifth]) | between([third, fourth], [fifth])
     arena.network.block(halves)
 
-    # Every node must have noticed: a leader that it cannot reach a majority.
+    # Every node must notice, including the leader through its quorum check.
     await arena.without_leader()
     arena.network.heal()
 
@@ -104,7 +104,7 @@ async def loss(arena: Arena) -> None:
 
 
 async def narrow(arena: Arena) -> None:
-    """Half a megabit a second and a queue of up to 150 ms at every node."""
+    """Limit every node to 512 kbit/s with a queue of up to 150 ms."""
     arena.faults["narrow links"] += 1
     for node in NODES:
         arena.network.shape(node, ("tbf", "rate", "512kbit", "burst", "4kb", "latency", "150ms"))
@@ -113,7 +113,7 @@ async def narrow(arena: Arena) -> None:
 
 
 async def delay(arena: Arena) -> None:
-    """Says so loudly where the kernel cannot do it."""
+    """Add latency and jitter, or report the fault as skipped if the kernel lacks netem."""
     problem = why_no_netem()
     if problem:
         arena.not_done["delay"] = problem

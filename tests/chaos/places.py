@@ -1,8 +1,8 @@
-"""Where the nodes run: on this machine's loopback, or each in a network namespace of its own.
+"""The nodes' network: either the host's loopback, or one network namespace per node.
 
-In namespaces every node has an address, a virtual cable and a packet filter. The cables end in a
-bridge, where the harness has an address too: it reaches every node whatever the nodes can do
-among themselves, as clients do in a real partition.
+With namespaces, each node has an address, a veth link and a packet filter. The links attach to a
+bridge on which the harness also has an address. It can therefore reach every node during a
+partition between the nodes, as real clients can.
 """
 
 import os
@@ -30,7 +30,7 @@ Addresses = Mapping[int, tuple[str, int]]
 class Places(Protocol):
     @property
     def nodes(self) -> Sequence[int]:
-        """The first members, of 1 to 5."""
+        """The initial members, numbered within 1 to 5."""
         ...
 
     @property
@@ -58,11 +58,11 @@ class Loopback:
         return ()
 
     def close(self) -> None:
-        """Nothing to remove."""
+        """Do nothing, because there is nothing to remove."""
 
 
 class Namespaces:
-    """A namespace, a cable and a packet filter for every node. Needs root, ``ip`` and ``nft``."""
+    """A namespace, a veth link and a packet filter per node. Needs root, ``ip`` and ``nft``."""
 
     def __init__(self) -> None:
         self.nodes: Sequence[int] = NODES
@@ -163,9 +163,10 @@ def _free_serial() -> int:
 
 
 def _free_subnet() -> str:
-    """One of 198.18.0.0/15, which RFC 2544 sets aside for tests, that nobody uses here.
+    """Return an unused /24 in 198.18.0.0/15, which RFC 2544 reserves for tests.
 
-    Each process begins elsewhere: two that look at the same moment find different ones.
+    The search starts at an offset derived from the PID, so that concurrent runs pick different
+    ones.
     """
     used = run("ip", "-4", "addr", "show")
     for third in ((os.getpid() + n) % 256 for n in range(256)):
@@ -174,11 +175,11 @@ def _free_subnet() -> str:
     raise AssertionError("no free network below 198.18.0.0/16")
 
 
-# --- what this machine can do --------------------------------------------------------------
+# --- host capabilities ---------------------------------------------------------------------
 
 
 def why_no_namespaces() -> str:
-    """Empty if they work here, else the reason for people."""
+    """Return why network namespaces are unavailable, or "" if they work."""
     if os.geteuid() != 0:
         return "not root"
     absent = missing(("ip", "nft", "tc"))
@@ -188,7 +189,7 @@ def why_no_namespaces() -> str:
 
 
 def _trial(check: Callable[[str], str]) -> str:
-    """``check`` in a namespace that is made for it."""
+    """Run ``check`` in a temporary namespace."""
     name = f"{NAMESPACE_PREFIX}{os.getpid()}-trial"
     try:
         return attempt("ip", "netns", "add", name) or check(name)
@@ -197,7 +198,7 @@ def _trial(check: Callable[[str], str]) -> str:
 
 
 def why_no_netem() -> str:
-    """Empty if ``tc netem`` works in namespaces here, else the reason for people."""
+    """Return why ``tc netem`` is unavailable in namespaces, or "" if it works."""
     netem = ("dev", "lo", "root", "netem", "delay", "1ms")
     return why_no_namespaces() or _trial(
         lambda name: attempt("ip", "netns", "exec", name, "tc", "qdisc", "add", *netem)
@@ -205,7 +206,7 @@ def why_no_netem() -> str:
 
 
 def why_no_tmpfs(directory: Path) -> str:
-    """Empty if a small file system can be mounted there, else the reason for people."""
+    """Return why a tmpfs cannot be mounted at ``directory``, or "" if it can."""
     if os.geteuid() != 0:
         return "not root"
     directory.mkdir(exist_ok=True)

@@ -1,4 +1,4 @@
-"""Nodes that die, stand still, and are stopped one after the other."""
+"""Faults that kill, pause and restart node processes."""
 
 from collections.abc import Sequence
 
@@ -50,7 +50,7 @@ async def pause_leader_and_follower(arena: Arena) -> None:
 
 
 async def _pause(arena: Arena, fault: str, nodes: Sequence[int]) -> None:
-    """Until the others have agreed on a leader and written."""
+    """Pause the nodes until the others have agreed on a leader and made progress."""
     arena.faults[fault] += 1
     arena.processes.pause(nodes)
     await arena.past_elections()

@@ -1,4 +1,4 @@
-"""Five real nodes as processes: started, stopped, killed, paused and asked."""
+"""Start, stop, kill, pause and query five real node processes."""
 
 import json
 import os
@@ -36,9 +36,9 @@ SETTINGS = {
 
 
 class Processes:
-    """The nodes 1 to 5, and the spare one; data and logs live below ``directory``.
+    """Nodes 1 to 5 and a spare one, with their data and logs under ``directory``.
 
-    A node that ends without having been told to is found by :meth:`surprises`.
+    | :meth:`surprises` reports nodes that have exited unexpectedly.
     """
 
     def __init__(
@@ -49,7 +49,7 @@ class Processes:
         settings: Mapping[str, str] | None = None,
         slow_disks: bool = False,
     ) -> None:
-        """``slow_disks``: their syncs can be held by :attr:`disks`."""
+        """Prepare the nodes. With ``slow_disks``, :attr:`disks` controls their syncs."""
         self.places = places
         self.directory = Path(tempfile.mkdtemp(prefix=f"{DIRECTORY_PREFIX}{os.getpid()}-"))
         self.settings = {**SETTINGS, **(settings or {})}
@@ -75,7 +75,7 @@ class Processes:
     # --- processes ---------------------------------------------------------------------
 
     def start(self, nodes: Iterable[int] | None = None) -> None:
-        """Default: the first members."""
+        """Start the given nodes, by default the initial members."""
         for node in self.places.nodes if nodes is None else nodes:
             assert node not in self._running, f"node {node} runs already"
             serve = (sys.executable, "-m", "kvorum.cli.main", "serve")
@@ -116,18 +116,18 @@ class Processes:
         self._services[node] = service
 
     def address(self, node: int) -> str:
-        """Where the other nodes reach it."""
+        """Return the node's peer address."""
         return "{}:{}".format(*self.places.peers[node])
 
     def kill(self, nodes: Collection[int]) -> None:
-        """``kill -9``, all of them before any is waited for."""
+        """Send SIGKILL to all the nodes, and only then wait for them."""
         for node in nodes:
             self._running[node].kill()
         for node in nodes:
             self._gone(node, self._running[node].wait())
 
     async def terminate(self, node: int, *, within_s: float = 20.0) -> int:
-        """SIGTERM; the exit code."""
+        """Send SIGTERM and return the exit code."""
         self._running[node].terminate()
         return await self.exit_code(node, within_s=within_s)
 
@@ -163,7 +163,7 @@ class Processes:
         return self._running[node].poll() is None
 
     def surprises(self) -> list[str]:
-        """Nodes that ended although nobody told them to."""
+        """Describe each node that has exited unexpectedly."""
         return [
             f"node {node} ended with exit code {process.returncode}: {self.last_words(node)}"
             for node, process in self._running.items()
@@ -179,7 +179,7 @@ class Processes:
             unmount_below(self.directory)
 
     def keep(self) -> Path:
-        """After :meth:`close`: the directory under a name that the next harness leaves alone."""
+        """Rename the directory after :meth:`close`, so that the next run does not remove it."""
         return self.directory.rename(self.directory.with_name(f"kept-{self.directory.name}"))
 
     # --- files -------------------------------------------------------------------------
@@ -188,12 +188,12 @@ class Processes:
         return self._data[node]
 
     def wipe(self, node: int) -> None:
-        """Its disk is lost. It must not run."""
+        """Delete the data directory of a stopped node."""
         assert node not in self._running, f"node {node} runs"
         shutil.rmtree(self._data[node])
 
     def move_data(self, node: int, directory: Path) -> None:
-        """Where the node finds its data from its next start on."""
+        """Set the data directory that the node uses from its next start."""
         self._data[node] = directory
 
     def log_file(self, node: int) -> Path:
@@ -211,7 +211,7 @@ class Processes:
         return str(json.loads(stops[-1])["message"]) if stops else lines[-1]
 
     async def metric(self, node: int, name: str) -> float:
-        """Sum over its labels; 0 if the node has no such metric, or does not answer."""
+        """Return a metric summed over its labels, or 0 if it is missing or the request fails."""
         try:
             answer = await self.rest.ask(node, "GET", "/metrics", timeout_s=2.0)
         except (NotSent, Broken):
@@ -219,7 +219,7 @@ class Processes:
         lines = re.findall(rf"^{name}(?:{{[^}}]*}})? (\S+)$", answer.text, re.MULTILINE)
         return sum(map(float, lines))
 
-    # --- asking ------------------------------------------------------------------------
+    # --- queries -----------------------------------------------------------------------
 
     async def info(self, node: int) -> Mapping[str, Any] | None:
         """Return the body of ``/cluster/info``, or None if the request fails."""
@@ -245,20 +245,20 @@ class Processes:
         return await eventually("the nodes agree on a leader", agreed, within_s=within_s)
 
     async def leader_now(self) -> int | None:
-        """One that says that it leads; of several the one of the highest term."""
+        """Return the node that claims to lead in the highest term, or None."""
         infos = [await self.info(node) for node in self.running]
         leading = [info["info"] for info in infos if info and info["isLeader"]]
         latest = max(leading, key=lambda info: int(info["currentTerm"]), default=None)
         return int(latest["nodeId"].removeprefix("Node-")) if latest else None
 
     async def ready(self, nodes: Collection[int] = (), *, within_s: float = 40.0) -> None:
-        """All of them know a leader and are caught up."""
+        """Wait until ``nodes`` (default: all running) know a leader and have caught up."""
         for node in nodes or self.running:
             is_ready = partial(self.is_ready, node)
             await eventually(f"node {node} is ready", is_ready, within_s=within_s)
 
     async def is_ready(self, node: int) -> bool:
-        """Fails if any node has ended by itself: waiting would be in vain."""
+        """Query ``/readyz``. Fail if any node has exited unexpectedly, since waiting is futile."""
         assert not self.surprises(), self.surprises()
         try:
             answer = await self.rest.ask(node, "GET", "/readyz", timeout_s=1.0)

@@ -1,4 +1,4 @@
-"""A disk refuses what nodes write to their logs; they go on, and then their machines restart."""
+"""Scenarios in which log writes fail, the nodes resume, and their machines then reboot."""
 
 import errno
 import os
@@ -24,7 +24,7 @@ async def one(arena: Arena) -> None:
 
 
 async def majority(arena: Arena) -> None:
-    """They come back first, so nobody reminds them of what they acknowledged."""
+    """Fail the writes of a majority, which returns first and so cannot recover data from peers."""
     await _refused(arena, arena.others()[: len(NODES) // 2 + 1])
 
 
@@ -78,7 +78,7 @@ async def _suffer(arena: Arena, nodes: Sequence[int], volume: Volume) -> None:
 
 
 async def _long_logs(arena: Arena, nodes: Sequence[int]) -> None:
-    """Until each writes into a segment with much room."""
+    """Wait until each node is writing to a segment of at least ``SEGMENT_BYTES``."""
 
     async def are_long() -> bool:
         logs = [_newest_log(arena, node) for node in nodes]

@@ -1,4 +1,4 @@
-"""The table for people."""
+"""Format the results of chaos scenarios for the terminal."""
 
 from collections.abc import Iterable, Mapping, Sequence
 
@@ -11,7 +11,7 @@ HEADINGS = (
 
 
 def table(rows: Iterable[Row]) -> str:
-    """One line a scenario, then the faults of each, and what went wrong."""
+    """Format one line per scenario, followed by each scenario's faults and problems."""
     rows = list(rows)
     lines = [HEADINGS, *map(_cells, rows)]
     widths = [max(len(line[column]) for line in lines) for column in range(len(HEADINGS))]

@@ -1,7 +1,7 @@
-"""A small HTTP/1.1 client that tells a request that was never sent from one that may have arrived.
+"""A small HTTP/1.1 client that distinguishes unsent requests from those that may have arrived.
 
-That difference decides what a history may say of a write, and libraries hide it behind their
-pools. Connections are kept open, one a node; a client sends one request at a time.
+That distinction determines a write's outcome in the history, and the connection pools of libraries
+hide it. The client keeps one connection open per node and sends one request at a time.
 """
 
 import asyncio
@@ -15,17 +15,18 @@ from msgspec import Struct
 
 
 class NotSent(Exception):
-    """No connection: the node certainly did not see this request."""
+    """The connection failed, so the node definitely did not receive the request."""
 
 
 class Broken(Exception):
-    """No complete answer came: the request may have arrived or not."""
+    """No complete response arrived, so the node may or may not have received the request."""
 
 
 class Access(Struct, frozen=True):
-    """How a client is let in: without anything where everybody is.
+    """A client's TLS settings and credentials. The default has neither.
 
-    ``name`` is whom the server's certificate must name. ``authorization`` is the header.
+    ``name`` is the expected name in the server's certificate. ``authorization`` is the value of the
+    Authorization header.
     """
 
     tls: ssl.SSLContext | None = None
@@ -35,7 +36,7 @@ class Access(Struct, frozen=True):
 
 class Answer(Struct, frozen=True):
     status: int
-    body: Mapping[str, Any]  # empty if the answer is not a JSON object
+    body: Mapping[str, Any]  # Empty if the response is not a JSON object.
     text: str = ""
 
 
@@ -43,7 +44,7 @@ _Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 
 class RestClient:
-    """One client's connections to the nodes, by their number."""
+    """One client's connections to the nodes, addressed by node number."""
 
     def __init__(
         self, addresses: Mapping[int, tuple[str, int]], access: Access | None = None
@@ -77,7 +78,7 @@ class RestClient:
             self._drop(node)
             raise Broken(repr(error)) from error
         except BaseException:
-            self._drop(node)  # an answer that nobody read must not answer the next request
+            self._drop(node)  # An unread response must not be taken for that of the next request.
             raise
 
     async def _connected(self, node: int) -> _Connection:

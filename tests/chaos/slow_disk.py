@@ -1,7 +1,7 @@
-"""The disk of a running node, made slow, stuck or faulty from outside.
+"""Make a running node's disk slow, stuck or failing from outside its process.
 
-The node's syncs wait until a thread here lets them go on, late, or answers them with an error.
-See :mod:`tests.chaos.launch` for the other end.
+The node's syncs block until a thread here lets them continue or fails them.
+:mod:`tests.chaos.launch` installs the interception.
 """
 
 import array
@@ -31,7 +31,7 @@ CONTINUE = 1  # SECCOMP_USER_NOTIF_FLAG_CONTINUE
 
 
 class SlowDisk:
-    """The syncs of one process: by default they pass at once."""
+    """A controller for the syncs of one process. By default, they are not delayed."""
 
     def __init__(self) -> None:
         self._ours, self.theirs = socket.socketpair()
@@ -43,7 +43,7 @@ class SlowDisk:
         self.syncs = 0
 
     def start(self) -> None:
-        """After the process was started with ``theirs``."""
+        """Start handling syncs. Call this after passing ``theirs`` to the new process."""
         self.theirs.close()
         self._thread.start()
 
@@ -81,7 +81,7 @@ class SlowDisk:
             return
         _, rights, _, _ = self._ours.recvmsg(1, socket.CMSG_SPACE(4))
         if not rights:
-            return  # the process ended before it had a filter
+            return  # The process exited before installing its filter.
         listener = array.array("i", rights[0][2])[0]
         try:
             self._answer_all(listener)
@@ -96,7 +96,7 @@ class SlowDisk:
             events = dict(poll.poll())
             if self._closing in events or events.get(listener, 0) & select.POLLHUP:
                 return
-            # A process that ended meanwhile has no call to be asked about or answered (ENOENT).
+            # If the process has exited in the meantime, receiving or responding fails with ENOENT.
             with contextlib.suppress(FileNotFoundError):
                 self._answer_one(listener)
 
@@ -110,7 +110,7 @@ class SlowDisk:
         fcntl.ioctl(listener, RESPOND, bytearray(response))
 
     def _decision(self) -> int:
-        """Wait as long as the disk is to take; the error number to answer."""
+        """Wait for the configured delay and return the errno to inject, or 0."""
         began_s = time.monotonic()
         with self._changed:
             while (left_s := began_s + self._delay_s - time.monotonic()) > 0:
@@ -119,7 +119,7 @@ class SlowDisk:
 
 
 def why_no_slow_disk() -> str:
-    """Empty if syncs can be intercepted here, else the reason for people."""
+    """Return why syncs cannot be intercepted on this host, or "" if they can."""
     if platform.machine() not in PROCESSORS:
         return f"no numbers of system calls for {platform.machine()}"
     with SlowDisk() as disk:

@@ -1,7 +1,7 @@
-"""Everything at once: faults that overlap as chance has it, then calm.
+"""A scenario of random overlapping faults, followed by recovery.
 
-During the storm nothing need work; what was answered must be true all the same. Disks are not lost
-here: with too few other nodes up, Raft does not promise to survive that (§3.8).
+The cluster may be unavailable during the storm, but every response must still be correct. No disks
+are lost, because Raft does not promise to survive that while other nodes are down (§3.8).
 """
 
 import asyncio
@@ -22,7 +22,7 @@ class Storm:
         self._paused: set[int] = set()
 
     async def gust(self) -> None:
-        """One more fault, or one less."""
+        """Inject or heal one random fault."""
         actions: list[Callable[[], None]] = [self.kill, self.start, self.pause, self.go_on]
         if isinstance(self._processes.places, Namespaces):
             actions += [self.cut_links, self.cut_links, self.lose_some, self.calm_network]
@@ -34,7 +34,7 @@ class Storm:
         await asyncio.sleep(self._random.uniform(0.05, 0.9))
 
     def kill(self) -> None:
-        """One node, or now and then all."""
+        """Kill one random node, or occasionally all of them."""
         nodes = list(self._processes.running)
         if self._random.random() < 0.9:
             nodes = nodes and [self._random.choice(nodes)]
@@ -43,7 +43,7 @@ class Storm:
         self._processes.kill(nodes)
 
     def start(self) -> None:
-        """All that are down: at once they recover together."""
+        """Start all stopped nodes at once, so that they recover concurrently."""
         self._processes.start([node for node in NODES if node not in self._processes.running])
 
     def pause(self) -> None:
@@ -59,7 +59,7 @@ class Storm:
         self._paused.clear()
 
     def cut_links(self) -> None:
-        """Each direction of each link by itself."""
+        """Cut each direction of each link independently at random."""
         self._count("links cut")
         share = self._random.choice((0.1, 0.3, 0.5))
         pairs = [(a, b) for a in NODES for b in NODES if a != b]
@@ -82,7 +82,7 @@ class Storm:
             disk.make()
 
     async def transfer(self) -> None:
-        """To whoever the asked node thinks of; it may well be refused."""
+        """Ask a random node for a leadership transfer without a target, ignoring failures."""
         self._count("transfer of leadership")
         ask = self._processes.rest.ask
         try:

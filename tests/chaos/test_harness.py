@@ -1,4 +1,4 @@
-"""The faults bite, and nothing of a dead harness stays."""
+"""The injected faults take effect, and the leftovers of a dead harness are removed."""
 
 import os
 import subprocess
@@ -34,7 +34,7 @@ def namespaces(not_run: dict[str, str]) -> Iterator[Namespaces]:
     reason = why_no_namespaces()
     if reason:
         not_run["packet filters"] = reason
-        pytest.skip(reason)  # the summary says so loudly
+        pytest.skip(reason)  # The summary lists the skip.
     places = Namespaces()
     try:
         yield places
@@ -56,7 +56,7 @@ def heard(places: Namespaces, receiver: int, senders: tuple[int, ...], times: in
         send = (sys.executable, "-c", SEND, *address)
         for sender in senders:
             run(*places.inside(sender), *send, str(sender), str(times))
-        run(*send, "end", "1")  # from where clients are: no filter is in the way
+        run(*send, "end", "1")  # The clients' network is not filtered.
         return listening.stdout.read().split()
 
 
@@ -86,7 +86,7 @@ def slow_disk(not_run: dict[str, str]) -> Iterator[SlowDisk]:
     reason = why_no_slow_disk()
     if reason:
         not_run["slow disks"] = reason
-        pytest.skip(reason)  # the summary says so loudly
+        pytest.skip(reason)  # The summary lists the skip.
     with SlowDisk() as disk:
         yield disk
 

@@ -1,6 +1,6 @@
-"""Nodes find each other by names that come late and move, as the names of pods do.
+"""Nodes find each other through DNS records that appear late and change, like those of pods.
 
-A name server of the test's own; nodes see it through a mount namespace with other settings.
+The test runs its own DNS server, which the nodes use through a private mount namespace.
 """
 
 import os
@@ -22,7 +22,7 @@ MOVED = 22  # number of the address that node 2 moves to
 
 
 def why_no_names() -> str:
-    """Empty if this can be played here, else the reason for people."""
+    """Return why these tests cannot run on this host, or "" if they can."""
     return "" if os.geteuid() == 0 else "not root"
 
 
@@ -42,7 +42,7 @@ def launcher(directory: Path, server: str) -> Sequence[str]:
 
 
 class NamedNodes(PodCluster):
-    """They know each other by name alone; ``at`` is the number of the address they live at."""
+    """Nodes that know each other only by name. ``at`` selects a node's IP address by number."""
 
     def __init__(self, directory: Path) -> None:
         super().__init__(directory, founders=3)
@@ -66,7 +66,7 @@ class NamedNodes(PodCluster):
 def nodes(tmp_path: Path, not_run: dict[str, str]) -> Iterator[NamedNodes]:
     if reason := why_no_names():
         not_run["names that move"] = reason
-        pytest.skip(reason)  # the summary says so loudly
+        pytest.skip(reason)  # The summary lists the skip.
     named = NamedNodes(tmp_path)
     try:
         yield named
@@ -91,7 +91,7 @@ def is_active(nodes: NamedNodes, number: int, among: Sequence[int] = (0, 1)) -> 
 
 
 def look_for(server: NameServer, name: str, times: int) -> None:
-    """Until ``name``, which nobody has, was asked for that often from now on."""
+    """Wait until the unknown ``name`` has been queried ``times`` more times."""
     last = server.asked.get(name, 0) + times
     eventually(f"{name} is looked for", lambda: server.asked.get(name, 0) >= last)
 

@@ -1,4 +1,4 @@
-"""Every scenario once, with the most telling of its faults; ``make chaos`` plays them at length."""
+"""Run each scenario once with its most revealing faults. ``make chaos`` runs the long versions."""
 
 import tempfile
 from pathlib import Path
@@ -57,7 +57,7 @@ def playable(scenario: Scenario, not_run: dict[str, str]) -> Scenario:
     _, reasons = possible([scenario], Path(tempfile.gettempdir()))
     if reasons:
         not_run.update(reasons)
-        pytest.skip(reasons[scenario.name])  # the summary says so loudly
+        pytest.skip(reasons[scenario.name])  # The summary lists the skip.
     return replace(scenario, steps=SHORT.get(scenario.name, scenario.steps))
 
 

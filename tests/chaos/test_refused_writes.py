@@ -1,7 +1,7 @@
-"""A disk refuses writes for a while, then the machine restarts: what was acknowledged is there.
+"""Acknowledged writes survive a period of failed disk writes followed by a reboot.
 
-Linux tells once that it could not bring something to the disk. From then on it shows it as if it
-were there, until the machine restarts.
+Linux reports a failed writeback only once. After that, reads return the data from the page cache as
+if it were on disk, until the machine restarts.
 """
 
 import mmap
@@ -35,7 +35,7 @@ def volume(not_run: dict[str, str]) -> Iterator[Volume]:
     try:
         if reason := why_no_volume(directory / "trial"):
             not_run["disks that refuse writes"] = reason
-            pytest.skip(reason)  # the summary says so loudly
+            pytest.skip(reason)  # The summary lists the skip.
         with Volume(directory, size_mib=64) as made:
             yield made
     finally:
@@ -80,7 +80,7 @@ def test_nor_is_it_while_somebody_keeps_it_in_memory(volume: Volume) -> None:
 
 
 class Cluster:
-    """Some of its nodes have their data on the volume."""
+    """A cluster in which the nodes ``there`` keep their data on the volume."""
 
     def __init__(
         self, nodes: PodCluster, volume: Volume, there: Collection[int], client: httpx.Client
@@ -99,7 +99,7 @@ class Cluster:
             self.nodes.start(number, WAL_SEGMENT_BYTES=str(SEGMENT_BYTES), **place)
 
     def put(self, key: str, value: str) -> bool:
-        """Whether it was acknowledged."""
+        """Write a key and return whether the write was acknowledged."""
         url = f"{self.nodes.url(min(self.there))}/key/{key}"
         try:
             return self._client.put(url, json={"value": value}).status_code == 200
@@ -111,7 +111,7 @@ class Cluster:
         return answer.json().get("value")
 
     def write_until_refused(self) -> None:
-        """Until every node on the volume has ended, and said why."""
+        """Write until every node on the volume has exited with a disk full error."""
         numbers = count()
 
         def ended() -> bool:

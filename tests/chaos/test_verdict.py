@@ -1,4 +1,4 @@
-"""The verdict finds what it is there for."""
+"""The history checks detect each kind of violation."""
 
 from kvorum.testing.linearizability import Kind, check
 from tests.chaos.calls import Call, Outcome

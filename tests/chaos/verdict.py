@@ -1,11 +1,11 @@
-"""What a history must hold once all faults are healed.
+"""Check a history after all faults have been healed.
 
-1. What stayed unknown, or is said not to have happened, is looked up by its request id.
+1. Writes that failed or have an unknown outcome are looked up by their request ID.
 2. Every key is read on every node, as a part of the history.
 3. The history is linearizable.
 4. Every revision between the first and the last was made by exactly one acknowledged write:
-   nothing was applied twice, nothing that was refused was applied, nothing was lost.
-5. What is there at the end was written by the last write of its key.
+   nothing was applied twice, nothing that was rejected was applied, nothing was lost.
+5. The final value of each key is that of its last write.
 6. Revisions never go back in real time.
 """
 
@@ -56,7 +56,7 @@ async def barrier(rest: RestClient, name: str) -> int:
 
 
 async def violations(workload: Workload, rest: RestClient, *, first: int, last: int) -> list[str]:
-    """Texts for people; none: all is well.
+    """Check the workload's history and return a description of each violation.
 
     ``first`` and ``last`` are the revisions of the barriers before and after the workload.
     """
@@ -112,7 +112,7 @@ async def _read_everywhere(
 def revisions_not_made_once(
     calls: Sequence[Call], *, first: int, last: int, beside: Collection[int] = ()
 ) -> list[str]:
-    """``beside``: revisions that others are known to have made."""
+    """Report revisions not created by exactly one write. ``beside`` are those of other clients."""
     made: dict[int, list[Call]] = {}
     for call in calls:
         if call.changed and call.revision is not None:
@@ -127,7 +127,7 @@ def revisions_not_made_once(
 
 
 def wrong_at_the_end(calls: Sequence[Call], finals: Sequence[Call]) -> list[str]:
-    """Each final read must see the write with the key's highest revision."""
+    """Report final reads that do not return the key's write with the highest revision."""
     latest: dict[str, Call] = {}
     for call in sorted((c for c in calls if c.changed), key=lambda call: call.revision or 0):
         latest[call.key] = call

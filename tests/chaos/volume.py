@@ -1,7 +1,7 @@
-"""A file system whose disk takes no more for a while, as a thinly provisioned volume does.
+"""A file system whose disk temporarily rejects writes, like a full thinly provisioned volume.
 
-It looks half empty, and what was written before can be written again; but behind some of its
-blocks there is no room, so that they cannot be written back. Needs root.
+It appears half empty, and existing blocks can be overwritten. Some blocks have no backing storage,
+however, so their writeback fails. Requires root.
 """
 
 import os
@@ -22,7 +22,7 @@ EXTENT = re.compile(r"^ *\d+: +(\d+)\.\. +(\d+): +(\d+)\.\.", re.MULTILINE)
 
 
 class Volume:
-    """``path`` is where it is mounted. A file in memory, written in full, is its disk."""
+    """A volume mounted at ``path`` and backed by a fully allocated file in memory."""
 
     def __init__(self, directory: Path, *, size_mib: int) -> None:
         self.path = directory / "volume"
@@ -57,12 +57,12 @@ class Volume:
         shape = ("-b", str(BLOCK_BYTES), "-J", "size=4", "-m", "0", "-N", "1024", "-E", features)
         run("mkfs.ext4", "-q", "-F", *shape, str(self._image))
         content = self._image.read_bytes()
-        self._image.write_bytes(content)  # without holes: there is room behind every block
+        self._image.write_bytes(content)  # Not sparse, so that every block has backing storage.
 
     def _attach(self) -> None:
         run("mount", "-o", "loop", str(self._image), str(self.path))
         device = Path(run("findmnt", "-no", "SOURCE", str(self.path)).strip()).name
-        # The loop driver takes a request that was written in part for a whole one.
+        # The loop driver treats a partially written request as complete.
         Path("/sys/block", device, "queue/max_sectors_kb").write_text("4")
         # Zeros written around a small write would give room back to the store.
         Path("/sys/fs/ext4", device, "extent_max_zeroout_kb").write_text("0")
@@ -101,7 +101,7 @@ class Volume:
 
 
 def why_no_volume(directory: Path) -> str:
-    """Empty if such a volume works, else the reason for people; ``directory`` is for the trial."""
+    """Return why a volume cannot be created in ``directory``, or "" if it can."""
     if os.geteuid() != 0:
         return "not root"
     if absent := missing(PROGRAMS):

@@ -1,4 +1,4 @@
-"""Waiting for a condition in an event loop: the twin of tests.support.wait."""
+"""The async counterpart of tests.support.wait."""
 
 import asyncio
 from collections.abc import Awaitable, Callable

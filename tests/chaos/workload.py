@@ -1,8 +1,8 @@
-"""Clients that put, get, compare-and-set and delete, all at once, on a few keys.
+"""Concurrent clients that put, get, compare-and-set and delete a few keys.
 
-A client goes to any node, remembers for a moment which ones failed it, and repeats what failed
-or is unknown under the same request id. Now and then it gives up early, or sends one request to
-two nodes at the same time. All it sees becomes a history.
+A client picks any node, briefly avoids nodes that have failed, and retries failed or unknown
+requests with the same request ID. Occasionally it gives up early, or sends one request to two nodes
+at once. All results are recorded as a history.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ PAUSE_S = 0.05  # between two attempts
 
 
 class Habits(Struct, frozen=True):
-    """How clients behave."""
+    """The number, pace and retry behaviour of the clients."""
 
     clients: int = 6
     attempts: int = 12
@@ -38,7 +38,7 @@ class Habits(Struct, frozen=True):
 
 
 class Workload:
-    """A history in the making. ``name`` is part of all keys and ids."""
+    """The clients and the history that they record. ``name`` is part of all keys and IDs."""
 
     def __init__(
         self, places: Places, random: Random, *, name: str, habits: Habits | None = None
@@ -46,12 +46,12 @@ class Workload:
         self.calls: list[Call] = []
         self.contradictions: list[str] = []
         self.acknowledged = 0
-        self.beside: set[int] = set()  # revisions that others made meanwhile
+        self.beside: set[int] = set()  # Revisions created by other clients.
         self._places = places
         self._random = random
         self._name = name
         self._habits = habits or Habits()
-        self._seen: dict[str, str] = {}  # the last value that anybody saw, for compare-and-set
+        self._seen: dict[str, str] = {}  # The last value seen per key, for compare-and-set.
         self._numbers = itertools.count()
         self._stopping = False
         self._tasks: list[asyncio.Task[None]] = []
@@ -62,7 +62,7 @@ class Workload:
             self._tasks.append(asyncio.create_task(client.run(), name=client.name))
 
     async def stop(self) -> None:
-        """Every call that has begun ends."""
+        """Stop the clients after their current calls have finished."""
         self._stopping = True
         await asyncio.gather(*self._tasks)
 
@@ -79,7 +79,7 @@ class Workload:
         return self._places
 
     async def progress(self, writes: int, *, within_s: float = 30.0) -> None:
-        """Wait until so many more writes are acknowledged."""
+        """Wait until ``writes`` more writes have been acknowledged."""
         target = self.acknowledged + writes
 
         async def reached() -> bool:
@@ -91,7 +91,7 @@ class Workload:
         await eventually(f"{writes} more writes are acknowledged", reached, within_s=within_s)
 
     def longest_pause_s(self) -> float:
-        """Longest time in which no write was acknowledged, while clients tried."""
+        """Return the longest interval between two acknowledged writes."""
         moments = sorted(call.end for call in self.calls if call.changed and call.end is not None)
         return max((after - before for before, after in itertools.pairwise(moments)), default=0.0)
 
@@ -209,7 +209,7 @@ class _Client:
                 call.value = answer.body["value"]
         return outcome
 
-    # --- which node --------------------------------------------------------------------
+    # --- node selection ----------------------------------------------------------------
 
     def _choose(self) -> int:
         now_s = asyncio.get_running_loop().time()

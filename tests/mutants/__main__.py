@@ -1,6 +1,6 @@
-"""``make mutants``: plant each bug, let the kits hunt for it, tell who found it.
+"""``make mutants``: inject each bug, run its kits, and report which one detects it.
 
-Names as arguments choose some of them. Ends with 1 if one survives.
+Arguments select mutants by name. The exit code is 1 if a mutant survives.
 """
 
 import logging
@@ -23,7 +23,7 @@ def verdicts(names: Sequence[str]) -> Iterator[Verdict]:
 
 
 def _quiet() -> None:
-    """Nodes that are being mistreated have much to say."""
+    """Disable logging, which is noisy under injected faults."""
     logging.disable(logging.CRITICAL)
 
 

@@ -1,4 +1,4 @@
-"""All mutants."""
+"""The catalogue of all mutants."""
 
 from tests.mutants.consensus import CONSENSUS
 from tests.mutants.coordination import COORDINATION

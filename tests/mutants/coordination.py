@@ -1,4 +1,4 @@
-"""Mutants of leases, transactions, history, watches, locks, and of the log's time."""
+"""Mutants of leases, transactions, history, watches, locks and log time."""
 
 from kvorum.mvcc import apply
 from kvorum.mvcc.apply import Execution, Quota, Writes

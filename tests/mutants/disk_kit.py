@@ -1,4 +1,4 @@
-"""Logs and snapshots on a disk that loses power and flips bits, from a seed."""
+"""A kit that tests logs and snapshots against power cuts and bit flips."""
 
 import asyncio
 from collections.abc import Callable
@@ -45,7 +45,7 @@ def cut_power(seed: int) -> None:
 
 
 def _try(seed: int, check: Callable[..., None], **drawn: st.SearchStrategy[object]) -> None:
-    """Examples that only the seed decides; the first that fails is good enough."""
+    """Run a property on examples derived from ``seed``, without shrinking a failure."""
     test = given(**drawn)(check)
     limits = settings(
         max_examples=EXAMPLES,
@@ -63,7 +63,7 @@ def _live(life: list[Step], cuts: list[int], number: int) -> None:
 
 
 def _damage_log(history: list[Batch], number: int) -> None:
-    """One bit of an acknowledged log: everything is there, or it is refused."""
+    """Check that after a bit flip the log is either recovered in full or rejected."""
     random, fs = Random(number), new_log(history)
     whole = contents(history)[-1]
     path = random.choice(segments(fs))
@@ -76,7 +76,7 @@ def _damage_log(history: list[Batch], number: int) -> None:
 
 
 async def _receive(random: Random) -> None:
-    """Pieces of a snapshot come twice and in any order: only what continues it is taken (§5.3)."""
+    """Check that duplicated and reordered chunks count only if they continue the file (§5.3)."""
     terms = (1,) * random.randint(1, 60)
     snapshot, content = await from_leader(Model(terms, len(terms), 1))
     store, here = opened(new_fs()), 0
@@ -96,7 +96,7 @@ def _damage_snapshot(life: list[Step], number: int) -> None:
 
 
 async def _damage_one(life: list[Step], random: Random) -> None:
-    """One bit of the newest snapshot: the older one and the log say the same (§5.1)."""
+    """Check that the older snapshot and the log replace a corrupt newest snapshot (§5.1)."""
     fs, model = new_fs(), Model()
     storage = await start(fs)
     for step in life:
@@ -106,7 +106,7 @@ async def _damage_one(life: list[Step], random: Random) -> None:
     await storage.close()
     if not names:
         return
-    # What a leader sent stands in for a log that was never here: then there is no way back.
+    # An installed snapshot replaces entries that this node never had, so there is no fallback.
     may_refuse = any(isinstance(step, Install) for step in life)
     path = SNAPSHOTS / names[-1]
     data = fs.read(path)

@@ -1,4 +1,4 @@
-"""Mutants of the log and the snapshots on disk, and of what a start makes of them."""
+"""Mutants of the on-disk log, snapshots and recovery."""
 
 from kvorum.storage import segment, snapshot_store
 from kvorum.storage.recovery import Replay, SegmentScan

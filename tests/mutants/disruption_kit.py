@@ -1,8 +1,8 @@
-"""Who must not disturb, who must not hold on, and how leadership is handed over.
+"""A kit for disruptive nodes, leaders that must step down, and leadership transfer.
 
-Without pre-vote or CheckQuorum nothing is ever decided wrongly: a cluster only loses its
-leader for no reason, or keeps one that can do nothing. Chance rarely shows that, nor a leader
-that was asleep: so the situations are made here.
+Without pre-vote or CheckQuorum, Raft is still safe. The cluster only loses its leader needlessly,
+or keeps one that cannot commit. Random schedules rarely expose that, or a paused leader, so this
+kit sets up those situations directly.
 """
 
 from random import Random
@@ -15,7 +15,7 @@ from tests.support.raft_invariants import require
 
 
 def disturb(seed: int) -> None:
-    """One of these, as the seed decides."""
+    """Run one of the four scenarios, selected by the seed."""
     random = Random(seed)
     size = random.choice((3, 5))
     cluster = Cluster(size, base=small_limits(), random_ticks=seeded_ticks(seed))
@@ -28,7 +28,7 @@ def disturb(seed: int) -> None:
 
 
 def elected(cluster: Cluster) -> int:
-    """Whoever wins first; votes may be split before."""
+    """Tick until a leader is elected, possibly after split votes, and return it."""
     for _ in range(RECOVERY_TICKS_MAX):
         cluster.tick()
         cluster.settle()
@@ -76,14 +76,14 @@ def _pauses(cluster: Cluster, leader: int, _follower: int, _random: Random) -> N
             break
     cluster.propose(next(n for n in cluster.leaders if n != leader), b"meanwhile")
     cluster.settle()
-    cluster.read_index(leader)  # the cluster compares the answer, if one comes
+    cluster.read_index(leader)  # The invariants check the result, if there is one.
     cluster.tick(leader, count=3)
     cluster.net.heal()
     cluster.settle()
 
 
 def _hands_over(cluster: Cluster, leader: int, follower: int, random: Random) -> None:
-    """Whoever is chosen takes over in one election, although it lags and writes go on (§3.10)."""
+    """Check that a lagging transfer target wins in one election while writes continue (§3.10)."""
     term, target = cluster[leader].running.state.term, cluster[follower].node
 
     def to_target(message: Message) -> bool:

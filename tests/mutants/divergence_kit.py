@@ -1,4 +1,4 @@
-"""A replica whose memory is wrong: the comparison of states must find it, and it alone."""
+"""A kit that corrupts one replica's state, which hash comparison must single out."""
 
 import asyncio
 from random import Random
@@ -35,7 +35,7 @@ async def _end_all() -> None:
 async def _diverge(random: Random, trace: Trace) -> None:
     cluster = SimulatedCluster(ClusterOptions(nodes=random.choice((3, 5))), random, trace)
     try:
-        # The simulator's own comparison would be first.
+        # Disable the simulator's own comparison, which would fail first.
         with patch.object(cluster.invariants, "_same_state"):
             await _go_astray(cluster, random)
     finally:

@@ -1,4 +1,4 @@
-"""The hunt for one mutant: seed after seed, until something finds it."""
+"""Run a mutant's kits with one seed after another until one of them detects it."""
 
 import signal
 from collections.abc import Iterator
@@ -21,11 +21,15 @@ SEEDS_OF = {"explorer": len(SMALL_BOUNDS), "figure": 1, "rules": len(RULES)}
 
 
 class Endless(AssertionError):
-    """A run did not come to its end in time."""
+    """A run that exceeded its time limit."""
 
 
 class Verdict(Struct, frozen=True):
-    """``check`` is what the kit said, ``seeds`` how many it took; no kit: nobody found it."""
+    """The result for one mutant.
+
+    ``check`` is the kit's failure message and ``seeds`` the number of seeds that it needed. An
+    empty ``kit`` means that the mutant survived.
+    """
 
     mutant: str
     kit: str = ""
@@ -35,7 +39,7 @@ class Verdict(Struct, frozen=True):
 
 
 def hunt(mutant: Mutant) -> Verdict:
-    """Ask the mutant's kits in their order."""
+    """Run the mutant's kits in order until one detects it."""
     began = monotonic()
     for kit in mutant.kits:
         for seed in range(1, SEEDS_OF.get(kit, SEEDS_MAX) + 1):

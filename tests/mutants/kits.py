@@ -1,7 +1,6 @@
-"""What hunts for mutants: every kit takes a number, plays what it decides, and raises.
+"""The kits that detect mutants. Each runs the test that a seed selects, and raises on failure.
 
-They are the kits that also test the code as it is; only small parts of them are
-arranged here so that each can be run from a seed.
+The same checks also test the unmodified code. This module only adapts them to run from a seed.
 """
 
 from collections.abc import Callable, Mapping
@@ -42,7 +41,7 @@ FIGURE_BOUNDS = Bounds(terms=3, ticks=3, entries=0, messages=2, crashes=0)
 
 
 class Found(AssertionError):
-    """The explorer came to a state that must not be."""
+    """An invariant violation found by the state space explorer."""
 
 
 def model(seed: int) -> None:
@@ -54,7 +53,7 @@ def model(seed: int) -> None:
 
 
 def simulator(seed: int) -> None:
-    """Whole nodes with their disks in virtual time."""
+    """Simulate complete nodes with their disks in virtual time."""
     run_seed(seed, seconds=SIMULATED_S)
 
 
@@ -74,7 +73,7 @@ def slices(seed: int) -> None:
 
 
 def explorer(seed: int) -> None:
-    """All states within small bounds; there are only a few of those."""
+    """Explore all states within one of a few sets of small bounds."""
     search(SMALL_BOUNDS[(seed - 1) % len(SMALL_BOUNDS)])
 
 
@@ -85,7 +84,7 @@ def search(bounds: Bounds) -> None:
 
 
 def _unheard(_line: str) -> None:
-    """Progress is not worth telling here."""
+    """Discard a progress message."""
 
 
 KITS: Mapping[str, Kit] = {

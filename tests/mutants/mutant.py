@@ -1,8 +1,8 @@
-"""A bug that is planted in production code for a while, as a change of its text.
+"""Inject a bug into production code temporarily by editing a function's source text.
 
-The package itself never contains one. A function is read as it is written, one piece of its
-text is replaced, and what that makes is put wherever the function is known. Text that is not
-there (any more) is an error, so that no mutant silently becomes harmless.
+The package on disk is never modified. The function's source is read, one piece of it is replaced,
+and the recompiled function is patched in wherever it was imported. Text that is no longer there is
+an error, so that no mutant silently becomes harmless.
 """
 
 import inspect
@@ -29,7 +29,7 @@ class Edit(Struct, frozen=True):
 
 
 class Mutant(Struct, frozen=True):
-    """``kits``: who should find it, tried in this order."""
+    """A named bug. ``kits`` lists the kits that should detect it, in the order they are tried."""
 
     name: str
     story: str
@@ -39,7 +39,7 @@ class Mutant(Struct, frozen=True):
 
 @contextmanager
 def planted(mutant: Mutant) -> Iterator[None]:
-    """While this lasts, the bug is there."""
+    """Apply the mutant's edits for the duration of the block."""
     with pytest.MonkeyPatch.context() as patch:
         for edit in mutant.edits:
             _plant(patch, edit)
@@ -59,7 +59,7 @@ def _plant(patch: pytest.MonkeyPatch, edit: Edit) -> None:
 
 
 def _names_of(value: object, module: ModuleType) -> list[str]:
-    """Under which names a module of the project knows it."""
+    """Return the names under which a project module refers to ``value``."""
     if not module.__name__.startswith(("kvorum.", "tests.")):
         return []
     return [name for name, known in vars(module).items() if known is value]
@@ -77,7 +77,7 @@ def changed_member(edit: Edit) -> object:
         raise ValueError(f"{where} contains this {found} times, not once: {edit.old!r}")
     made: dict[str, object] = {}
     source = text.replace(edit.old, edit.new)
-    # Known to linecache, so that another edit of the same function finds its text.
+    # Register the source with linecache, so that the function can be edited a second time.
     file = f"<{function.__module__}.{function.__qualname__}, mutated {hash(source):x}>"
     linecache.cache[file] = (len(source), None, source.splitlines(keepends=True), file)
     exec(compile(source, file, "exec"), function.__globals__, made)

@@ -1,7 +1,6 @@
-"""The reads of one node against a leader whose answers come late, twice, in any order, or never.
+"""A kit that tests one node's reads against late, duplicated, reordered and lost responses.
 
-In a cluster such an answer has to meet a read that it would harm, which is rare; here all of
-them do.
+In a cluster, such a response rarely meets a read that it could harm. Here it always does.
 """
 
 import asyncio
@@ -27,7 +26,7 @@ async def _mislead(random: Random) -> None:
 
 
 class _Leader:
-    """A commit index that grows, and answers under way to the node on the bench."""
+    """A fake leader with a growing commit index and a queue of responses in flight."""
 
     def __init__(self, random: Random) -> None:
         self._random = random
@@ -59,7 +58,7 @@ class _Leader:
         self._bench.reads.serve(Index(self.applied))
 
     def _read(self) -> None:
-        """Whatever is committed now must be visible to it (§6.4)."""
+        """Submit a read that must see everything committed so far (§6.4)."""
         self._bench.reads.submit(_Read(self, self._commit))
 
     def _ask(self) -> None:
@@ -91,7 +90,7 @@ class _Read:
 
     def __init__(self, leader: _Leader, floor: int) -> None:
         self.waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self.waiter.add_done_callback(asyncio.Future.exception)  # giving up is no matter here
+        self.waiter.add_done_callback(asyncio.Future.exception)  # Reads are allowed to fail here.
         self._leader = leader
         self._floor = floor
 

@@ -1,4 +1,4 @@
-"""Mutants of memberships, transfers and snapshots between nodes."""
+"""Mutants of membership changes, leadership transfers and snapshot transfers."""
 
 from kvorum.node.snapshots import SnapshotReceiver
 from kvorum.raft import (

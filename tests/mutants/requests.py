@@ -1,4 +1,4 @@
-"""Mutants of writes and reads on their way through a node, and of what they leave behind."""
+"""Mutants of the write and read paths of a node, and of their cleanup."""
 
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.state_machine import StateMachine

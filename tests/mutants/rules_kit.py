@@ -1,4 +1,4 @@
-"""Rules that need one exact situation: each has a test that makes it, which is run here."""
+"""A kit that runs the unit tests of rules that only one exact situation exercises."""
 
 import pytest
 
@@ -28,8 +28,8 @@ RULES = (
 
 
 def keep_to(seed: int) -> None:
-    """Each seed is one of the tests."""
+    """Run the test that the seed selects."""
     try:
         RULES[(seed - 1) % len(RULES)]()
-    except pytest.fail.Exception as failure:  # which is no ``Exception``
+    except pytest.fail.Exception as failure:  # It is not an ``Exception`` subclass.
         raise AssertionError(str(failure)) from failure

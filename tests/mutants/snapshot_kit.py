@@ -1,6 +1,6 @@
-"""Snapshots that come late, and those that bring a membership along.
+"""A kit for snapshots that arrive late or carry a new membership.
 
-Both are rare among the accidents of the model cluster, so they are made here.
+Random schedules rarely produce either, so this kit sets them up directly.
 """
 
 from random import Random
@@ -14,7 +14,7 @@ from tests.support.raft_invariants import require
 
 
 def restore(seed: int) -> None:
-    """One of these, as the seed decides."""
+    """Run one of the three scenarios, selected by the seed."""
     random = Random(seed)
     cluster = Cluster(3, base=small_limits(), random_ticks=seeded_ticks(seed))
     leader = elected(cluster)
@@ -28,7 +28,7 @@ def _write(cluster: Cluster, leader: int, count: int) -> None:
 
 
 def _is_overtaken(cluster: Cluster, leader: int, random: Random) -> None:
-    """While a snapshot is being loaded, another leader sends the entries: it is not needed."""
+    """Check that a loading snapshot is dropped if another leader sends its entries meanwhile."""
     lagging, other = [number for number in cluster.numbers if number != leader]
     cluster.net.isolate(lagging)
     _write(cluster, leader, random.randint(2, 8))
@@ -48,7 +48,7 @@ def _is_overtaken(cluster: Cluster, leader: int, random: Random) -> None:
 
 
 def _is_offered_late(cluster: Cluster, leader: int, random: Random) -> None:
-    """While a snapshot was written the log went on: what came since must stay (§5.1)."""
+    """Check that entries appended while a snapshot was being written are kept (§5.1)."""
     lagging = next(number for number in cluster.numbers if number != leader)
     cluster.net.isolate(lagging)
     _write(cluster, leader, random.randint(2, 6))

@@ -1,4 +1,4 @@
-"""A state that is written out while it goes on changing, and read back."""
+"""A kit that snapshots a state machine while it keeps changing, and restores it."""
 
 from random import Random
 

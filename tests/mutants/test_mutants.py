@@ -1,4 +1,4 @@
-"""A sample of the mutants is found; `make mutants` hunts all of them."""
+"""Check that a sample of the mutants is detected. `make mutants` runs all of them."""
 
 import pytest
 
@@ -39,7 +39,7 @@ def test_a_mutant_is_found(name: str) -> None:
 
 @pytest.mark.parametrize("name", MUTANTS)
 def test_every_mutant_changes_what_is_there(name: str) -> None:
-    """The text that it replaces is in the package; and afterwards it is again."""
+    """The text to replace exists in the package, and is restored afterwards."""
     before = [vars(edit.owner)[edit.name] for edit in MUTANTS[name].edits]
     with planted(MUTANTS[name]):
         during = [vars(edit.owner)[edit.name] for edit in MUTANTS[name].edits]

@@ -1,4 +1,4 @@
-"""Random commands for the real state machine and for its plain twin, and a restart now and then."""
+"""A kit that compares the state machine with a reference model, across random restarts."""
 
 from random import Random
 
@@ -38,7 +38,7 @@ EVERYTHING = prefix_range(b"")
 
 
 def compare(seed: int) -> None:
-    """Outcomes, states, the past and the events are those of the twin, at every entry."""
+    """Check outcomes, state, history and events against the model after every entry."""
     random = Random(seed)
     quota_bytes, revisions_max = random.choice((0, 700, 1200)), random.choice((1000, 5, 12))
     machine, log = StateMachine(), list[Entry]()
@@ -64,7 +64,7 @@ def compare(seed: int) -> None:
 
 
 def restarted(machine: StateMachine) -> StateMachine:
-    """Out of what a snapshot holds."""
+    """Return a new state machine restored from a snapshot of ``machine``."""
     frozen, restore = machine.freeze(), Restore()
     for block in frozen.blocks():
         restore.add(block)
@@ -73,7 +73,7 @@ def restarted(machine: StateMachine) -> StateMachine:
 
 
 def _check_past(oracle: Oracle, machine: StateMachine) -> None:
-    """All that is not forgotten can be read, and the rest cannot."""
+    """Check that exactly the revisions that are not compacted can be read."""
     store = oracle.store
     for revision in range(max(1, store.compacted), store.revision + 1):
         page = machine.range(EVERYTHING, revision=revision, limit=100, bytes_max=1 << 30)
@@ -100,7 +100,7 @@ def _check_past(oracle: Oracle, machine: StateMachine) -> None:
 
 
 def command(random: Random, request_id: str) -> Command:
-    """Any that a client may send."""
+    """Return a random client command."""
     kind, key, lease = random.randrange(10), random.choice(KEYS), random.choice(LEASES)
     if kind < 4:
         return key_command(random, request_id, key)

@@ -1,4 +1,4 @@
-"""What a node may hold that is neither decided nor durable."""
+"""Bounds on the entries that a node holds uncommitted or unsaved."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from tests.support.raft_cores import ack, append_entries, drain, eid, feed, make
 
 
 def test_a_leader_refuses_proposals_when_too_much_is_undecided() -> None:
-    """§3.5 lets a leader without followers append for ever; memory does not."""
+    """§3.5 lets a leader without followers append indefinitely, but memory is finite."""
     leader = make_leader(uncommitted_bytes_max=10)
     for number, size in enumerate((6, 4, 1), 1):
         leader.propose(Ticket(number), b"x" * size)
@@ -22,7 +22,7 @@ def test_a_leader_refuses_proposals_when_too_much_is_undecided() -> None:
 
 
 def test_a_leader_refuses_proposals_when_its_own_disk_is_too_far_behind() -> None:
-    """§10.2.1: the others decide without it, and would fill its memory."""
+    """§10.2.1: the followers commit without it, so unsaved entries would fill its memory."""
     leader = make_leader(uncommitted_bytes_max=10)
     leader.propose(Ticket(1), b"x" * 10)
     save = leader.ready().save
@@ -41,7 +41,7 @@ def test_a_leader_refuses_proposals_when_its_own_disk_is_too_far_behind() -> Non
     ("waiting", "size", "is_taken"), [(1, 2, False), (1, 1, True), (2, 1, False)]
 )
 def test_a_leader_takes_small_proposals_for_longer(waiting: int, size: int, is_taken: bool) -> None:
-    """Such as renewals of leases, while others write much."""
+    """Lease renewals, for example, must get through while other clients write heavily."""
     leader = make_leader(uncommitted_bytes_max=SMALL_ENTRY_FRACTION)
     leader.propose(Ticket(1), b"x" * waiting * SMALL_ENTRY_FRACTION)
     leader.propose(Ticket(2), b"x" * size)

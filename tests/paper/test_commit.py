@@ -29,7 +29,7 @@ def test_a_term_begins_with_a_no_op() -> None:
 
 @pytest.mark.parametrize(("voters", "acks"), [(2, 1), (3, 1), (4, 2), (5, 2), (7, 3)])
 def test_a_majority_commits(voters: int, acks: int) -> None:
-    """§3.6.2: stored on a majority, the leader included; one ack less is not enough."""
+    """§3.6.2: an entry needs a majority, counting the leader. One ack fewer is not enough."""
     leader = make_leader(voters=voters)
     for sender in range(2, acks + 1):
         feed(leader, ack(sender, term=1, match=1))
@@ -46,7 +46,7 @@ def test_the_same_ack_twice_is_one_ack() -> None:
 
 
 def test_an_old_entry_is_not_committed_by_counting() -> None:
-    """Raft paper Figure 8, §3.6.2: a majority of an earlier term's entry decides nothing."""
+    """Raft paper Figure 8, §3.6.2: an earlier term's entry is not committed by a majority alone."""
     leader = make_leader(term=4, log=log_of(1, 2), voters=5)
     feed(leader, *(ack(sender, term=4, match=2) for sender in (2, 3, 4, 5)))
     assert leader.state.log.commit == 0
@@ -71,7 +71,7 @@ def test_figure_8(own_entry_arrives: bool) -> None:
             lambda m: isinstance(m, AppendEntries) and any(e.term == 4 for e in m.entries)
         )
     cluster.elect(1)
-    if not own_entry_arrives:  # hand the old entry over by itself
+    if not own_entry_arrives:  # Deliver only the old entry.
         for number in (2, 3):
             append = append_entries(1, 2, to=number, term=4, prev=eid(1, 1))
             cluster.net.send([append])
@@ -95,7 +95,7 @@ def test_figure_8(own_entry_arrives: bool) -> None:
 
 
 def test_the_leaders_own_disk_counts_only_what_it_holds() -> None:
-    """§3.8, §10.2.1: the leader's vote for an entry is its own fsync."""
+    """§3.8, §10.2.1: the leader counts itself for an entry only after its own fsync."""
     leader = make_leader(voters=3)
     feed(leader, ack(2, term=1, match=1))
     leader.propose(Ticket(1), b"x")
@@ -122,7 +122,7 @@ def test_a_majority_of_others_may_commit_before_the_leaders_disk() -> None:
 
 
 def test_a_single_node_commits_only_what_is_durable() -> None:
-    """§3.8: with one voter the disk *is* the majority."""
+    """§3.8: with one voter, its own disk is the majority."""
     core = make_core(voters=1)
     time_out(core)
     drain(core)
@@ -138,7 +138,7 @@ def test_a_single_node_commits_only_what_is_durable() -> None:
 
 
 def test_followers_learn_the_commit_index_within_a_tick() -> None:
-    """§3.6.2 lets it wait for the next message; without traffic that is not longer than a tick."""
+    """§3.6.2 lets the commit index wait for the next message. When idle, that is one tick."""
     leader = make_leader()
     appends = feed(leader, ack(2, term=1, match=1)).of(AppendEntries)
     leader.tick()
@@ -147,7 +147,7 @@ def test_followers_learn_the_commit_index_within_a_tick() -> None:
 
 
 def test_a_follower_whose_client_waits_learns_the_commit_index_at_once() -> None:
-    """A write through a follower is answered when *that* node has applied it."""
+    """A follower responds to a write only when it has applied the entry itself."""
     leader = make_leader()
     feed(leader, ack(2, term=1, match=1), ack(3, term=1, match=1))
     feed(
@@ -168,14 +168,14 @@ def test_followers_learn_the_commit_index_with_the_next_entries() -> None:
 
 
 def test_a_follower_remembers_how_far_its_leader_is() -> None:
-    """§3.6.2: also when it cannot follow yet; a stale read says by how much it may lag."""
+    """§3.6.2: it does so even if the append fails, so that stale reads can report their lag."""
     core = make_core(term=1, log=log_of(1))
     feed(core, append_entries(2, term=1, prev=eid(1, 7), commit=7))
     assert (core.state.leader_commit, core.state.log.commit) == (7, 0)
 
 
 def test_the_match_index_comes_from_the_ack_alone() -> None:
-    """§3.5: not from what was sent meanwhile."""
+    """§3.5: entries sent in the meantime do not raise it."""
     leader = make_leader()
     feed(leader, ack(2, term=1, match=1))
     for ticket in range(3):
@@ -189,7 +189,7 @@ def test_the_match_index_comes_from_the_ack_alone() -> None:
 
 
 def test_acks_that_do_not_belong_are_ignored() -> None:
-    """§3.3: of an earlier term, of a stranger, or of entries that were never sent."""
+    """§3.3: acks from an earlier term, from a non-member, or for unsent entries."""
     leader = make_leader(term=2, log=log_of(1))
     feed(leader, ack(2, term=1, match=2), ack(9, term=2, match=2), ack(3, term=2, match=99))
     assert leader.state.log.commit == 0
@@ -197,7 +197,7 @@ def test_acks_that_do_not_belong_are_ignored() -> None:
 
 
 def test_committed_entries_come_in_bounded_batches() -> None:
-    """A replay must yield to other work: each Ready has a limit, ``has_more`` tells of the rest."""
+    """A replay must yield to other work, so each Ready is limited and ``has_more`` is set."""
     core = make_core(term=1, commit=2 * COMMITTED_MAX + 1, log=log_of(*[1] * (3 * COMMITTED_MAX)))
     sizes = []
     while core.has_more():
@@ -207,6 +207,6 @@ def test_committed_entries_come_in_bounded_batches() -> None:
 
 
 def test_a_recovered_commit_hint_hands_entries_out_again() -> None:
-    """§3.8: the state machine is volatile; the log is applied anew from its beginning."""
+    """§3.8: the state machine is volatile, so the log is applied again from the start."""
     core = make_core(term=1, commit=2, log=log_of(1, 1, 1))
     assert [entry.index for entry in drain(core).committed] == [1, 2]

@@ -1,4 +1,4 @@
-"""Who may disturb whom: live leaders (§4.2.3), pre-vote (§9.6), CheckQuorum (§6.2)."""
+"""Preventing disruption: live leaders (§4.2.3), pre-vote (§9.6) and CheckQuorum (§6.2)."""
 
 import pytest
 
@@ -26,7 +26,7 @@ from tests.support.raft_cores import (
 
 @pytest.mark.parametrize("pre", [False, True])
 def test_a_vote_is_refused_while_a_leader_is_alive(pre: bool) -> None:
-    """§4.2.3: within the minimum election timeout neither vote nor term is given."""
+    """§4.2.3: within the minimum election timeout, it neither votes nor adopts the term."""
     core = make_core(term=1)
     feed(core, append_entries(2, 1, term=1))
     for _ in range(ELECTION_TICKS_MIN - 1):
@@ -34,14 +34,14 @@ def test_a_vote_is_refused_while_a_leader_is_alive(pre: bool) -> None:
     [answer] = feed(core, vote_request(3, term=2, last=eid(1, 9), pre=pre)).of(VoteResponse)
     assert (answer.granted, answer.term, core.state.term) == (False, 1, 1)
 
-    core.tick()  # now it is silent for the minimum timeout
+    core.tick()  # The leader has now been silent for the minimum timeout.
     [answer] = feed(core, vote_request(3, term=2, last=eid(1, 9), pre=pre)).of(VoteResponse)
     assert (answer.granted, answer.term) == (True, 2)
 
 
 @pytest.mark.parametrize("pre", [False, True])
 def test_a_leader_is_not_deposed_by_a_vote_request(pre: bool) -> None:
-    """§4.2.3: a leader that has its followers counts as alive for itself."""
+    """§4.2.3: a leader with a quorum counts itself as a live leader."""
     leader = make_leader(term=1)
     [answer] = feed(leader, vote_request(3, term=9, last=eid(9, 9), pre=pre)).of(VoteResponse)
     assert (answer.granted, answer.term) == (False, 1)
@@ -63,7 +63,7 @@ def test_pre_vote_changes_nothing() -> None:
 
 
 def test_several_may_get_a_pre_vote() -> None:
-    """§9.6: it is not a vote; each is told what would be true."""
+    """§9.6: a pre-vote is not binding, so it can be granted to several nodes."""
     core = make_core(term=4)
     requests = [vote_request(sender, term=5, pre=True) for sender in (2, 3)]
     assert [a.granted for a in feed(core, *requests).of(VoteResponse)] == [True, True]
@@ -81,7 +81,7 @@ def test_no_campaign_without_a_majority_of_pre_votes() -> None:
 
 
 def test_pre_votes_granted_to_an_earlier_term_do_not_count() -> None:
-    """§9.6: the question was about another election."""
+    """§9.6: they were granted for a different election."""
     core = make_core(voters=3, term=4)
     time_out(core)
     drain(core)
@@ -103,7 +103,7 @@ def test_pre_votes_are_not_votes() -> None:
 
 
 def test_refused_pre_votes_end_the_attempt() -> None:
-    """§9.6: back to following; the next timeout asks again."""
+    """§9.6: the node becomes a follower and tries again at its next timeout."""
     core = make_core(term=4)
     time_out(core)
     drain(core)
@@ -113,7 +113,7 @@ def test_refused_pre_votes_end_the_attempt() -> None:
 
 
 def test_a_refused_pre_vote_teaches_the_current_term() -> None:
-    """§9.6, §3.3: who missed a term learns it from the refusal and may then ask for the next."""
+    """§9.6, §3.3: a node that missed a term learns it from the rejection."""
     behind, ahead = make_core(1, term=2, log=log_of(1)), make_core(2, term=7)
     time_out(behind)
     question = next(r for r in drain(behind).of(RequestVote) if r.to == "2")
@@ -124,7 +124,7 @@ def test_a_refused_pre_vote_teaches_the_current_term() -> None:
 
 
 def test_an_isolated_node_does_not_inflate_its_term() -> None:
-    """§9.6: it can time out as often as it likes."""
+    """§9.6: its term stays the same however often it times out."""
     cluster = Cluster(3)
     cluster.elect(1)
     cluster.net.isolate(3)
@@ -152,7 +152,7 @@ def test_a_rejoining_node_does_not_depose_the_leader() -> None:
 
 
 def test_a_leader_behind_in_term_is_told() -> None:
-    """§9.6: with pre-vote a node of a later term does not campaign it away, its answers do."""
+    """§9.6: with pre-vote, a node in a later term deposes the leader through its responses."""
     core = make_core(2, term=5)
     leader = make_leader(term=3)
     heartbeat = append_entries(1, to=2, term=3)
@@ -161,7 +161,7 @@ def test_a_leader_behind_in_term_is_told() -> None:
 
 
 def test_a_leader_without_a_majority_steps_down() -> None:
-    """§6.2: no majority heard for an election timeout; requests are refused from then on."""
+    """§6.2: it steps down after an election timeout without hearing from a majority."""
     leader = make_leader(voters=5)
     for _ in range(2 * ELECTION_TICKS_MAX):
         feed(leader, ack(2, term=1, match=1))
@@ -174,7 +174,7 @@ def test_a_leader_without_a_majority_steps_down() -> None:
 
 @pytest.mark.parametrize("answer", [ack(3, term=1, match=0), refusal(3, term=1, rejected=9)])
 def test_any_answer_of_a_majority_keeps_a_leader(answer: AppendResponse) -> None:
-    """§6.2: a follower that disagrees about its log is alive nevertheless."""
+    """§6.2: a follower that rejects an append is still alive."""
     leader = make_leader(voters=5)
     for _ in range(5 * ELECTION_TICKS_MAX):
         feed(leader, ack(2, term=1, match=1), answer)

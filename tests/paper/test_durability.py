@@ -1,4 +1,4 @@
-"""What must be on disk before it is said (§3.8), and what need not wait (§10.2.1)."""
+"""What must be durable before a message is sent (§3.8), and what need not be (§10.2.1)."""
 
 import pytest
 
@@ -78,7 +78,7 @@ def test_acks_wait_for_the_save_that_holds_their_entries() -> None:
 
 
 def test_one_ack_covers_the_earlier_ones_of_the_same_save() -> None:
-    """§3.5: a match index says everything before it."""
+    """§3.5: a match index implies all earlier ones."""
     core = make_core(term=1)
     core.step(append_entries(2, 1, term=1))
     core.step(append_entries(2, 1, term=1, prev=eid(1, 1), read_round=1))
@@ -88,7 +88,7 @@ def test_one_ack_covers_the_earlier_ones_of_the_same_save() -> None:
 
 
 def test_an_ack_does_not_swallow_what_it_does_not_cover() -> None:
-    """§3.5: refusals, votes and a match of another term are said on their own."""
+    """§3.5: rejections and acks of different terms are sent separately."""
     core = make_core(term=1)
     core.step(append_entries(2, 1, term=1))
     core.step(append_entries(2, 1, term=1, prev=eid(1, 9)))
@@ -113,7 +113,7 @@ def test_a_heartbeat_is_answered_at_once_with_what_is_durable() -> None:
 
 
 def test_a_heartbeat_acknowledges_no_more_than_it_names() -> None:
-    """§3.5: what lies behind ``prev`` may not agree with this leader."""
+    """§3.5: entries after ``prev`` may conflict with this leader's log."""
     core = make_core(term=2, log=log_of(1, 1, 2, 2))
     [answer] = feed(core, append_entries(2, term=3, prev=eid(1, 2))).of(AppendResponse)
     assert answer.match == 2
@@ -130,7 +130,7 @@ def test_an_answer_in_a_new_term_waits_for_the_term() -> None:
 
 
 def test_a_leader_sends_before_its_own_disk_is_done() -> None:
-    """§10.2.1: writing in parallel; its own term and vote are durable already."""
+    """§10.2.1: the leader writes in parallel. Its term and vote are already durable."""
     leader = make_leader()
     feed(leader, ack(2, term=1, match=1))
     leader.propose(Ticket(1), b"x")
@@ -155,7 +155,7 @@ def test_everything_proposed_during_a_save_goes_into_the_next() -> None:
 
 
 def test_a_save_that_was_overtaken_makes_nothing_stable() -> None:
-    """§3.5: entries replaced during their own save are not what the disk now holds."""
+    """§3.5: entries that were replaced during their save still have to be written."""
     core = make_core(term=1)
     core.step(append_entries(2, 1, 1, term=1))
     first = core.ready().save
@@ -199,7 +199,7 @@ def test_nothing_is_saved_when_nothing_changed() -> None:
 
 
 def test_a_crash_between_vote_and_disk_leaves_the_vote_free() -> None:
-    """§3.8, both ways: a lost vote was never heard, a heard vote is never lost."""
+    """§3.8: a vote lost in a crash was never sent, and a vote that was sent is never lost."""
     cluster = Cluster(3)
     cluster.slow_disk(3)
     cluster.net.cut(1, 2)
@@ -215,7 +215,7 @@ def test_a_crash_between_vote_and_disk_leaves_the_vote_free() -> None:
 
 
 def test_saves_become_durable_in_order() -> None:
-    """The driver's contract: only the save that is out may be reported."""
+    """The driver may complete only the save that is in progress."""
     core = make_core(term=1)
     core.step(append_entries(2, 1, term=1))
     save = core.ready().save

@@ -29,14 +29,13 @@ from tests.support.raft_cores import (
     vote_request,
 )
 
-SPLIT = {("1", "4"), ("2", "3")}  # lost: so 1 gets the vote of 3, and 2 that of 4
+SPLIT = {("1", "4"), ("2", "3")}  # Dropped, so that 3 votes for 1 and 4 votes for 2.
 
 
 def test_election_safety() -> None:
     """Figure 3, "Election Safety"; §3.4: at most one leader in a term.
 
-    All five candidates of one term are heard by everyone, in every order that the
-    queue produces; the observer inside the cluster fails on a second leader.
+    Five candidates compete in one term. The cluster's invariants fail on a second leader.
     """
     cluster = Cluster(5)
     for number in range(1, 6):
@@ -83,19 +82,19 @@ def test_a_new_term_gives_a_new_vote() -> None:
         (eid(2, 2), False),  # same term, shorter log
         (eid(1, 9), False),  # earlier term, longer log
         (eid(1, 3), False),  # earlier term, same length
-        (eid(0, 0), False),  # nothing at all
+        (eid(0, 0), False),  # empty log
     ],
 )
 @pytest.mark.parametrize("pre", [False, True])
 def test_up_to_date_check(candidate: EntryId, granted: bool, pre: bool) -> None:
-    """§3.6.1: the later term of the last entry wins, then the longer log; §9.6 asks the same."""
+    """§3.6.1: the later last term wins, then the longer log. Pre-votes use the same rule (§9.6)."""
     core = make_core(term=3, log=log_of(1, 2, 2))
     [answer] = feed(core, vote_request(2, term=4, last=candidate, pre=pre)).of(VoteResponse)
     assert answer.granted is granted
 
 
 def test_a_refused_candidate_still_brings_its_term() -> None:
-    """§3.3: a later term is adopted whatever the answer is."""
+    """§3.3: a later term is adopted whether or not the vote is granted."""
     core = make_core(term=3, log=log_of(1, 2, 2))
     [answer] = feed(core, vote_request(2, term=9, last=eid(1, 1))).of(VoteResponse)
     assert (answer.granted, answer.term, core.state.term) == (False, 9, 9)
@@ -103,7 +102,7 @@ def test_a_refused_candidate_still_brings_its_term() -> None:
 
 
 def test_a_candidate_votes_for_itself_and_asks_all_others() -> None:
-    """§3.4: term + 1, own vote, RequestVote to every other server with its log's end."""
+    """§3.4: it increments its term, votes for itself, and sends its last entry ID to all peers."""
     core = make_core(term=4, log=log_of(1, 3), voters=5)
     time_out(core)
     drain(core)
@@ -116,7 +115,7 @@ def test_a_candidate_votes_for_itself_and_asks_all_others() -> None:
 
 
 def test_a_candidate_that_hears_the_leader_of_its_term_follows_it() -> None:
-    """§3.4: a claim with an equal term is legitimate."""
+    """§3.4: a leader whose term equals the candidate's is legitimate."""
     core = make_core()
     time_out(core)
     drain(core)
@@ -127,7 +126,7 @@ def test_a_candidate_that_hears_the_leader_of_its_term_follows_it() -> None:
 
 
 def test_a_minority_of_votes_does_not_elect() -> None:
-    """§3.4: a majority of the full cluster, not of those that answer."""
+    """§3.4: it needs a majority of the whole cluster, not of the nodes that respond."""
     core = make_core(voters=5)
     time_out(core)
     drain(core)
@@ -141,7 +140,7 @@ def test_a_minority_of_votes_does_not_elect() -> None:
 
 
 def test_a_majority_of_refusals_ends_a_campaign() -> None:
-    """§3.4: nothing can be won any more; the next timeout decides."""
+    """§3.4: the election cannot be won any more, so the node waits for its next timeout."""
     core = make_core()
     time_out(core)
     drain(core)
@@ -153,7 +152,7 @@ def test_a_majority_of_refusals_ends_a_campaign() -> None:
 
 
 def test_a_lost_campaign_waits_a_whole_timeout() -> None:
-    """§3.4: and a fresh random one, so that rivals do not meet again."""
+    """§3.4: the timeout is drawn again, so that the same candidates do not collide again."""
     core = make_core()
     time_out(core)
     drain(core)
@@ -202,10 +201,10 @@ REFUSED = VoteResponse(to=node_id(1), sender=node_id(3), term=Term(1), granted=F
 @pytest.mark.parametrize("news", [vote_request(3, term=1), REFUSED])
 @pytest.mark.parametrize("ticks", [0, 3])
 def test_after_a_split_vote_a_candidate_asks_again_sooner(news: Message, ticks: int) -> None:
-    """§3.4: randomised timeouts are to resolve split votes quickly, and nobody leads meanwhile.
+    """§3.4: split votes should resolve quickly, because there is no leader meanwhile.
 
-    But not before the votes that can still decide had the time to come: on slow disks that is
-    long (§3.8).
+    The candidate still waits for votes that could decide the election, which takes long on slow
+    disks (§3.8).
     """
     at_once = contested_candidate(news, ticks=ticks)
     assert ticks_until_it_asks_again(at_once) == HEARTBEAT_TICKS + 2 * ticks
@@ -215,14 +214,14 @@ def test_after_a_split_vote_a_candidate_asks_again_sooner(news: Message, ticks: 
 
 
 def test_a_split_vote_never_makes_a_candidate_wait_longer() -> None:
-    """§3.4: its timeout stays what it was if that is the shorter one."""
+    """§3.4: it keeps its current timeout if that is shorter."""
     slow = ELECTION_TICKS_MAX - 5
     core = contested_candidate(vote_request(3, term=1), ticks=slow)
     assert ticks_until_it_asks_again(core) == ELECTION_TICKS_MAX - slow
 
 
 def test_a_candidate_without_a_rival_waits_a_whole_timeout() -> None:
-    """§3.4; a rival's pre-vote splits nothing (§9.6)."""
+    """§3.4, §9.6: another node's pre-vote does not split the vote."""
     core = contested_candidate(vote_request(3, term=1, pre=True), ticks=1)
     assert ticks_until_it_asks_again(core) == ELECTION_TICKS_MAX - 1
 
@@ -242,7 +241,7 @@ def test_votes_of_an_earlier_campaign_do_not_count() -> None:
 
 
 def test_timeouts_are_random_and_within_their_bounds() -> None:
-    """§3.4: drawn anew from a fixed interval, so that servers rarely time out together."""
+    """§3.4: each is drawn from a fixed interval, so that servers rarely time out together."""
     ticks = seeded_ticks(5)(node_id(1))
     core = make_core(random_ticks=ticks)
     seen = set()
@@ -261,7 +260,7 @@ def started_again(random_ticks: RandomTicks = latest) -> Core:
 
 
 def test_after_a_restart_the_first_timeouts_are_short_and_grow() -> None:
-    """§3.4, §9.6: all nodes may have been started again, and pre-votes disturb nobody."""
+    """§3.4, §9.6: the whole cluster may have restarted, and early pre-votes are harmless."""
     drawn: list[tuple[int, int]] = []
 
     def ticks(low: int, high: int) -> int:
@@ -284,7 +283,7 @@ def test_after_a_restart_the_first_timeouts_are_short_and_grow() -> None:
 )
 @pytest.mark.parametrize("timeouts", range(4))
 def test_the_haste_ends_with_a_leader_or_a_vote(news: Message, timeouts: int) -> None:
-    """Figure 3.1, "Rules for Servers": from then on whole timeouts."""
+    """Figure 3.1, "Rules for Servers": after that, the node uses full timeouts."""
     core = started_again()
     for _ in range(timeouts):
         time_out(core)
@@ -294,7 +293,7 @@ def test_the_haste_ends_with_a_leader_or_a_vote(news: Message, timeouts: int) ->
 
 
 def test_the_haste_ends_with_a_campaign() -> None:
-    """§3.4: votes need their time to come, however slow the disks are."""
+    """§3.4: votes need a full timeout to arrive, because disks may be slow."""
     core = started_again()
     time_out(core)
     drain(core)
@@ -323,7 +322,7 @@ def test_a_split_vote_resolves(seed: int) -> None:
 
 
 def test_a_follower_that_hears_its_leader_stays_quiet() -> None:
-    """§3.4: heartbeats, even refused ones, prevent elections."""
+    """§3.4: heartbeats prevent elections even if they fail the consistency check."""
     core = make_core(term=1)
     for _ in range(5):
         for _ in range(ELECTION_TICKS_MAX - 1):
@@ -399,9 +398,9 @@ def test_a_leader_refuses_a_rival_of_its_term() -> None:
 
 
 def test_a_single_voter_elects_itself() -> None:
-    """§3.4: a majority of one; but its own vote counts only once it is durable (§3.8).
+    """§3.4, §3.8: it is a majority of one, but its vote counts only once it is durable.
 
-    Its learners would otherwise hear of a term that it may lead again after a crash.
+    Otherwise its learners could see a term that it might lead a second time after a crash.
     """
     core = make_core(voters=1)
     time_out(core)
@@ -415,7 +414,7 @@ def test_a_single_voter_elects_itself() -> None:
 
 
 def test_a_deposed_leader_can_be_elected_again() -> None:
-    """§3.4: but only in a later term."""
+    """§3.4: this requires a later term."""
     leader = make_leader(term=1)
     feed(leader, append_entries(2, 2, term=2, prev=eid(1, 1)))
     assert leader.state.role is Role.FOLLOWER
@@ -424,7 +423,7 @@ def test_a_deposed_leader_can_be_elected_again() -> None:
 
 
 def test_a_stranger_gets_a_vote_but_has_none() -> None:
-    """§4.1: our own membership may be behind that of a candidate, but not behind our votes."""
+    """§4.1: a candidate may have a newer membership, but only votes of known voters count."""
     core = make_core()
     [answer] = feed(core, vote_request(9, term=5)).of(VoteResponse)
     assert answer.granted

@@ -1,4 +1,4 @@
-"""How much a leader sends ahead of the answers (§10.2.1 pipelining), and when it holds back."""
+"""Pipelining of appends (§10.2.1) and the flow control that limits it."""
 
 from kvorum.raft.core import Core
 from kvorum.raft.log import ENTRY_OVERHEAD_BYTES
@@ -26,7 +26,7 @@ def replicating_leader(**limits: int) -> Core:
 
 
 def propose(leader: Core, *datas: bytes) -> list[AppendEntries]:
-    """Propose one by one, as a driver would; what goes to follower 2."""
+    """Propose one entry at a time and return the appends sent to follower 2."""
     sent = []
     for data in datas:
         leader.propose(Ticket(0), data)
@@ -55,7 +55,7 @@ def test_a_new_follower_is_probed_with_one_message() -> None:
 
 
 def test_an_acknowledged_probe_starts_the_pipeline() -> None:
-    """§10.2.1: the next index is advanced without waiting for answers."""
+    """§10.2.1: the next index advances without waiting for responses."""
     leader = replicating_leader()
     assert progress_of(leader).state is ProgressState.REPLICATE
     sent = propose(leader, b"a", b"b", b"c")
@@ -82,7 +82,7 @@ def test_messages_are_bounded_in_bytes() -> None:
 
 
 def test_unacknowledged_messages_are_bounded() -> None:
-    """A full window waits; an ack opens it again by as much as it covers."""
+    """A full window blocks appends. An ack frees as much of it as it covers."""
     leader = replicating_leader(inflight_appends_max=2)
     assert len(propose(leader, b"a", b"b", b"c", b"d", b"e")) == 2
     leader.step(ack(2, term=1, match=2))
@@ -103,7 +103,7 @@ def test_unacknowledged_bytes_are_bounded() -> None:
 
 
 def test_a_refusal_returns_to_probing() -> None:
-    """§10.2.1: what was sent ahead is void; one message finds the place again."""
+    """§10.2.1: the pipeline is discarded, and a single probe finds the matching entry."""
     leader = replicating_leader()
     propose(leader, b"a", b"b", b"c")
     leader.step(refusal(2, term=1, rejected=3, conflict=eid(0, 2)))
@@ -117,7 +117,7 @@ def test_a_refusal_returns_to_probing() -> None:
 
 
 def test_refusals_of_messages_sent_ahead_count_once() -> None:
-    """§10.2.1: every message after the lost one is refused; only the first says something."""
+    """§10.2.1: every append after a lost one is rejected, but only the first rejection matters."""
     leader = replicating_leader()
     propose(leader, b"a", b"b", b"c", b"d")
     leader.step(refusal(2, term=1, rejected=2, conflict=eid(0, 2)))
@@ -138,7 +138,7 @@ def test_a_refusal_overtaken_by_an_ack_is_ignored() -> None:
 
 
 def test_a_refusal_of_what_was_never_sent_is_ignored() -> None:
-    """It belongs to nobody's conversation."""
+    """The rejection does not correspond to any request."""
     leader = replicating_leader()
     feed(leader, refusal(2, term=1, rejected=50, conflict=eid(0, 40)))
     assert progress_of(leader).state is ProgressState.REPLICATE
@@ -153,7 +153,7 @@ def test_a_lost_probe_is_repeated_with_the_heartbeat() -> None:
 
 
 def test_a_lost_pipeline_is_found_by_the_heartbeat() -> None:
-    """The heartbeat names the end of what was sent: a follower that lacks it refuses."""
+    """A heartbeat names the last entry sent, so a follower that lacks it rejects the heartbeat."""
     leader = replicating_leader(inflight_appends_max=1)
     propose(leader, b"a", b"b")
     heartbeat(leader)
@@ -173,10 +173,10 @@ def test_a_lost_ack_is_made_good_by_the_next() -> None:
 
 
 def test_a_probe_to_a_silent_follower_carries_no_entries_again() -> None:
-    """A heartbeat that is due must stay small while nobody answers.
+    """Heartbeats must stay small while a follower does not respond.
 
-    Its ``prev`` is a probe by itself: the answer says where the logs agree. With entries
-    every heartbeat to a dead or slow node weighs up to ``append_bytes_max``.
+    ``prev`` alone is enough to probe where the logs match. With entries, every heartbeat to a dead
+    or slow node could be as large as ``append_bytes_max``.
     """
     leader = make_leader(log=log_of(1), term=2)
     leader.propose(Ticket(0), b"x" * 1000)
@@ -187,10 +187,10 @@ def test_a_probe_to_a_silent_follower_carries_no_entries_again() -> None:
 
 
 def test_a_full_window_gets_no_commit_news() -> None:
-    """``inflight_appends_max`` bounds unanswered messages, empty ones too.
+    """``inflight_appends_max`` also bounds empty appends.
 
-    Otherwise a dead follower costs one message for every commit; the next answer or
-    heartbeat brings the commit index anyway.
+    Otherwise a dead follower would cost one message per commit. The commit index is sent after the
+    next response or heartbeat anyway.
     """
     leader = make_leader(inflight_appends_max=2, voters=3)
     feed(leader, ack(2, term=1, match=1), ack(3, term=1, match=1))
@@ -199,7 +199,7 @@ def test_a_full_window_gets_no_commit_news() -> None:
         sent += propose(leader, b"x")
         leader.step(ack(3, term=1, match=index))
         sent += to_2(leader)
-    # Two with entries; one with commit news while the window was still open.
+    # Two carry entries, and one carries the commit index while the window is still open.
     assert len(sent) <= 3
     heartbeat(leader)
     assert [append.commit for append in to_2(leader)] == [11]

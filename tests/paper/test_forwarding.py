@@ -1,4 +1,4 @@
-"""Work that reaches a follower goes to the leader (§6.2)."""
+"""Followers forward proposals and reads to the leader (§6.2)."""
 
 from kvorum.raft.messages import (
     Propose,
@@ -25,7 +25,7 @@ from tests.support.raft_trace import kind_of
 
 
 def test_a_follower_passes_proposals_on() -> None:
-    """§6.2: to the leader it knows; nothing is appended here."""
+    """§6.2: the follower appends nothing and forwards to the leader that it knows."""
     core = make_core(term=1)
     feed(core, append_entries(3, term=1))
     core.propose(Ticket(5), b"x")
@@ -35,7 +35,7 @@ def test_a_follower_passes_proposals_on() -> None:
 
 
 def test_a_leader_answers_where_it_appended() -> None:
-    """The asker recognises its proposal by index and term when it is applied."""
+    """The proposer recognises its entry by index and term when it is applied."""
     leader = make_leader(term=2)
     proposal = Propose(to=node_id(1), sender=node_id(2), term=Term(2), ticket=Ticket(5), data=b"x")
     [answer] = feed(leader, proposal).of(ProposeResponse)
@@ -45,7 +45,7 @@ def test_a_leader_answers_where_it_appended() -> None:
 
 
 def test_a_node_that_does_not_lead_refuses() -> None:
-    """Certainly not appended: the asker may try again freely."""
+    """The proposal was definitely not appended, so the proposer can safely retry."""
     core = make_core(term=1)
     feed(core, append_entries(3, term=1))
     proposal = Propose(to=node_id(1), sender=node_id(2), term=Term(1), ticket=Ticket(5), data=b"x")
@@ -57,7 +57,7 @@ def test_a_node_that_does_not_lead_refuses() -> None:
 
 
 def test_without_a_leader_everything_is_refused_at_once() -> None:
-    """A new node, and one that lost its leader and campaigns."""
+    """This applies to a new node, and to one that has lost its leader and is campaigning."""
     for core in (make_core(), make_core(term=1)):
         if core.state.term:
             feed(core, append_entries(3, term=1))
@@ -82,7 +82,7 @@ def test_a_read_on_a_follower_is_confirmed_by_the_leader() -> None:
 
 
 def test_a_lost_receipt_leaves_the_outcome_open() -> None:
-    """No receipt is neither yes nor no: the entry may be applied all the same."""
+    """Without a receipt the outcome is unknown, and the entry may still be applied."""
     cluster = Cluster(3)
     cluster.elect(1)
     ticket = cluster.propose(2, b"x")
@@ -105,7 +105,7 @@ def test_a_lost_proposal_leaves_the_outcome_open() -> None:
 
 
 def test_a_receipt_leaves_before_the_entry_it_speaks_of() -> None:
-    """On an ordered link the asker knows its entry's index before it can be applied."""
+    """On an ordered link, the proposer learns its entry's index before it can be applied."""
     leader = make_leader()
     feed(leader, ack(2, term=1, match=1))
     proposal = Propose(to=node_id(1), sender=node_id(2), term=Term(1), ticket=Ticket(5), data=b"x")

@@ -1,4 +1,4 @@
-"""Members that leave, the leader among them (§4.2.2)."""
+"""Removal of members, including the leader (§4.2.2)."""
 
 import pytest
 from msgspec.structs import replace
@@ -35,7 +35,7 @@ from tests.support.raft_cores import (
 
 
 def test_a_leader_that_is_leaving_does_not_count_itself() -> None:
-    """§4.2.2: it may even decide an entry that its own disk does not have yet."""
+    """§4.2.2: only the new voters count towards the new majority."""
     leader = leader_of(voters_up_to(3), 2, 3)
     propose(leader, Remove(node_id(1)))
     feed(leader, ack(2, term=1, match=2))
@@ -64,7 +64,7 @@ def test_a_leader_that_has_left_tells_everyone_and_hands_over() -> None:
 
 
 def test_a_leader_that_is_leaving_takes_no_proposals_behind_its_removal() -> None:
-    """They may be proposed again elsewhere."""
+    """The proposals can be retried on another node."""
     leader = leader_of(voters_up_to(3), 2, 3)
     propose(leader, Remove(node_id(1)))
     feed(leader, *(ack(n, term=1, match=2) for n in (2, 3)))
@@ -75,7 +75,7 @@ def test_a_leader_that_is_leaving_takes_no_proposals_behind_its_removal() -> Non
 
 
 def test_a_removed_follower_is_told_once_that_its_removal_is_decided() -> None:
-    """It could not know otherwise: nobody talks to it any more."""
+    """It has no other way to find out, because the leader then stops sending to it."""
     leader = leader_of(voters_up_to(3), 2, 3)
     propose(leader, Remove(node_id(3)))
     feed(leader, *(ack(n, term=1, match=2) for n in (2, 3)))
@@ -88,7 +88,7 @@ def test_a_removed_follower_is_told_once_that_its_removal_is_decided() -> None:
 
 
 def test_a_removed_node_says_so_once_and_stops_campaigning() -> None:
-    """§4.2.3: and again after a restart, because it looks to its log."""
+    """§4.2.3: after a restart it finds its removal in the log and reports it again."""
     final = Membership(ids(2, 3))
     log = (membership_entry(1, 1, Membership(ids(2, 3), outgoing=ids(1, 2, 3))),)
     core = make_core(term=1, log=(*log, membership_entry(1, 2, final)))
@@ -105,7 +105,7 @@ def test_a_removed_node_says_so_once_and_stops_campaigning() -> None:
 
 
 def test_who_is_still_to_be_added_was_not_removed() -> None:
-    """A new member gets a log in which it does not occur at first."""
+    """The first entries that a new member receives have a membership without it."""
     core = make_core(
         core_options=replace(options(), node=NodeId("4#3")), membership=EMPTY_MEMBERSHIP
     )
@@ -116,7 +116,7 @@ def test_who_is_still_to_be_added_was_not_removed() -> None:
 
 
 def test_a_voter_that_is_leaving_may_still_be_elected() -> None:
-    """§4.2.2: perhaps nobody else has the last entry of the change. It does not count itself."""
+    """§4.2.2: it may be the only one with the change's last entry. Its own vote does not count."""
     log = (membership_entry(1, 1, Membership(ids(2, 3), outgoing=ids(1, 2, 3))),)
     core = make_core(term=1, log=(*log, membership_entry(1, 2, Membership(ids(2, 3)))))
     time_out(core)
@@ -143,7 +143,7 @@ def leader_with_lagging(lagging: int, *others: int) -> Core:
 def test_no_voter_leaves_while_writes_would_wait_for_one_that_has_not_caught_up(
     leaving: int,
 ) -> None:
-    """§4.2.1: without 1 or 2, nothing could be committed until 3 holds all."""
+    """§4.2.1: without node 1 or 2, nothing could be committed until node 3 has caught up."""
     leader = leader_with_lagging(3, 2)
     refusal = propose(leader, Remove(node_id(leaving)))[0].refusal
     assert "3 is not responding or has not caught up" in refusal
@@ -158,6 +158,6 @@ def test_no_voter_leaves_while_writes_would_wait_for_one_that_has_not_caught_up(
 def test_a_voter_leaves_if_no_more_has_to_wait_for_one_that_has_not_caught_up(
     lagging: int, others: list[int], leaving: int
 ) -> None:
-    """It leaves itself, or is needed for everything already, or is not needed afterwards."""
+    """The lagging voter is the one removed, or is already needed, or is not needed afterwards."""
     leader = leader_with_lagging(lagging, *others)
     assert propose(leader, Remove(node_id(leaving)))[0].entry is not None

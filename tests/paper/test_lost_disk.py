@@ -1,4 +1,4 @@
-"""A disk that is lost: its member must neither wait for ever nor vote again (§3.8)."""
+"""A member that loses its disk must not block replication or vote twice (§3.8)."""
 
 from msgspec.structs import replace
 
@@ -22,7 +22,7 @@ LEARNER = NodeId("3#1")
 
 
 def test_a_follower_with_an_empty_disk_gets_everything_again() -> None:
-    """§3.8 forbids losing the disk; a leader notices it and says so, and does not get stuck."""
+    """§3.8 assumes that disks are not lost. The leader still detects it and resends the log."""
     cluster = Cluster(3)
     cluster.elect(1)
     for number in range(5):
@@ -40,7 +40,7 @@ def test_a_follower_with_an_empty_disk_gets_everything_again() -> None:
 
 
 def test_a_learner_votes_only_once_its_data_directory_is_known() -> None:
-    """§3.8: else an empty one could take its id, and forget what it voted."""
+    """§3.8: otherwise an empty directory could take its ID and forget its votes."""
     introduced: set[NodeId] = set()
     membership = Membership((node_id(1), node_id(2)), learners=(LEARNER,))
     leader = make_core(membership=membership, is_introduced=introduced.__contains__)
@@ -76,7 +76,7 @@ def test_an_heir_waits_until_its_data_directory_is_known() -> None:
 
 
 def test_a_node_without_a_past_elects_nobody_who_has_a_log() -> None:
-    """§3.8: it may have lost its disk, and with it entries that the candidate never got."""
+    """§3.8: it may have lost its disk, including entries that the candidate never received."""
     for pre in (True, False):
         core = make_core(voters=3)
         ask = RequestVote(to=core.state.node, sender=node_id(2), term=Term(5), last=eid(4, 9))
@@ -86,7 +86,7 @@ def test_a_node_without_a_past_elects_nobody_who_has_a_log() -> None:
 
 
 def test_a_node_without_a_past_gets_one_by_asking() -> None:
-    """It may be needed: one of those who elected the first leader may be gone for good."""
+    """Its vote may be needed if a voter of the first election is permanently gone."""
     core = make_core(voters=3)
     own, other = core.state.node, node_id(2)
     feed(core, VoteResponse(to=own, sender=other, term=Term(5), granted=False, pre=True))
@@ -103,7 +103,7 @@ def test_nodes_without_a_past_elect_each_other() -> None:
 
 
 def test_a_node_that_took_part_in_an_election_elects_whoever_has_the_longer_log() -> None:
-    """Otherwise a cluster of which few got the first entry might never have a leader again."""
+    """Otherwise a cluster in which few nodes got the first entry might never elect a leader."""
     core = make_core(voters=3, term=1)
     ask = RequestVote(to=core.state.node, sender=node_id(2), term=Term(2), last=eid(1, 1))
     [answer] = feed(core, ask).of(VoteResponse)

@@ -1,4 +1,4 @@
-"""Changing the members: joint consensus, learners, leaving (§4)."""
+"""Membership changes: joint consensus, learners and removal (§4)."""
 
 import pytest
 from msgspec.structs import replace
@@ -92,11 +92,11 @@ def pass_time(core: Core, ticks: int) -> None:
     drain(core)
 
 
-# --- which one is in force (§4.1) --------------------------------------------------------
+# --- the effective membership (§4.1) -----------------------------------------------------
 
 
 def test_the_latest_membership_in_the_log_is_used_at_once() -> None:
-    """§4.1: whether it is committed or not; whom we ask for votes shows it."""
+    """§4.1: it applies even when uncommitted, as the recipients of vote requests show."""
     core = make_core()
     entries = (membership_entry(1, 1, voters_up_to(5)),)
     feed(core, replace(append_entries(2, term=1), entries=entries))
@@ -106,7 +106,7 @@ def test_the_latest_membership_in_the_log_is_used_at_once() -> None:
 
 
 def test_a_membership_that_loses_its_place_is_no_longer_in_force() -> None:
-    """§4.1: the previous one in the log is, then."""
+    """§4.1: after truncation, the previous membership in the log applies."""
     log = (*log_of(1), membership_entry(1, 2, voters_up_to(5)))
     core = make_core(term=1, log=log)
     assert core.membership == voters_up_to(5)
@@ -116,7 +116,7 @@ def test_a_membership_that_loses_its_place_is_no_longer_in_force() -> None:
 
 
 def test_what_was_in_force_at_an_index() -> None:
-    """Whoever takes a snapshot needs the membership at its end (§5.1)."""
+    """A snapshot needs the membership at its last index (§5.1)."""
     log = (*log_of(1), membership_entry(1, 2, JOINT), membership_entry(1, 3, voters_up_to(5)))
     core = make_core(term=1, log=log)
     found = [core.membership_at(Index(index)) for index in range(4)]
@@ -124,21 +124,21 @@ def test_what_was_in_force_at_an_index() -> None:
 
 
 def test_a_leader_that_is_no_member_is_followed() -> None:
-    """§4.1: our own membership may be behind: it is the log that will tell."""
+    """§4.1: the follower's membership may be out of date until it receives the log."""
     core = make_core()
     out = feed(core, append_entries(9, 1, term=1))
     assert (core.state.leader, out.of(AppendResponse)[0].match) == ("9", 1)
 
 
 def test_answers_of_strangers_do_not_count() -> None:
-    """§4.2.3: whoever was removed cannot depose a leader, either."""
+    """§4.2.3: a removed node cannot depose the leader either."""
     leader = make_leader()
     feed(leader, ack(9, term=1, match=1), ack(9, term=7, match=1))
     assert (leader.state.role, leader.state.term, leader.state.log.commit) == (Role.LEADER, 1, 0)
 
 
 def test_a_membership_that_cannot_be_read_stops_the_node() -> None:
-    """To go on with the wrong members would be worse."""
+    """Continuing with the wrong members would be worse than stopping."""
     core = make_core()
     unreadable = Entry(Term(1), Index(1), EntryKind.MEMBERSHIP, b"\xff")
     with pytest.raises(ValueError, match="not a membership"):
@@ -151,7 +151,7 @@ def test_a_membership_that_cannot_be_read_stops_the_node() -> None:
 
 
 def test_a_joint_membership_decides_with_both_majorities() -> None:
-    """§4.3: a majority of all five is not enough if it is none of the old or of the new."""
+    """§4.3: a majority of all five is not enough without a majority of each voter set."""
     leader = leader_of(JOINT)
     feed(leader, ack(2, term=1, match=1), ack(3, term=1, match=1))
     assert leader.state.log.commit == 0, "1, 2 and 3 are only one of the new voters"
@@ -160,7 +160,7 @@ def test_a_joint_membership_decides_with_both_majorities() -> None:
 
 
 def test_a_joint_election_needs_both_majorities() -> None:
-    """§4.3: and asks every voter of either."""
+    """§4.3: the candidate asks every voter in both sets."""
     core = make_core(membership=JOINT)
     time_out(core)
     assert {request.to for request in drain(core).of(RequestVote)} == set(ids(2, 3, 4, 5))
@@ -175,7 +175,7 @@ def test_a_joint_election_needs_both_majorities() -> None:
 
 
 def test_a_joint_election_is_lost_with_either_majority() -> None:
-    """§4.3: two refusals among the three new voters decide it, though the old ones agree."""
+    """§4.3: two rejections among the three new voters lose it, even though the old ones agree."""
     core = make_core(membership=JOINT)
     time_out(core)
     drain(core)
@@ -206,7 +206,7 @@ def test_a_leader_needs_to_hear_both_majorities() -> None:
 
 
 def test_the_joint_membership_is_left_as_soon_as_it_is_committed() -> None:
-    """§4.3: the leader appends the final one."""
+    """§4.3: the leader appends the final membership."""
     leader = leader_of(voters_up_to(3), 2)
     receipt, _ = propose(leader, Remove(node_id(3)))
     assert receipt.entry == eid(1, 2)
@@ -219,7 +219,7 @@ def test_the_joint_membership_is_left_as_soon_as_it_is_committed() -> None:
 
 @pytest.mark.parametrize("voters", [2, 4])
 def test_a_round_of_reads_does_not_wait_for_a_voter_that_left(voters: int) -> None:
-    """§6.4 with §4.3: with the joint one committed, nobody is elected without the new majority."""
+    """§6.4, §4.3: once the joint membership is committed, every election needs the new majority."""
     leader = leader_of(voters_up_to(voters), *range(2, voters + 1))
     propose(leader, Remove(node_id(voters)))
     leader.read_index(Ticket(1))
@@ -233,7 +233,7 @@ def test_a_round_of_reads_does_not_wait_for_a_voter_that_left(voters: int) -> No
 
 
 def test_the_joint_membership_stays_until_it_is_committed_itself() -> None:
-    """§4.3: an entry before it does not count."""
+    """§4.3: committing an earlier entry is not enough."""
     leader = leader_of(voters_up_to(3), 2)
     leader.propose(Ticket(9), b"x")
     drain(leader)
@@ -245,7 +245,7 @@ def test_the_joint_membership_stays_until_it_is_committed_itself() -> None:
 
 
 def test_a_new_leader_leaves_a_joint_membership_that_was_committed_before() -> None:
-    """§4.3: whoever leads completes the change, once it has committed an entry of its own."""
+    """§4.3: the new leader completes the change after committing an entry of its own term."""
     core = make_core(term=1, commit=1, log=(membership_entry(1, 1, JOINT),))
     elect(core)
     assert core.membership == JOINT
@@ -253,11 +253,11 @@ def test_a_new_leader_leaves_a_joint_membership_that_was_committed_before() -> N
     assert core.membership == Membership(JOINT.voters)
 
 
-# --- what is refused ---------------------------------------------------------------------
+# --- rejected changes --------------------------------------------------------------------
 
 
 def test_no_change_before_an_entry_of_the_own_term_is_committed() -> None:
-    """§4.1: an earlier leader's change may still be undecided."""
+    """§4.1: an earlier leader's change may still be uncommitted."""
     leader = make_leader()
     receipt, _ = propose(leader, AddLearner("4"))
     assert receipt == Receipt(Ticket(1), None), "it may be proposed again"
@@ -305,7 +305,7 @@ def test_the_last_voter_stays() -> None:
 
 
 def test_a_change_that_nobody_could_decide_is_refused_with_those_missing() -> None:
-    """Without 2 the majority of 1 and 3 would need 3, which was not heard yet."""
+    """Without node 2, the quorum would need node 3, which has not responded yet."""
     leader = leader_of(voters_up_to(3), 2)
     receipt, _ = propose(leader, Remove(node_id(2)))
     assert "3 is not responding" in receipt.refusal
@@ -327,7 +327,7 @@ def test_who_was_silent_for_an_election_timeout_does_not_count_as_present() -> N
 
 
 def test_bytes_that_are_no_change_are_refused() -> None:
-    """They come from another release; in the log they would stop every node."""
+    """Another release might send them. In the log they would stop every node."""
     leader = leader_of(voters_up_to(3), 2)
     leader.propose(Ticket(1), b"\x00", EntryKind.MEMBERSHIP)
     [receipt] = drain(leader).receipts
@@ -335,7 +335,7 @@ def test_bytes_that_are_no_change_are_refused() -> None:
 
 
 def test_a_follower_forwards_a_change_and_the_refusal_comes_back() -> None:
-    """§6.2: like any proposal."""
+    """§6.2: a change is forwarded like any other proposal."""
     cluster = Cluster(3)
     cluster.elect(1)
     accepted = cluster.change(2, AddLearner("4"))
@@ -377,7 +377,7 @@ def from_learner(match: int, read_round: int = 0) -> AppendResponse:
 
 
 def test_a_learner_gets_the_log_and_counts_nowhere() -> None:
-    """§4.2.1: neither for commitment nor reads nor the leader's quorum."""
+    """§4.2.1: it does not count for commits, reads or the leader's quorum check."""
     leader = leader_of(WITH_LEARNER, 2)
     leader.propose(Ticket(1), b"x")
     leader.read_index(Ticket(2))
@@ -392,7 +392,7 @@ def test_a_learner_gets_the_log_and_counts_nowhere() -> None:
 
 
 def test_a_learner_is_not_asked_for_its_vote_and_its_vote_does_not_count() -> None:
-    """§4.2.1: it does not vote."""
+    """§4.2.1: learners are non-voting members."""
     core = make_core(membership=WITH_LEARNER)
     time_out(core)
     assert {request.to for request in drain(core).of(RequestVote)} == set(ids(2, 3))
@@ -401,7 +401,7 @@ def test_a_learner_is_not_asked_for_its_vote_and_its_vote_does_not_count() -> No
 
 
 def test_a_learner_never_campaigns() -> None:
-    """§4.2.1: neither when it hears nobody nor when it is told to (§3.10)."""
+    """§4.2.1: it campaigns neither on a timeout nor on TimeoutNow (§3.10)."""
     core = make_core(core_options=replace(options(), node=LEARNER), membership=WITH_LEARNER, term=1)
     time_out(core)
     assert (core.state.role, drain(core).messages) == (Role.FOLLOWER, [])
@@ -417,7 +417,7 @@ def test_a_learner_votes_when_it_is_asked() -> None:
 
 
 def test_a_silent_leader_is_forgotten_by_those_who_cannot_follow_it_up() -> None:
-    """Otherwise a learner would send requests to nobody for ever."""
+    """Otherwise a learner would keep forwarding requests to a dead leader."""
     core = make_core(core_options=replace(options(), node=LEARNER), membership=WITH_LEARNER)
     feed(core, replace(append_entries(1, 1, term=1), to=LEARNER))
     assert core.state.leader == "1"
@@ -426,7 +426,7 @@ def test_a_silent_leader_is_forgotten_by_those_who_cannot_follow_it_up() -> None
 
 
 def test_a_learner_is_promoted_only_once_it_has_caught_up() -> None:
-    """§4.2.1: a voter that lacks much of the log would hold up what needs its vote."""
+    """§4.2.1: a voter that lacks much of the log would delay commits that need it."""
     leader = leader_of(WITH_LEARNER, 2, 3)
     assert "is not responding" in propose(leader, Promote(LEARNER))[0].refusal
     for _ in range(PROMOTE_LAG_MAX):
@@ -445,7 +445,7 @@ def test_a_learner_is_promoted_only_once_it_has_caught_up() -> None:
 def test_a_learner_need_not_hold_what_is_written_just_now(
     late_ticks: int, is_in_time: bool
 ) -> None:
-    """§4.2.1: a distant one holds everything within an election timeout, and that is enough."""
+    """§4.2.1: a distant learner is caught up if it lags by less than an election timeout."""
     leader, ends = leader_of(WITH_LEARNER, 2, 3), [0] * late_ticks
     for _ in range(3 * ELECTION_TICKS_MAX):
         for _ in range(PROMOTE_LAG_MAX + 1):
@@ -459,7 +459,7 @@ def test_a_learner_need_not_hold_what_is_written_just_now(
 
 
 def test_a_learner_that_needs_a_snapshot_has_not_caught_up() -> None:
-    """§4.2.1: however few entries there are, what stands for the earlier ones takes its time."""
+    """§4.2.1: transferring the snapshot takes time, however few entries it covers."""
     leader = leader_of(WITH_LEARNER, 2, 3)
     leader.propose(Ticket(9), b"x")
     drain(leader)
@@ -471,9 +471,9 @@ def test_a_learner_that_needs_a_snapshot_has_not_caught_up() -> None:
 
 
 def test_a_voter_that_lost_its_disk_is_replaced_by_a_learner_that_inherits_its_vote() -> None:
-    """§3.8 forbids to forget: so who comes back with nothing is somebody else.
+    """§3.8 forbids forgetting state, so a node that returns empty is a new member.
 
-    The leader promotes the heir by itself as soon as it has caught up.
+    The leader promotes the replacement automatically once it has caught up.
     """
     cluster = Cluster(3)
     cluster.elect(1)

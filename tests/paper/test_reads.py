@@ -32,13 +32,13 @@ def reading_leader(voters: int = 3, heartbeat_ticks: int = HEARTBEAT_TICKS) -> C
 
 
 def ask(leader: Core, ticket: int) -> list[AppendEntries]:
-    """Ask, and return the question that goes to the followers."""
+    """Request a read index and return the heartbeats that it triggers."""
     leader.read_index(Ticket(ticket))
     return drain(leader).of(AppendEntries)
 
 
 def test_a_read_needs_a_majority_of_this_round() -> None:
-    """§6.4 step 3: a round of heartbeats, answered by a majority of the cluster."""
+    """§6.4 step 3: a majority must acknowledge a new round of heartbeats."""
     leader = reading_leader(voters=5)
     questions = ask(leader, 7)
     assert [(q.to, q.round) for q in questions] == [("2", 1), ("3", 1), ("4", 1), ("5", 1)]
@@ -61,7 +61,7 @@ def test_a_new_leader_answers_after_an_entry_of_its_own_term() -> None:
 
 
 def test_reads_that_arrive_during_a_round_form_the_next() -> None:
-    """§6.4: a confirmation vouches only for reads asked before its round began."""
+    """§6.4: a round confirms only the reads that were requested before it started."""
     leader = reading_leader()
     ask(leader, 1)
     assert ask(leader, 2) == [], "one round at a time"
@@ -73,7 +73,7 @@ def test_reads_that_arrive_during_a_round_form_the_next() -> None:
 
 
 def test_reads_of_a_round_share_it() -> None:
-    """§6.4: batching; one round trip for all that wait."""
+    """§6.4: all waiting reads are batched into one round trip."""
     leader = reading_leader()
     for ticket in (1, 2, 3):
         leader.read_index(Ticket(ticket))
@@ -83,7 +83,7 @@ def test_reads_of_a_round_share_it() -> None:
 
 
 def test_a_late_ack_of_an_earlier_round_confirms_nothing() -> None:
-    """§6.4: a fresh number for each attempt."""
+    """§6.4: each round has a new number."""
     leader = reading_leader(voters=5)
     ask(leader, 1)
     for sender in (2, 3):
@@ -97,7 +97,7 @@ def test_a_late_ack_of_an_earlier_round_confirms_nothing() -> None:
 
 
 def test_an_ack_of_an_earlier_term_confirms_nothing() -> None:
-    """§6.4: rounds are numbered anew in each term."""
+    """§6.4: round numbers restart in each term."""
     leader = make_leader(term=3, log=log_of(1))
     feed(leader, ack(2, term=3, match=2))
     ask(leader, 1)
@@ -154,7 +154,7 @@ def test_later_rounds_ask_whoever_confirmed_an_earlier_one_first() -> None:
 
 
 def test_whoever_was_not_asked_confirms_as_well() -> None:
-    """§6.4: an append carries the round to everybody, and any answer to it counts."""
+    """§6.4: appends carry the round to all followers, and any response counts."""
     leader = confirmed_leader(5, 3)
     ask(leader, 2)
     leader.propose(Ticket(9), b"x")
@@ -164,7 +164,7 @@ def test_whoever_was_not_asked_confirms_as_well() -> None:
 
 
 def test_a_round_that_waits_asks_everybody() -> None:
-    """A witness that is slow or dead holds reads up for two ticks, and is replaced."""
+    """A slow or dead witness delays reads for two ticks and is then replaced."""
     leader = confirmed_leader(5, 3)
     ask(leader, 2)
     leader.tick()
@@ -176,7 +176,7 @@ def test_a_round_that_waits_asks_everybody() -> None:
 
 
 def test_a_round_begins_to_wait_when_it_begins() -> None:
-    """Not when the one before it did."""
+    """The previous round's waiting time does not count."""
     leader = confirmed_leader(5, 3)
     for ticket in (2, 3):
         ask(leader, ticket)
@@ -186,7 +186,7 @@ def test_a_round_begins_to_wait_when_it_begins() -> None:
 
 
 def test_each_heartbeat_chooses_anew() -> None:
-    """Else one that is slow, but not slow enough, would be asked for ever."""
+    """Otherwise a witness that is just fast enough would be used indefinitely."""
     leader = confirmed_leader(5, 3)
     for _ in range(5):
         leader.tick()
@@ -197,10 +197,10 @@ def test_each_heartbeat_chooses_anew() -> None:
 
 
 def test_a_follower_vouches_for_its_own_reads() -> None:
-    """§6.4: it asked in the leader's term, after they had arrived; of three, that is a majority."""
+    """§6.4: its request confirms the term after the reads arrived, which is two of three nodes."""
     leader = reading_leader()
     leader.tick()
-    drain(leader)  # now everybody knows what is committed
+    drain(leader)  # All followers now know the commit index.
     question = ReadIndex(to=node_id(1), sender=node_id(3), term=Term(1), ticket=Ticket(8))
     out = feed(leader, question)
     assert [(r.to, r.ticket, r.index) for r in out.of(ReadIndexResponse)] == [("3", 8, 1)]
@@ -208,7 +208,7 @@ def test_a_follower_vouches_for_its_own_reads() -> None:
 
 
 def test_a_follower_hears_with_the_answer_that_the_log_is_committed_so_far() -> None:
-    """§6.4: it serves the read once it has applied that; it should not wait for a heartbeat."""
+    """§6.4: it must apply up to the read index, and should not need a heartbeat to learn it."""
     leader = reading_leader()
     leader.propose(Ticket(1), b"x")
     drain(leader)
@@ -240,7 +240,7 @@ def test_a_follower_vouches_for_nothing_but_its_own_reads() -> None:
 
 
 def test_a_follower_that_went_on_to_a_later_term_vouches_for_nothing() -> None:
-    """§6.4: there it may have helped to elect another leader."""
+    """§6.4: it may have helped to elect another leader in that term."""
     leader = reading_leader()
     question = ReadIndex(to=node_id(1), sender=node_id(3), term=Term(2), ticket=Ticket(8))
     assert feed(leader, question).of(ReadIndexResponse) == []
@@ -254,7 +254,7 @@ def test_a_new_leader_answers_a_follower_after_an_entry_of_its_own_term() -> Non
 
 
 def test_a_deposed_leader_refuses_the_reads_that_wait() -> None:
-    """§6.4: they must be asked again elsewhere."""
+    """§6.4: the reads must be retried on another node."""
     leader = reading_leader(voters=5)
     leader.step(ReadIndex(to=node_id(1), sender=node_id(3), term=Term(1), ticket=Ticket(8)))
     ask(leader, 1)
@@ -281,7 +281,7 @@ def test_a_leader_that_is_cut_off_cannot_confirm() -> None:
 
 
 def test_a_single_node_answers_at_once() -> None:
-    """§6.4: its own vote is the majority; still not before its no-op is durable."""
+    """§6.4: it is a majority on its own, but must wait until its no-op is durable."""
     core = make_core(voters=1)
     time_out(core)
     vote = core.ready().save
@@ -297,7 +297,7 @@ def test_a_single_node_answers_at_once() -> None:
 
 @pytest.mark.parametrize("reader", [1, 2, 3])
 def test_a_read_sees_every_write_answered_before_it(reader: int) -> None:
-    """§6.4, on the leader and on followers: the index covers what anyone has applied."""
+    """§6.4: on leaders and followers, the read index covers what any node has applied."""
     cluster = Cluster(3)
     cluster.elect(1)
     cluster.net.hold(lambda m: m.to == node_id(2) and isinstance(m, AppendEntries) and m.round == 0)

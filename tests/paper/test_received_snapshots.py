@@ -1,4 +1,4 @@
-"""A follower receives a snapshot and begins its log anew behind it (§5.3, Figure 5.3)."""
+"""A follower receives a snapshot and restarts its log after it (§5.3, Figure 5.3)."""
 
 import pytest
 
@@ -24,7 +24,7 @@ from tests.support.raft_cores import (
 
 
 def test_a_chunk_is_handed_on_and_shows_that_the_leader_lives() -> None:
-    """Figure 5.3: it counts like an append as far as terms and timeouts go."""
+    """Figure 5.3: a chunk affects the term and the election timer like an append."""
     core = make_core(term=1)
     for _ in range(ELECTION_TICKS_MAX - 1):
         core.tick()
@@ -38,7 +38,7 @@ def test_a_chunk_is_handed_on_and_shows_that_the_leader_lives() -> None:
 
 
 def test_a_chunk_of_a_former_leader_is_refused() -> None:
-    """Figure 5.3, rule 1: it learns the term from the answer."""
+    """Figure 5.3, rule 1: the sender learns the current term from the response."""
     core = make_core(term=3)
     out = feed(core, chunk(snapshot(1, 4), term=2))
     [answer] = out.of(AppendResponse)
@@ -47,7 +47,7 @@ def test_a_chunk_of_a_former_leader_is_refused() -> None:
 
 @pytest.mark.parametrize("commit", [0, 6])
 def test_a_snapshot_that_the_log_leads_to_is_acknowledged_at_once(commit: int) -> None:
-    """Figure 5.3, rule 6: its last entry is here, so what precedes it is the same."""
+    """Figure 5.3, rule 6: the log has its last entry, so all earlier entries match."""
     core = make_core(term=1, log=log_of(1, 1, 1, 1, 1, 1), commit=commit)
     out = feed(core, chunk(snapshot(1, 4), term=1))
     [answer] = out.of(AppendResponse)
@@ -63,7 +63,7 @@ def follower_with(*terms: int) -> Core:
 
 
 def test_an_installed_snapshot_takes_the_place_of_the_log() -> None:
-    """Figure 5.3, rules 7 and 8: all of it is gone, also what follows."""
+    """Figure 5.3, rules 7 and 8: the whole log is discarded, including later entries."""
     core = follower_with(1, 1, 2, 2, 2, 2)
     held = Membership(voters_up_to(3).voters, learners=(node_id(4),))
     taken = Snapshot(eid(3, 5), held, SIZE_BYTES, 1)
@@ -75,7 +75,7 @@ def test_an_installed_snapshot_takes_the_place_of_the_log() -> None:
 
 
 def test_its_acknowledgement_waits_for_the_disk() -> None:
-    """§3.8: until a record says where the log begins now, a crash would find the old one."""
+    """§3.8: until the new log base is saved, a crash would recover the old log."""
     core = follower_with(1, 1)
     core.install(snapshot(3, 5))
     core.step(append_entries(2, 3, term=3, prev=eid(3, 5)))
@@ -94,14 +94,14 @@ def test_its_acknowledgement_waits_for_the_disk() -> None:
 
 
 def test_a_save_that_is_out_during_an_installation_means_nothing_any_more() -> None:
-    """The next one makes void what it writes: even entries that are in the log again by then."""
+    """The next save invalidates its entries, even those that are in the log again by then."""
     core = follower_with(1, 1)
     core.step(append_entries(2, 3, 3, 3, 3, 3, term=3, prev=eid(1, 2)))
     out = core.ready().save
     assert out is not None
     assert out.entries[-1].id == eid(3, 7)
-    core.step(append_entries(4, 4, term=4, prev=eid(1, 2)))  # a leader that decides nothing
-    core.step(append_entries(3, term=5))  # one that decides what the first had begun
+    core.step(append_entries(4, 4, term=4, prev=eid(1, 2)))  # This leader commits nothing.
+    core.step(append_entries(3, term=5))  # This one commits the first leader's entries.
     assert core.install(snapshot(3, 5))
     core.step(append_entries(3, 3, 3, term=5, prev=eid(3, 5)))
     core.advance(out)
@@ -114,7 +114,7 @@ def test_a_save_that_is_out_during_an_installation_means_nothing_any_more() -> N
 
 
 def test_two_installations_during_one_save() -> None:
-    """Only the later one counts; it is said even if the save of the earlier one is out."""
+    """The later snapshot is saved even if the earlier one's save is still in progress."""
     core = follower_with(1, 1)
     core.install(snapshot(3, 5))
     first = core.ready().save
@@ -129,14 +129,14 @@ def test_two_installations_during_one_save() -> None:
 
 
 def test_an_old_snapshot_is_not_installed() -> None:
-    """The log has come further while it was loaded: the state machine must not go back."""
+    """The log advanced while the snapshot was loading, and the state must not go back."""
     core = make_core(term=3, base=eid(3, 8))
     assert not core.install(snapshot(3, 5))
     assert core.state.log.base == eid(3, 8)
 
 
 def test_a_snapshot_that_the_log_leads_to_meanwhile_is_not_installed() -> None:
-    """Its entries are here, and known to be decided: they are applied instead."""
+    """Its entries are in the log and now known to be committed, so they are applied instead."""
     core = make_core(term=3, log=log_of(3, 3, 3))
     assert not core.install(snapshot(3, 2))
     assert (core.state.log.first_index, core.state.log.commit) == (1, 2)
@@ -144,7 +144,7 @@ def test_a_snapshot_that_the_log_leads_to_meanwhile_is_not_installed() -> None:
 
 
 def test_a_node_that_installed_a_snapshot_may_send_it() -> None:
-    """It may lead next, and its log begins behind that."""
+    """It may become the leader, with a log that starts after the snapshot."""
     core = follower_with(1, 1)
     core.install(snapshot(3, 5))
     drain(core)

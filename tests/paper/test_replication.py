@@ -35,7 +35,7 @@ def terms_of(log: Sequence[Entry]) -> list[int]:
 
 
 def test_a_leader_only_appends() -> None:
-    """Figure 3, "Leader Append-Only": nothing that followers answer changes what it has."""
+    """Figure 3, "Leader Append-Only": no response from a follower changes the leader's log."""
     leader = make_leader(term=4, log=log_of(1, 1, 3))
     log = leader.state.log
     before = log.page(Index(1), 9)
@@ -62,7 +62,7 @@ def test_log_matching() -> None:
 
 
 def test_the_consistency_check_refuses_a_gap() -> None:
-    """§3.5: no entry before the previous one is known to agree."""
+    """§3.5: entries are accepted only if the preceding entry matches."""
     core = make_core(term=1, log=log_of(1, 1))
     [answer] = feed(core, append_entries(2, 1, term=1, prev=eid(1, 5))).of(AppendResponse)
     assert (answer.success, answer.match) == (False, 0)
@@ -71,7 +71,7 @@ def test_the_consistency_check_refuses_a_gap() -> None:
 
 
 def test_the_consistency_check_refuses_another_term() -> None:
-    """§3.5: the refusal names the term that is here and where it begins."""
+    """§3.5: the rejection names the conflicting term and its first index."""
     core = make_core(term=2, log=log_of(1, 2, 2, 2))
     [answer] = feed(core, append_entries(2, 3, term=3, prev=eid(1, 4))).of(AppendResponse)
     assert (answer.success, answer.conflict) == (False, eid(2, 2))
@@ -79,7 +79,7 @@ def test_the_consistency_check_refuses_another_term() -> None:
 
 
 def test_a_conflict_removes_it_and_all_that_follow() -> None:
-    """§3.5: and only those; the story says from where."""
+    """§3.5: earlier entries are kept, and the event names the first removed index."""
     core = make_core(term=2, log=log_of(1, 2, 2, 2))
     out = feed(core, append_entries(2, 2, 3, term=3, prev=eid(1, 1)))
     assert terms_of(core.state.log.page(Index(1), 9)) == [1, 2, 3]
@@ -114,7 +114,7 @@ def test_a_delayed_message_never_removes_what_was_acknowledged() -> None:
 
 
 def test_an_acknowledged_write_survives_a_delayed_append() -> None:
-    """§3.5 end to end: the message that the first release let truncate the log."""
+    """§3.5, end to end: a delayed append must not truncate the log."""
     cluster = Cluster(3)
     cluster.elect(1)
     cluster.propose(1, b"first")
@@ -130,7 +130,7 @@ def test_an_acknowledged_write_survives_a_delayed_append() -> None:
 
 
 def test_the_commit_index_stays_within_what_is_known_to_agree() -> None:
-    """Figure 3.1: min(leaderCommit, index of last *new* entry): the tail may be foreign."""
+    """Figure 3.1: min(leaderCommit, index of last *new* entry), as later entries may conflict."""
     core = make_core(term=2, log=log_of(1, 2, 2))
     feed(core, append_entries(2, term=3, prev=eid(1, 1), commit=3))
     assert core.state.log.commit == 1
@@ -139,7 +139,7 @@ def test_the_commit_index_stays_within_what_is_known_to_agree() -> None:
 
 
 def test_a_follower_refuses_to_replace_a_committed_entry() -> None:
-    """§3.6.3: it cannot happen; if it does, the node must stop rather than go on."""
+    """§3.6.3: this cannot happen. If it does, the node must stop."""
     core = make_core(term=2, commit=2, log=log_of(1, 1))
     with pytest.raises(AssertionError, match="committed"):
         core.step(append_entries(2, 2, term=2, prev=eid(1, 1)))
@@ -168,7 +168,7 @@ def test_figure_7_all_followers_converge() -> None:
 
 @pytest.mark.parametrize("follower", sorted(FIGURE_7))
 def test_figure_7_each_follower_alone(follower: int) -> None:
-    """Figure 7, one at a time: refusals are at most one for each term of its log (§3.5)."""
+    """Figure 7, §3.5: a follower rejects at most one append per term in its log."""
     leader = make_core(term=7, log=log_of(1, 1, 1, 4, 4, 5, 5, 6, 6, 6), voters=2)
     core = make_core(2, term=7, log=log_of(*FIGURE_7[follower]), voters=2)
     time_out(leader)
@@ -180,7 +180,7 @@ def test_figure_7_each_follower_alone(follower: int) -> None:
 
 
 def repair(leader: Core, follower: Core) -> int:
-    """Heartbeats and answers until the logs agree; how many refusals that took."""
+    """Exchange messages until the logs match, and return the number of rejections."""
     refusals = 0
     for _ in range(100):
         leader.tick()
@@ -194,7 +194,7 @@ def repair(leader: Core, follower: Core) -> int:
 
 
 def test_back_up_takes_one_round_trip_for_each_term() -> None:
-    """§3.5, "roll back quickly": three foreign terms of a hundred entries each, four refusals."""
+    """§3.5: three conflicting terms of 100 entries each take at most four rejections."""
     foreign = [2] * 100 + [3] * 100 + [4] * 100
     leader = make_leader(term=9, log=log_of(1, *[5] * 300), voters=2)
     follower = make_core(2, term=8, log=log_of(1, *foreign), voters=2)
@@ -210,7 +210,7 @@ def test_a_refusal_never_reaches_below_what_is_acknowledged() -> None:
 
 
 def test_a_leader_sends_everyone_what_is_new() -> None:
-    """§3.5: in parallel, with the entry that precedes."""
+    """§3.5: the appends go out in parallel and name the preceding entry."""
     leader = make_leader(term=2, log=log_of(1), voters=5)
     feed(leader, *(ack(sender, term=2, match=2) for sender in (2, 3, 4, 5)))
     leader.propose(Ticket(1), b"x")

@@ -69,7 +69,7 @@ def test_late_votes_never_elect_a_node_twice_in_a_term() -> None:
     drain(core)
     time_out(core)
     grant(core, 2, term=1)
-    tick(core, 3 * ELECTION_TICKS_MAX)  # it hears no majority, steps down and times out
+    tick(core, 3 * ELECTION_TICKS_MAX)  # Without a quorum, it steps down and then times out.
     assert core.state.role is Role.PRE_CANDIDATE
     grant(core, 2, term=1)
     grant(core, 3, term=1)

@@ -68,11 +68,11 @@ def has(sender: int, taken: Snapshot, offset: int, *, term: int = 1) -> InstallS
     )
 
 
-# --- the beginning of the log (§5.1) -----------------------------------------------------
+# --- the start of the log (§5.1) ---------------------------------------------------------
 
 
 def test_a_core_resumes_behind_its_snapshot() -> None:
-    """§5.1: everything up to there is decided and in the state machine already."""
+    """§5.1: the entries that it covers are already committed and applied."""
     core = make_core(term=3, base=eid(2, 5), log=log_of(3, 3, first=6))
     log = core.state.log
     assert (log.first_index, log.last_index, log.stable) == (6, 7, 7)
@@ -82,7 +82,7 @@ def test_a_core_resumes_behind_its_snapshot() -> None:
 
 
 def test_the_entry_before_the_log_is_known_by_its_id() -> None:
-    """§5.1: the consistency check of the first append behind the snapshot needs it."""
+    """§5.1: the consistency check of the first append after the snapshot needs it."""
     core = make_core(term=3, base=eid(2, 5))
     [good] = feed(core, append_entries(2, 3, term=3, prev=eid(2, 5))).of(AppendResponse)
     assert (good.success, good.match) == (True, 6)
@@ -94,7 +94,7 @@ def test_the_entry_before_the_log_is_known_by_its_id() -> None:
 
 
 def test_only_what_is_covered_applied_and_durable_is_compacted() -> None:
-    """§5.1: whatever else is asked for."""
+    """§5.1: this holds even if the caller asks to compact further."""
     core = make_core(term=1, log=log_of(1, 1, 1, 1, 1, 1))
     core.offer(snapshot(1, 4), Index(99))
     assert core.state.log.first_index == 1, "nothing is applied yet"
@@ -109,7 +109,7 @@ def test_only_what_is_covered_applied_and_durable_is_compacted() -> None:
 
 
 def test_entries_that_the_disk_lacks_are_not_compacted() -> None:
-    """A majority of others may have decided them; they are still to be written here."""
+    """The other nodes may have committed them, but this node still has to write them."""
     core = make_core(term=1, log=log_of(1))
     core.step(append_entries(2, 1, 1, term=1, prev=eid(1, 1), commit=3))
     ready = core.ready()
@@ -123,7 +123,7 @@ def test_entries_that_the_disk_lacks_are_not_compacted() -> None:
 
 
 def test_what_a_snapshot_covers_is_skipped_in_an_append() -> None:
-    """§5.1: it is committed, hence the same in every leader's log."""
+    """§5.1: those entries are committed, and therefore the same in every leader's log."""
     core = make_core(term=1, base=eid(1, 3), log=log_of(1, first=4))
     out = feed(core, append_entries(2, 1, 1, 1, 1, term=1, prev=eid(1, 1), commit=5))
     [answer] = out.of(AppendResponse)
@@ -131,7 +131,7 @@ def test_what_a_snapshot_covers_is_skipped_in_an_append() -> None:
 
 
 def test_an_append_that_a_snapshot_covers_as_a_whole_is_acknowledged() -> None:
-    """It was delayed, or the leader does not know how far we are."""
+    """The append was delayed, or the leader does not know the follower's progress."""
     core = make_core(term=1, base=eid(1, 5), log=log_of(1, first=6))
     for message in (append_entries(2, 1, 1, term=1), append_entries(2, term=1)):
         [answer] = feed(core, message).of(AppendResponse)
@@ -140,14 +140,14 @@ def test_an_append_that_a_snapshot_covers_as_a_whole_is_acknowledged() -> None:
 
 
 def test_a_membership_in_force_outlives_its_entry() -> None:
-    """§5.1: the snapshot holds the latest one that it covers."""
+    """§5.1: the snapshot stores the latest membership that it covers."""
     later = Membership(voters_up_to(4).voters)
     core = make_core(term=1, base=eid(1, 5), membership=later)
     assert (core.membership, core.membership_at(Index(5))) == (later, later)
 
 
 def test_a_snapshot_may_be_ahead_of_the_term_on_disk() -> None:
-    """A crash came before the log noted in which term it arrived: no term is lived twice."""
+    """The node crashed before saving the snapshot's term, and must not go back to an older one."""
     core = make_core(term=2, vote=1, base=eid(4, 9))
     assert (core.state.term, core.state.vote) == (4, None)
     [save] = drain(core).saves
@@ -161,7 +161,10 @@ TAKEN = snapshot(1, 4)
 
 
 def leader_that_compacted(*, keep_from: int = 5) -> tuple[Core, Collected]:
-    """Leads term 1 with 6 entries, all but 4 gone; 2 has everything, 3 was never heard."""
+    """Return a leader with 6 entries, compacted before ``keep_from``, and its output.
+
+    Node 2 has all entries. Node 3 has never responded.
+    """
     leader = make_leader()
     feed(leader, ack(2, term=1, match=1))
     for _ in range(5):
@@ -183,7 +186,7 @@ def wanted(out: Collected) -> list[int]:
 
 
 def test_a_follower_that_needs_what_is_gone_gets_a_snapshot() -> None:
-    """§5.3: from its first byte on; the follower says if it has some already."""
+    """§5.3: the transfer starts at byte 0, and the follower reports any bytes that it has."""
     leader, out = leader_that_compacted()
     assert out.chunks_wanted == [ChunkWanted(node_id(3), Term(1), TAKEN, 0)]
     assert [event.node for event in out.told(EventKind.SEND_SNAPSHOT)] == ["3"]
@@ -192,7 +195,7 @@ def test_a_follower_that_needs_what_is_gone_gets_a_snapshot() -> None:
 
 
 def test_a_follower_that_refuses_what_is_left_gets_a_snapshot() -> None:
-    """§5.3: one whose log ends before ours begins, or disagrees there."""
+    """§5.3: the follower's log ends before the leader's starts, or conflicts there."""
     for conflict in (eid(0, 2), eid(3, 3)):
         core = make_core(term=4, base=eid(4, 4), log=log_of(4, first=5))
         core.offer(snapshot(4, 4), Index(0))
@@ -202,7 +205,7 @@ def test_a_follower_that_refuses_what_is_left_gets_a_snapshot() -> None:
 
 
 def test_chunks_follow_each_other_as_the_answers_say() -> None:
-    """§5.3: the follower has more than what was sent if it got some before."""
+    """§5.3: the follower may report more than was sent, if it kept an earlier partial transfer."""
     leader, _ = leader_that_compacted()
     asked = [wanted(feed(leader, has(3, TAKEN, offset))) for offset in (10, 60, 90)]
     assert asked == [[10], [60], [90]]
@@ -210,9 +213,9 @@ def test_chunks_follow_each_other_as_the_answers_say() -> None:
 
 
 def test_chunks_grow_until_their_answers_take_a_quarter_of_an_election_timeout() -> None:
-    """§5.3: they are sent one at a time, and the follower may be far away.
+    """§5.3: chunks are sent one at a time, so a distant follower needs large ones.
 
-    Heartbeats wait behind them, also when the bandwidth drops.
+    Heartbeats queue behind them, so they must shrink again when the bandwidth drops.
     """
     leader, _ = leader_that_compacted()
     parts = []
@@ -224,7 +227,7 @@ def test_chunks_grow_until_their_answers_take_a_quarter_of_an_election_timeout()
 
 
 def test_late_answers_do_not_multiply_the_chunks() -> None:
-    """Each one would cause another chunk, and that one another answer."""
+    """Otherwise each late response would trigger another chunk, and so another response."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))
     late = [has(3, TAKEN, 10), has(3, TAKEN, 0), has(3, snapshot(1, 4, 8), 20), has(3, TAKEN, 999)]
@@ -232,7 +235,7 @@ def test_late_answers_do_not_multiply_the_chunks() -> None:
 
 
 def test_a_chunk_without_an_answer_is_asked_for_again() -> None:
-    """After an election timeout; and then the follower may as well have less than it said."""
+    """The retry comes after an election timeout, and may find that the follower has lost data."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 50))
     asked: list[int] = []
@@ -248,7 +251,7 @@ def test_a_chunk_without_an_answer_is_asked_for_again() -> None:
 
 
 def test_a_follower_that_is_silent_costs_no_chunks() -> None:
-    """Whoever is down would be sent the same bytes for ever."""
+    """Otherwise a node that is down would be sent the same bytes indefinitely."""
     leader, _ = leader_that_compacted()
     asked = []
     for _ in range(5 * ELECTION_TICKS_MAX):
@@ -261,7 +264,7 @@ def test_a_follower_that_is_silent_costs_no_chunks() -> None:
 
 
 def test_heartbeats_go_on_while_a_snapshot_is_sent() -> None:
-    """§5.3: the follower must not campaign; they say nothing of its log."""
+    """§5.3: they keep the follower from campaigning, and assume nothing about its log."""
     leader, _ = leader_that_compacted()
     [heartbeat] = [m for m in beat(leader).of(AppendEntries) if m.to == "3"]
     assert (heartbeat.prev, heartbeat.entries, heartbeat.commit) == (ORIGIN, (), 6)
@@ -272,7 +275,7 @@ def test_heartbeats_go_on_while_a_snapshot_is_sent() -> None:
 
 
 def test_such_a_heartbeat_changes_nothing_in_the_follower() -> None:
-    """Not even entries that disagree are removed: the snapshot will do that."""
+    """Conflicting entries stay until the snapshot replaces them."""
     core = make_core(term=1, log=log_of(1, 1))
     [answer] = feed(core, append_entries(2, term=2, commit=9)).of(AppendResponse)
     assert (answer.success, answer.match) == (True, 0)
@@ -280,7 +283,7 @@ def test_such_a_heartbeat_changes_nothing_in_the_follower() -> None:
 
 
 def test_replication_goes_on_behind_the_snapshot() -> None:
-    """§5.3: as soon as the follower acknowledges its last entry."""
+    """§5.3: it resumes as soon as the follower acknowledges the snapshot's last entry."""
     leader, _ = leader_that_compacted()
     out = feed(leader, ack(3, term=1, match=4))
     [append] = [message for message in out.of(AppendEntries) if message.to == "3"]
@@ -289,7 +292,7 @@ def test_replication_goes_on_behind_the_snapshot() -> None:
 
 
 def test_a_follower_may_get_there_without_the_snapshot() -> None:
-    """It had more than this leader knew."""
+    """The follower had more entries than this leader knew."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10), ack(3, term=1, match=5))
     progress = leader.state.progress[node_id(3)]
@@ -297,7 +300,7 @@ def test_a_follower_may_get_there_without_the_snapshot() -> None:
 
 
 def test_a_snapshot_that_was_begun_is_sent_to_its_end() -> None:
-    """A newer one every now and then must not keep a slow follower from ever getting one."""
+    """Frequent new snapshots must not keep a slow follower from ever completing one."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))
     leader.offer(snapshot(1, 6), Index(5))
@@ -306,7 +309,7 @@ def test_a_snapshot_that_was_begun_is_sent_to_its_end() -> None:
 
 
 def test_the_log_behind_a_snapshot_on_its_way_stays_while_the_follower_answers() -> None:
-    """Otherwise no snapshot that takes longer than the next one to be taken would ever do."""
+    """Otherwise a transfer that outlasts the snapshot interval would never be enough."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))
     leader.offer(snapshot(1, 6), Index(99))
@@ -317,7 +320,7 @@ def test_the_log_behind_a_snapshot_on_its_way_stays_while_the_follower_answers()
 
 
 def test_a_snapshot_that_the_log_does_not_reach_back_to_is_given_up() -> None:
-    """Behind it there would be a hole; what is kept for it has a limit."""
+    """The log kept for a transfer is bounded, and beyond that the snapshot would leave a gap."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))
     leader.state.options = replace(leader.state.options, kept_for_snapshot_bytes_max=0)
@@ -337,11 +340,11 @@ def test_a_deposed_leader_sends_nothing_more() -> None:
     assert (drain(leader).chunks_wanted, leader.sending) == ([], ())
 
 
-# --- as a whole --------------------------------------------------------------------------
+# --- end to end --------------------------------------------------------------------------
 
 
 def test_a_new_node_gets_everything_by_snapshot() -> None:
-    """§5.3: state machine, membership and all that follows."""
+    """§5.3: it receives the state machine and the membership, and then the later entries."""
     cluster = Cluster(3)
     cluster.elect(1)
     cluster.net.isolate(3)
@@ -359,7 +362,7 @@ def test_a_new_node_gets_everything_by_snapshot() -> None:
 
 
 def test_a_crash_between_a_complete_snapshot_and_its_installation_loses_nothing() -> None:
-    """The snapshot is on disk, the log does not lead to it: it begins anew behind it."""
+    """The log does not lead up to the stored snapshot, so recovery restarts the log after it."""
     cluster = Cluster(3)
     cluster.elect(1)
     cluster.net.isolate(3)

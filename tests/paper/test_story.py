@@ -1,4 +1,4 @@
-"""The events tell an election truthfully: operators read nothing else."""
+"""Raft events describe elections accurately, because they are all that operators see."""
 
 from kvorum.raft.messages import EventKind, RequestVote
 from kvorum.raft.types import Role
@@ -17,7 +17,7 @@ from tests.support.raft_cores import (
 
 
 def test_who_leads_is_told_once_a_term() -> None:
-    """Not with every heartbeat, but again when the same node leads a later term."""
+    """The event is not repeated for heartbeats, but is when the same node leads a later term."""
     core = make_core()
     told = feed(core, append_entries(2, 1, term=1), append_entries(2, term=1, prev=eid(1, 1)))
     assert [(e.node, e.term) for e in told.told(EventKind.FOLLOW)] == [("2", 1)]
@@ -48,7 +48,7 @@ def test_the_reason_of_a_refusal_is_the_real_one() -> None:
 
 
 def test_a_pre_vote_for_the_current_term_is_refused_for_its_term() -> None:
-    """§9.6: whom the node voted for or follows has nothing to do with it."""
+    """§9.6: the node's vote and leader are not the reason."""
     core = make_core(term=4, vote=3, log=log_of(1))
     request = vote_request(2, term=4, last=eid(1, 1), pre=True)
     [event] = feed(core, request).told(EventKind.REFUSE_VOTE)
@@ -56,7 +56,7 @@ def test_a_pre_vote_for_the_current_term_is_refused_for_its_term() -> None:
 
 
 def test_granting_a_vote_ends_an_own_attempt() -> None:
-    """§3.4: who helps to elect another stops running; its late pre-votes must not start a race."""
+    """§3.4: after voting for another node, late pre-votes must not start a competing campaign."""
     core = make_core(term=4, voters=5)
     time_out(core)
     drain(core)

@@ -1,4 +1,4 @@
-"""Handing leadership over (§3.10), and giving it up."""
+"""Leadership transfer (§3.10) and stepping down."""
 
 import pytest
 
@@ -57,7 +57,7 @@ def test_a_target_that_has_everything_is_told_at_once() -> None:
 
 
 def test_a_target_first_gets_what_it_lacks() -> None:
-    """§3.10: whoever lacks entries could not be elected."""
+    """§3.10: a target that lacks entries could not win the election."""
     leader = leader_heard_by(2, 3)
     leader.propose(Ticket(1), b"x")
     leader.transfer(node_id(2))
@@ -67,7 +67,7 @@ def test_a_target_first_gets_what_it_lacks() -> None:
 
 
 def test_nothing_is_proposed_meanwhile() -> None:
-    """§3.10: neither batches nor changes; they may be proposed again, to the next leader."""
+    """§3.10: writes and membership changes are rejected, and can be retried on the next leader."""
     leader = leader_heard_by(2, 3)
     leader.transfer(node_id(2))
     leader.propose(Ticket(1), b"x")
@@ -77,7 +77,7 @@ def test_nothing_is_proposed_meanwhile() -> None:
 
 
 def test_reads_go_on_meanwhile() -> None:
-    """§6.4: as long as a majority follows, nobody else can have decided anything."""
+    """§6.4: while a majority follows this leader, no other can have committed anything."""
     leader = leader_heard_by(2, 3)
     leader.transfer(node_id(2))
     leader.read_index(Ticket(1))
@@ -87,7 +87,7 @@ def test_reads_go_on_meanwhile() -> None:
 
 
 def test_a_lost_message_is_repeated_once() -> None:
-    """A third one would find the target campaigning, or nobody."""
+    """A third TimeoutNow would find the target already campaigning, or down."""
     leader = leader_heard_by(2, 3)
     leader.transfer(node_id(2))
     told = [len(drain(leader).of(TimeoutNow))]
@@ -98,7 +98,7 @@ def test_a_lost_message_is_repeated_once() -> None:
 
 
 def test_a_leader_gives_up_in_time_and_goes_on_leading() -> None:
-    """§3.10: after an election timeout."""
+    """§3.10: the transfer is aborted after an election timeout."""
     leader = leader_heard_by(2, 3)
     leader.transfer(node_id(2))
     for _ in range(ELECTION_TICKS_MAX - 1):
@@ -129,7 +129,7 @@ def test_only_a_voter_can_take_over(target: NodeId, why: str) -> None:
 
 
 def test_a_silent_target_is_refused() -> None:
-    """It would cost an election timeout without writes for nothing."""
+    """The attempt would block writes for an election timeout to no purpose."""
     leader = leader_heard_by(2)
     for _ in range(ELECTION_TICKS_MAX):
         feed(leader, ack(2, term=1, match=1))
@@ -138,7 +138,7 @@ def test_a_silent_target_is_refused() -> None:
 
 
 def test_the_best_voter_is_the_one_with_the_most_of_the_log() -> None:
-    """§3.10: among those that answer."""
+    """§3.10: only voters that respond are considered."""
     leader = make_leader(voters=5)
     assert leader.transfer(None) == "no other voter is responding"
     feed(leader, ack(2, term=1, match=0), ack(3, term=1, match=1), ack(4, term=1, match=0))
@@ -147,7 +147,7 @@ def test_the_best_voter_is_the_one_with_the_most_of_the_log() -> None:
 
 
 def test_a_follower_asks_its_leader() -> None:
-    """And nobody, if it knows of none."""
+    """The request is rejected if the follower knows no leader."""
     core = make_core()
     assert core.transfer(None) == "no leader is known"
     feed(core, append_entries(2, term=1))
@@ -166,7 +166,7 @@ def test_a_leader_does_what_a_follower_asks_it() -> None:
 
 
 def test_the_target_campaigns_at_once_and_without_pre_vote() -> None:
-    """§3.10, §9.6: its followers still hear a leader, so nobody would say yes."""
+    """§3.10, §9.6: the other nodes still hear the leader, so they would reject a pre-vote."""
     core = make_core(term=1, log=log_of(1))
     requests = feed(core, timeout_now(term=1)).of(RequestVote)
     assert {(r.to, r.term, r.pre, r.transfer) for r in requests} == {
@@ -176,7 +176,7 @@ def test_the_target_campaigns_at_once_and_without_pre_vote() -> None:
 
 
 def test_a_late_message_does_not_start_a_campaign() -> None:
-    """Somebody else was elected meanwhile, or we were."""
+    """A new leader, possibly this node, was elected in the meantime."""
     core = make_core(term=2)
     feed(core, timeout_now(term=1))
     assert (core.state.role, core.state.term) == (Role.FOLLOWER, 2)
@@ -186,7 +186,7 @@ def test_a_late_message_does_not_start_a_campaign() -> None:
 
 
 def test_votes_are_given_although_a_leader_is_alive() -> None:
-    """§4.2.3: it asked for this itself."""
+    """§4.2.3: the leader itself requested this election."""
     core = make_core(3)
     feed(core, append_entries(1, 1, to=3, term=1))
     request = vote_request(2, to=3, term=2, last=eid(1, 1))
@@ -198,7 +198,7 @@ def test_votes_are_given_although_a_leader_is_alive() -> None:
 
 
 def test_the_old_leader_gives_its_vote_too() -> None:
-    """§3.10: it follows the later term at once."""
+    """§3.10: it adopts the later term immediately."""
     leader = leader_heard_by(2, 3)
     leader.transfer(node_id(2))
     request = RequestVote(
@@ -210,7 +210,7 @@ def test_the_old_leader_gives_its_vote_too() -> None:
 
 
 def test_no_timeout_passes() -> None:
-    """§3.10: the next leader is there after one round of votes."""
+    """§3.10: the transfer completes after one round of votes."""
     cluster = Cluster(5)
     cluster.elect(1)
     cluster.transfer(1, 4)
@@ -218,11 +218,11 @@ def test_no_timeout_passes() -> None:
     assert cluster.leaders == [4]
 
 
-# --- giving up (§6.2) --------------------------------------------------------------------
+# --- stepping down (§6.2) ----------------------------------------------------------------
 
 
 def test_a_leader_steps_down_when_it_is_not_fit_to_lead() -> None:
-    """Its disk or its event loop stalls: others must not wait for it."""
+    """If its disk or event loop stalls, the other nodes must not wait for it."""
     leader = leader_heard_by(2, 3)
     leader.set_eligible(False)
     out = drain(leader)
@@ -233,7 +233,7 @@ def test_a_leader_steps_down_when_it_is_not_fit_to_lead() -> None:
 
 
 def test_a_node_that_is_not_fit_to_lead_does_not_campaign() -> None:
-    """Neither by itself nor when it is told to; it votes and follows as ever."""
+    """It ignores timeouts and TimeoutNow, but still votes and follows."""
     core = make_core()
     core.set_eligible(False)
     time_out(core)

@@ -1,7 +1,7 @@
-"""Entries that leave memory before a snapshot covers them, because nobody is known to need them.
+"""Dropping entries from memory before a snapshot covers them, if no node is known to need them.
 
-§5.1 has a log compacted behind a snapshot. Where the disk keeps the entries until then, memory
-need not.
+| §5.1 compacts the log only after a snapshot. The disk keeps the entries until then, so memory does
+not have to.
 """
 
 from kvorum.raft.compaction import COVERED_FACTOR
@@ -37,7 +37,7 @@ def leader_with(*, behind: int) -> Core:
 
 
 def trim(core: Core, bytes_max: int) -> None:
-    """More than that is too much, for once."""
+    """Apply a log memory limit of ``bytes_max`` once."""
     core.log_bytes_max, before = bytes_max, core.log_bytes_max
     core.ready(committed_max=0)
     core.log_bytes_max = before
@@ -66,7 +66,7 @@ def test_what_a_follower_lacks_stays() -> None:
 
 
 def test_a_little_is_not_worth_the_work() -> None:
-    """A follower that is down keeps nearly everything here; the rest is not copied each time."""
+    """A follower that is down pins most of the log, which must not be copied for a small gain."""
     leader = leader_with(behind=1)
     trim(leader, 0)
     assert leader.state.log.first_index == 1
@@ -84,7 +84,7 @@ def test_a_follower_keeps_what_is_not_applied_and_durable() -> None:
 
 
 def test_what_a_follower_lacks_goes_in_the_end_if_a_snapshot_covers_it() -> None:
-    """One that is down would cost any amount of memory; it can be sent the snapshot."""
+    """A follower that is down could pin unbounded memory, and can be sent the snapshot instead."""
     leader = leader_with(behind=1)
     leader.offer(snapshot(1, 7), Index(1))
     all_bytes = leader.state.log.memory_bytes
@@ -111,7 +111,7 @@ def test_the_log_behind_a_snapshot_on_its_way_stays_while_the_follower_answers()
 
 
 def test_whoever_needs_them_all_the_same_gets_a_new_snapshot() -> None:
-    """The newest one would leave a hole between itself and the log."""
+    """The newest snapshot would leave a gap before the log in memory."""
     leader = leader_with(behind=9)
     leader.offer(snapshot(1, 3), Index(1))
     trim(leader, 0)
@@ -127,7 +127,7 @@ def test_whoever_needs_them_all_the_same_gets_a_new_snapshot() -> None:
 
 
 def test_a_snapshot_that_was_overtaken_while_it_was_written_counts() -> None:
-    """The next start begins with it."""
+    """The next restart recovers from that snapshot."""
     leader = leader_with(behind=9)
     leader.offer(snapshot(1, 3), Index(1))
     leader.withdraw(snapshot(1, 3))

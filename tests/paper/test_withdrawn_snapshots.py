@@ -1,6 +1,6 @@
-"""Snapshots that proved unreadable after they were offered: another one takes their place (§5.3).
+"""Replacing a snapshot that turns out to be unreadable after it was offered (§5.3).
 
-The entries that they covered may be gone, so whoever needs those waits for the next one.
+The entries that it covered may be gone, so a follower that needs them waits for the next snapshot.
 """
 
 import pytest
@@ -75,7 +75,7 @@ def test_what_was_wanted_of_it_in_this_turn_is_not_read() -> None:
 
 
 def test_the_same_bytes_may_be_offered_again() -> None:
-    """Nothing was applied since: equal states make equal files, and this one can be read."""
+    """Nothing was applied since, so the new, readable file is identical to the old one."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 60))
     leader.withdraw(TAKEN)
@@ -86,7 +86,7 @@ def test_the_same_bytes_may_be_offered_again() -> None:
 
 @pytest.mark.parametrize("conflict", [eid(0, 2), eid(3, 3)])
 def test_a_new_leader_may_lack_one(conflict: EntryId) -> None:
-    """Its own was withdrawn while it followed; it leads all the same."""
+    """Its snapshot was withdrawn while it was a follower, and it can still lead."""
     core = make_core(term=4, base=eid(4, 4), log=log_of(4, first=5))
     core.offer(snapshot(4, 4), Index(0))
     core.withdraw(snapshot(4, 4))
@@ -101,7 +101,7 @@ def test_a_new_leader_may_lack_one(conflict: EntryId) -> None:
 
 
 def test_one_of_before_the_log_began_is_no_replacement() -> None:
-    """It was being written while a later one was installed, and that one is withdrawn."""
+    """It was being written when a later one was installed, which has since been withdrawn."""
     core = make_core(term=4, base=eid(4, 4), log=log_of(4, first=5))
     core.offer(snapshot(4, 4), Index(0))
     core.withdraw(snapshot(4, 4))

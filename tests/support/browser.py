@@ -1,4 +1,4 @@
-"""Chromium without a window: ``apt-get install chromium chromium-driver``."""
+"""Headless Chromium for tests. Requires ``apt-get install chromium chromium-driver``."""
 
 import json
 import shutil
@@ -34,9 +34,9 @@ def program(name: str) -> str:
 
 @contextmanager
 def open_browser(profile: Path, size: str = "1280,2400", *, here: str = "") -> Iterator[Chrome]:
-    """``profile``: a directory for what it keeps; ``size`` of the window.
+    """Start Chromium with a profile directory and a window size.
 
-    ``here``: a name that leads to this machine, beside its own.
+    ``here`` is an additional host name that resolves to 127.0.0.1.
     """
     names = f"MAP {here} 127.0.0.1, {_NAMES}" if here else _NAMES
     options = ChromeOptions()
@@ -44,7 +44,7 @@ def open_browser(profile: Path, size: str = "1280,2400", *, here: str = "") -> I
     own = (f"window-size={size}", f"user-data-dir={profile}", f"host-resolver-rules={names}")
     for flag in (*FLAGS, *(f"--{each}" for each in own)):
         options.add_argument(flag)
-    options.accept_insecure_certs = True  # those of tests are nobody's
+    options.accept_insecure_certs = True  # Test certificates have no trusted CA.
     options.add_experimental_option("prefs", BLANK)
     options.set_capability("goog:loggingPrefs", {"performance": "ALL", "browser": "SEVERE"})
     chrome = Chrome(options=options, service=Service(program("chromedriver")))
@@ -55,7 +55,7 @@ def open_browser(profile: Path, size: str = "1280,2400", *, here: str = "") -> I
 
 
 def requested(browser: Chrome) -> list[str]:
-    """Every URL that pages asked for since this was called last."""
+    """Return the URLs that pages have requested since the last call."""
     messages = [json.loads(entry["message"])["message"] for entry in _log(browser, "performance")]
     return [
         message["params"]["request"]["url"]
@@ -65,7 +65,7 @@ def requested(browser: Chrome) -> list[str]:
 
 
 def hosts(urls: list[str]) -> set[str | None]:
-    """Without those that leave no machine."""
+    """Return the hosts of the URLs, ignoring ``data:`` and ``blob:`` URLs."""
     return {urlsplit(url).hostname for url in urls if not url.startswith(("data:", "blob:"))}
 
 

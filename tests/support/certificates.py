@@ -1,4 +1,4 @@
-"""Certificates for tests, as files."""
+"""Generate certificate and key files for tests."""
 
 import ssl
 from collections.abc import Sequence
@@ -33,7 +33,7 @@ def check_strictly(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class Authority:
-    """``ca`` is its file."""
+    """A test CA that writes its files to a directory. ``ca`` is its certificate's path."""
 
     def __init__(self, directory: Path, name: str = "ca") -> None:
         self._directory = directory
@@ -69,7 +69,7 @@ class Authority:
         return self.write(name, for_user(self.pair, name, 30))
 
     def below(self, name: str) -> "Authority":
-        """Another one, for which this one vouches: it is signed anew, so that it may."""
+        """Create an intermediate CA, reissuing this one without a path length limit."""
         other = Authority(self._directory, name)
         signer = self.pair.certificate.subject, self.pair.key
         extensions = [(x509.BasicConstraints(ca=True, path_length=None), True)]
@@ -86,7 +86,7 @@ class Authority:
         return Pair(_signed(subject, key, (subject, key), days, extensions), key).certificate_pem
 
     def write(self, name: str, pair: Pair) -> PairFiles:
-        """Over what is there under that name, if anything."""
+        """Write ``name``.crt and ``name``.key, replacing any existing files."""
         files = PairFiles(self._directory / f"{name}.crt", self._directory / f"{name}.key")
         files.certificate.write_bytes(pair.certificate_pem)
         files.key.write_bytes(pair.key_pem)

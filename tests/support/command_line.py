@@ -1,4 +1,4 @@
-"""Commands of `kvorum`, run in this process or as processes of their own."""
+"""Run `kvorum` commands in this process or in a subprocess."""
 
 import io
 import json
@@ -19,14 +19,14 @@ TIMEOUT_S = 60
 
 
 class Terminal(io.StringIO):
-    """A stream of text at which somebody sits."""
+    """A text stream that claims to be a terminal."""
 
     def isatty(self) -> bool:
         return True
 
 
 class Ran(Struct):
-    """How a command ended, and what it printed."""
+    """The exit code and output of a command."""
 
     code: int
     raw: bytes
@@ -50,7 +50,7 @@ class Ran(Struct):
 
 
 class CommandLine:
-    """`kvorum` with KVORUM_ENDPOINT set."""
+    """A runner of `kvorum` commands with KVORUM_ENDPOINT set."""
 
     def __init__(self, endpoint: str) -> None:
         self.environ = {"KVORUM_ENDPOINT": endpoint}
@@ -67,7 +67,7 @@ class CommandLine:
         return Ran(ended, raw, err.decode())
 
     def shown(self, *words: str) -> tuple[str, int]:
-        """Both streams together, as a terminal shows them, and the exit code."""
+        """Run a command and return its interleaved output and its exit code."""
         terminal = io.TextIOWrapper(io.BytesIO(), "utf-8", write_through=True)
         arguments = parse(words, self.environ)
         code = load(arguments.run)(arguments, Console(io.StringIO(), terminal, terminal))
@@ -109,7 +109,7 @@ def kvorum(*words: str) -> subprocess.CompletedProcess[str]:
 
 
 def ended(process: "subprocess.Popen[str]") -> tuple[int, str, str]:
-    """Exit code, output and errors."""
+    """Wait for the process and return its exit code, standard output and standard error."""
     out, err = process.communicate(timeout=TIMEOUT_S)
     return process.returncode, out, err
 

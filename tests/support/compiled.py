@@ -1,4 +1,4 @@
-"""`make test-compiled` runs tests on compiled modules: they have their constants built in."""
+"""Skip tests that patch constants, which `make test-compiled` builds into the modules."""
 
 import sys
 

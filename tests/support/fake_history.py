@@ -1,4 +1,4 @@
-"""A history to watch, without a state machine around it."""
+"""A fake revision history for testing watches without a state machine."""
 
 from bisect import bisect_right
 from collections.abc import Sequence
@@ -12,17 +12,17 @@ from kvorum.telemetry.metrics.store import WatchMetrics
 
 
 class FakeHistory:
-    """Keys, their changes, and what of these was compacted."""
+    """An in-memory key history that supports compaction."""
 
     def __init__(self) -> None:
         self.revision = 0
         self.compacted_revision = 0
-        self.all: list[Event] = []  # compacted ones too
+        self.all: list[Event] = []  # Includes compacted events.
         self.keys: dict[bytes, Record] = {}
         self.slices_read = 0
 
     def write(self, *changes: tuple[bytes, bytes | None]) -> int:
-        """One revision: puts, or deletes where the value is None; at least one, or it is void."""
+        """Write one revision of at least one change. A value of None deletes the key."""
         self.revision += 1
         for key, value in changes:
             previous = self.keys.pop(key, None)
@@ -52,7 +52,7 @@ class FakeHistory:
 
 
 class HubKit:
-    """A hub over a fake history, told of each write as an applier would tell it."""
+    """A watch hub over a fake history, notified of each write as the applier would."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""A state machine into the blocks of a snapshot, and back."""
+"""Convert a state machine to snapshot blocks and back."""
 
 from collections.abc import Iterable
 

@@ -1,4 +1,4 @@
-"""Snapshots kept in memory: the port of the node without files."""
+"""An in-memory implementation of the node's snapshot storage interface."""
 
 import asyncio
 import zlib
@@ -33,10 +33,10 @@ class MemorySnapshots:
 
     def __init__(self) -> None:
         self.kept: list[tuple[Snapshot, bytes]] = []  # oldest first
-        self.error: OSError | None = None  # what writing fails with
+        self.error: OSError | None = None  # If set, writes fail with this error.
         self._parts: dict[Snapshot, bytes] = {}
-        self._open: dict[Snapshot, bytes] = {}  # being sent, whether they are kept or not
-        self.readers: dict[Snapshot, int] = {}  # how many checks want their ``done_with``
+        self._open: dict[Snapshot, bytes] = {}  # Snapshots being sent, even if no longer kept.
+        self.readers: dict[Snapshot, int] = {}  # The number of pending ``done_with`` calls.
 
     @property
     def newest(self) -> Snapshot | None:

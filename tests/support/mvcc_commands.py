@@ -1,4 +1,4 @@
-"""Commands for the state machine, drawn so that they meet each other."""
+"""Hypothesis strategies for state machine commands that often touch the same keys."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -37,7 +37,7 @@ LIMITS = Limits(deleted=3, compared=4, reaped=2)
 
 @contextmanager
 def small_limits() -> Iterator[None]:
-    """``LIMITS``, large leases of three keys, and two puts are many."""
+    """Lower the state machine's limits to ``LIMITS`` and its size thresholds to two."""
     with ExitStack() as stack:
         for module, name, value in (
             (apply, "DELETE_KEYS_MAX", LIMITS.deleted),

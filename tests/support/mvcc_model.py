@@ -1,4 +1,4 @@
-"""The state machine's meaning in plain dicts and lists: nothing is optimised, all is recomputed."""
+"""A reference model of the state machine that recomputes everything from dicts and lists."""
 
 import json
 from collections.abc import Callable, Iterable, Sequence
@@ -63,7 +63,7 @@ class Refused(Exception):
 
 
 class Model:
-    """Commands mean here what their docstrings say."""
+    """A naive implementation of the documented semantics of each command."""
 
     def __init__(self, limits: Limits) -> None:
         self.limits = limits
@@ -76,8 +76,8 @@ class Model:
         self.is_full = False
         self.quota = 0
         self.compacted = 0
-        self.begun = 0  # the revision before the batch; what it makes is not forgotten by itself
-        self.events: list[tuple[Event, int]] = []  # with their times
+        self.begun = 0  # The revision before this batch, which cannot compact its own events.
+        self.events: list[tuple[Event, int]] = []  # Each event with its time in ms.
         self.states: dict[int, dict[bytes, Record]] = {0: {}}
 
     # --- batches -----------------------------------------------------------------------
@@ -189,7 +189,7 @@ class Model:
     # --- writes ------------------------------------------------------------------------
 
     def write(self, ops: Sequence[WriteOp]) -> int:
-        """All of them at one revision; how many keys that changed."""
+        """Apply the operations at one revision and return the number of changed keys."""
         last: dict[bytes, PutOp | None] = {}
         deleted = 0
         for op in ops:
@@ -370,7 +370,7 @@ def holds(compare: Compare, record: Record | None) -> bool:
 
 
 def meaning(text: bytes) -> object:
-    """Python's, but for true, which is not 1."""
+    """Decode JSON for comparison, wrapping booleans so that true does not equal 1."""
     value: object = json.loads(text)
     return (value,) if isinstance(value, bool) else value
 

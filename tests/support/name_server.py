@@ -1,4 +1,4 @@
-"""A name server for tests, whose names come, go and move as those of pods do (RFC 1035)."""
+"""A DNS server (RFC 1035) whose records tests can change, as happens to those of pods."""
 
 import socket
 import struct
@@ -13,7 +13,7 @@ _TTL_S = 30
 
 
 class NameServer:
-    """Answers queries for IPv4 addresses by UDP; everything else does not exist.
+    """A UDP server for A records. All other queries find nothing.
 
     ``names`` may be changed at any time; ``asked`` counts the queries for each name.
     """
@@ -25,7 +25,7 @@ class NameServer:
         self._socket.bind(address)
 
     def serve(self) -> None:
-        """Until it is closed."""
+        """Respond to queries until the server is closed."""
         with self._socket as asked:
             while True:
                 query, asker = asked.recvfrom(512)
@@ -64,7 +64,7 @@ def _name(query: bytes, at: int) -> tuple[str, int]:
 
 @contextmanager
 def name_server(host: str) -> Iterator[NameServer]:
-    """On port 53 of ``host``, which takes root."""
+    """Run a server on port 53 of ``host``, which requires root."""
     server = NameServer((host, 53))
     thread = threading.Thread(target=server.serve, name="name server")
     thread.start()

@@ -1,9 +1,8 @@
-"""Whole nodes in one event loop: real drivers over a model network and model disks.
+"""A cluster of complete nodes in one event loop, with a simulated network and disks.
 
-A disk survives the crash of its node and loses what was not yet durable. A message
-in flight is lost with the incarnation that it was sent to, as with a connection.
-Made for a :class:`~tests.support.virtual_time.VirtualTimeLoop`; then a seed decides
-everything.
+A disk survives a crash of its node but loses writes that were not yet durable. Messages in flight
+to a node are lost when it crashes, as on a real connection. On a
+:class:`~tests.support.virtual_time.VirtualTimeLoop`, the seed determines the whole run.
 """
 
 import asyncio
@@ -51,7 +50,7 @@ def _every(_message: Message) -> bool:
 
 
 class LoopClock:
-    """The loop's time; a node whose clock is ahead has slept through the difference."""
+    """A clock on the loop's time. ``ahead_s`` simulates time that the node spent suspended."""
 
     def __init__(self, loop: AbstractEventLoop) -> None:
         self._loop = loop
@@ -62,7 +61,7 @@ class LoopClock:
 
 
 class MemoryMark:
-    """Whether the state on one machine is known to be wrong."""
+    """An in-memory marker that records the index at which a node's state diverged."""
 
     def __init__(self) -> None:
         self.wrong_at: Index | None = None
@@ -83,7 +82,7 @@ class Disk:
         self.level = FIRST_LEVEL
         self.hard_state = HardState()
         self.base = ORIGIN
-        self.entries: list[Entry] = []  # behind base
+        self.entries: list[Entry] = []  # The entries after ``base``.
         self.sync_s = (0.0001, 0.001)
         self.bytes_per_s = float("inf")
 
@@ -123,7 +122,7 @@ class Disk:
         restore = Restore()
         for block in self.snapshots.blocks(snapshot):
             restore.add(block)
-        # Installed, but the log did not say so yet: then it is void.
+        # If the log does not lead up to the installed snapshot, its entries are discarded.
         follows = snapshot.last == self.base or snapshot.last in [e.id for e in self.entries]
         entries = [e for e in self.entries if e.index > snapshot.last.index] if follows else []
         return Origin(
@@ -168,7 +167,7 @@ class DiskLog:
 
 
 class Network:
-    """Messages in order on each link, after a random delay, or not at all."""
+    """A network that delivers messages in order per link, with random delays, or drops them."""
 
     def __init__(self, random: Random) -> None:
         self._random = random
@@ -176,7 +175,7 @@ class Network:
         self.traces: dict[NodeId, NodeTracing] = {}
         self._arrivals_s: dict[tuple[NodeId, NodeId], float] = {}
         self._cut: set[tuple[NodeId, NodeId]] = set()
-        self.levels: dict[NodeId, int] = {}  # of programs that do not know the newest one
+        self.levels: dict[NodeId, int] = {}  # Format versions of nodes with older releases.
         self._holding: Wanted | None = None
         self.held: list[Message] = []
         self.delay_s = (0.0002, 0.002)
@@ -195,11 +194,11 @@ class Network:
     # --- faults ------------------------------------------------------------------------
 
     def cut(self, sender: NodeId, receiver: NodeId) -> None:
-        """Messages in this direction are lost from now on."""
+        """Drop all further messages from ``sender`` to ``receiver``."""
         self._cut.add((sender, receiver))
 
     def isolate(self, nodes: Collection[NodeId], others: Collection[NodeId]) -> None:
-        """No message passes between the two groups."""
+        """Cut all links between the two groups, in both directions."""
         for node in nodes:
             for other in others:
                 self.cut(node, other)
@@ -209,11 +208,11 @@ class Network:
         self._cut.clear()
 
     def hold(self, wanted: Wanted) -> None:
-        """Such messages wait until :meth:`release`."""
+        """Hold matching messages until :meth:`release`."""
         self._holding = wanted
 
     def release(self, wanted: Wanted | None = None) -> None:
-        """Let held messages go: all, and hold no more, or only such as are ``wanted``."""
+        """Send the matching held messages. Without ``wanted``, send all and stop holding."""
         if wanted is None:
             wanted, self._holding = _every, None
         released = [message for message in self.held if wanted(message)]
@@ -258,7 +257,7 @@ class Network:
 
 
 class Outlook:
-    """The network as one node sees it."""
+    """One node's interface to the network."""
 
     def __init__(self, node: NodeId, network: Network) -> None:
         self._node = node
@@ -268,7 +267,7 @@ class Outlook:
         self._network.send(messages)
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
-        """Everyone can be dialled, members or not."""
+        """Do nothing, because every node is reachable whether or not it is a member."""
 
     def level_max_of(self, member: NodeId) -> int:
         return self._network.level_max_of(member, asked_by=self._node)
@@ -278,7 +277,7 @@ class Outlook:
 
 
 class RunningNode:
-    """One incarnation of a member."""
+    """A member from one start until its next crash."""
 
     def __init__(
         self,
@@ -360,7 +359,7 @@ class NodeCluster:
     # --- machines ----------------------------------------------------------------------
 
     def join(self, node: NodeId) -> None:
-        """Start a new machine that was told to join under this id."""
+        """Start a new member with an empty disk and this ID."""
         self.disks[node] = Disk(self.random)
         self.start(node)
 
@@ -388,7 +387,7 @@ class NodeCluster:
             self.network.join(node, running.member)
 
     async def crash(self, *nodes: NodeId) -> None:
-        """Nothing more is sent, written or applied; waiting clients are told what is known."""
+        """Crash the nodes: stop sending, writing and applying, and end pending requests."""
         for node in nodes:
             self.network.leave(node)
             running = self.running.pop(node)
@@ -396,18 +395,18 @@ class NodeCluster:
             running.task.cancel()
             await asyncio.wait([running.task])
             if not running.task.cancelled():
-                await running.task  # it had failed before
+                await running.task  # Raise the failure that preceded the crash.
 
-    # --- looking -----------------------------------------------------------------------
+    # --- inspection --------------------------------------------------------------------
 
     def check(self) -> None:
-        """Raise what ended a driver."""
+        """Raise the exception of any driver that has failed."""
         for running in self.running.values():
             if running.task.done():
                 running.task.result()
 
     async def until(self, condition: Callable[[], object], timeout_s: float = 10.0) -> None:
-        """Wait for a condition; fails when it takes too long or when a driver ends."""
+        """Wait for a condition. Fail on a timeout or if a driver fails."""
         async with asyncio.timeout(timeout_s):
             while not condition():
                 self.check()
@@ -431,7 +430,7 @@ class NodeCluster:
         return [node for node in self.ids if node not in nodes]
 
     async def level(self) -> None:
-        """Wait until all that run have applied the same entries, to the end of their logs."""
+        """Wait until all running nodes have the same last entry and have applied it."""
 
         def is_level() -> bool:
             ends = {node.core.state.log.last for node in self.running.values()}

@@ -1,4 +1,4 @@
-"""A collector of traces: OTLP over gRPC, everything kept in memory."""
+"""An in-memory OTLP/gRPC trace collector."""
 
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -17,7 +17,7 @@ Value = str | int | float | bool
 
 @dataclass
 class Received:
-    """One span; ids in hexadecimal, times in nanoseconds since 1970."""
+    """A received span, with hexadecimal IDs and times in nanoseconds since the epoch."""
 
     name: str
     node: str
@@ -60,7 +60,7 @@ class OtlpReceiver(trace_service_pb2_grpc.TraceServiceServicer):
         return sorted(found, key=lambda span: span.start_ns)
 
     def await_trace(self, trace_id: str, names: Sequence[str]) -> list[Received]:
-        """Once it has these spans, a name as often as it is there."""
+        """Wait until the trace has spans with all ``names``, counting repeats, and return it."""
 
         def complete() -> list[Received] | None:
             trace = self.trace(trace_id)

@@ -1,8 +1,7 @@
-"""For requests without TLS: ``httpx.get(url, verify=NO_TLS)``.
+"""A cheap TLS context for plain HTTP requests: ``httpx.get(url, verify=NO_TLS)``.
 
-By default httpx reads all certificate authorities of the machine for every client that it makes.
-That takes 30 ms of processor time, so whoever asks again and again whether a node is ready would
-keep it from becoming so.
+By default, httpx loads the system's CA certificates for every client, which takes 30 ms of CPU
+time. A readiness poll would then starve the node that it waits for.
 """
 
 import ssl

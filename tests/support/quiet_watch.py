@@ -1,4 +1,4 @@
-"""A watch that tells one change and then nothing more; who keeps its values can be seen."""
+"""A fake watch that delivers one change and tracks whether its values are still referenced."""
 
 import asyncio
 from typing import cast
@@ -9,7 +9,7 @@ from kvorum.node.watches.watch import Watch
 
 
 class Value(bytes):
-    """``kept`` counts those that somebody still holds."""
+    """Bytes whose live instances are counted in ``kept``."""
 
     kept = 0
 

@@ -1,6 +1,7 @@
-"""Changes of the membership by chance, and what operators do about them.
+"""Random membership changes for the model cluster, and the operator's response to them.
 
-New members are started as soon as they are decided; a voter whose disk was lost is replaced.
+New members are started as soon as their addition is committed. A voter that has lost its disk is
+replaced.
 """
 
 from kvorum.raft.membership import (
@@ -26,7 +27,7 @@ class Changes:
         self._addresses = len(cluster.numbers) + SPARE_ADDRESSES
         self._lost: set[NodeId] = set()
 
-    # --- by chance -----------------------------------------------------------------------
+    # --- random actions ------------------------------------------------------------------
 
     def propose(self, who: int, which: int) -> None:
         """Propose an arbitrary, possibly invalid change, which the leader has to validate."""
@@ -39,7 +40,7 @@ class Changes:
         if at is None:
             return AddLearner(str(address))
         if self._lost or choice % 3 == 1:
-            return Promote(at)  # another voter less could be one too many
+            return Promote(at)  # Removing another voter could lose the quorum.
         return Replace(at) if choice % 7 == 0 else Remove(at)
 
     def pick(self, which: int) -> int | None:
@@ -48,16 +49,16 @@ class Changes:
         return None if which % 3 == 0 else numbers[which % len(numbers)]
 
     def lose_disk(self, which: int) -> None:
-        """One disk at a time, and only if the others can do without it."""
+        """Destroy a voter's disk, but only one at a time and only if a quorum remains."""
         leaders, queue = self._cluster.leaders, self._cluster.net.queue
         if any(isinstance(m, Propose) and m.kind is EntryKind.MEMBERSHIP for m in queue):
-            return  # perhaps the last but one voter is about to be removed
+            return  # The change might leave only one voter.
         if len(leaders) != 1 or any(self._is_member(lost) for lost in self._lost):
             return
         cores = self._cluster.running.values()
         membership = self._cluster[leaders[0]].running.membership
         if any(core.state.pending_change_index for core in cores) or len(membership.voters) < 3:
-            return  # with a change under way, its new voters may be needed too
+            return  # A pending change may also need its new voters.
         node = membership.voters[which % len(membership.voters)]
         if node in self._cluster.members and not membership.is_joint:
             self._lost.add(node)
@@ -69,7 +70,7 @@ class Changes:
     def is_lost(self, number: int) -> bool:
         return self._cluster[number].node in self._lost
 
-    # --- on purpose ------------------------------------------------------------------------
+    # --- operator actions ------------------------------------------------------------------
 
     def start_newcomers(self) -> None:
         for node in self._decided_members():

@@ -1,7 +1,7 @@
-"""Everything that may happen to a cluster, chosen by numbers; and its recovery.
+"""Random fault schedules for the model cluster, and a check that it recovers from them.
 
-A schedule is a list of (what, who, which): a property test draws and shrinks them,
-a seeded generator makes long ones. The same schedule always gives the same run.
+A schedule is a list of (action, node, argument) numbers. Property tests draw and shrink schedules,
+and a seeded generator creates long ones. The same schedule always produces the same run.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -16,12 +16,12 @@ from tests.support.raft_invariants import log_matching
 
 Step = tuple[int, int, int]
 UNDER_WAY_MAX = 200  # older messages are lost, as in a bounded queue
-RECOVERY_TICKS_MAX = 10 * ELECTION_TICKS_MAX  # a few elections may be split
+RECOVERY_TICKS_MAX = 10 * ELECTION_TICKS_MAX  # Allows for a few split votes.
 Action = Callable[[int, int], None]
 
 
 class Recorder(Observer):
-    """Keeps every Ready, to compare runs."""
+    """An observer that records every Ready, for comparing runs."""
 
     def __init__(self) -> None:
         self.readies: list[tuple[NodeId, Ready]] = []
@@ -35,7 +35,7 @@ def seeded_ticks(seed: int) -> Callable[[NodeId], RandomTicks]:
 
 
 def small_limits() -> CoreOptions:
-    """Limits that a short run reaches."""
+    """Return options with limits that even a short run reaches."""
     return options(
         append_bytes_max=80, save_bytes_max=150, inflight_appends_max=3, inflight_bytes_max=60
     )
@@ -47,7 +47,10 @@ def weighted(*actions: tuple[int, Action]) -> tuple[Action, ...]:
 
 
 class Chaos:
-    """``changing``: with snapshots, changes of the membership, transfers and lost disks."""
+    """A model cluster that runs schedules.
+
+    ``changing`` adds snapshots, membership changes, leadership transfers and lost disks.
+    """
 
     def __init__(
         self,
@@ -110,7 +113,7 @@ class Chaos:
             del cluster.net.queue[:-UNDER_WAY_MAX]
         log_matching(cluster.running)
 
-    # --- what may happen -------------------------------------------------------------
+    # --- actions ---------------------------------------------------------------------
 
     def _deliver(self, _who: int, which: int) -> None:
         """Deliver a few messages, mostly in order."""
@@ -162,9 +165,9 @@ class Chaos:
     # --- recovery --------------------------------------------------------------------
 
     def recover(self) -> int:
-        """End all faults; returns after how many ticks all nodes agree on new work.
+        """Heal all faults and return the ticks until every node has applied a new proposal.
 
-        AssertionError if they do not within ``RECOVERY_TICKS_MAX``.
+        Raises AssertionError if that takes more than ``RECOVERY_TICKS_MAX``.
         """
         self._end_faults()
         cluster = self.cluster
@@ -194,11 +197,11 @@ class Chaos:
             cluster.set_eligible(number, able=True)
 
     def _propose_once_a_term(self, leader: int, asked: set[Term]) -> None:
-        """Again in a new term: the old leader may have taken the proposal with it."""
+        """Propose once per term, because a leader change may have lost the last proposal."""
         term = self.cluster[leader].running.state.term
         if term not in asked:
             ticket = self.cluster.propose(leader, b"recovered")
-            if self.cluster[leader].receipts[ticket] is not None:  # unless it is handing over
+            if self.cluster[leader].receipts[ticket] is not None:  # None during a transfer.
                 asked.add(term)
             self.cluster.settle()
 
@@ -219,9 +222,9 @@ def long_schedule(seed: int, steps: int) -> Iterator[Step]:
 
 
 def schedule_from(data: bytes) -> list[Step]:
-    """Three bytes for each step: compact to draw and to shrink."""
+    """Decode a schedule from three bytes per step, which is cheap to draw and shrink."""
     return [(data[at], data[at + 1], data[at + 2]) for at in range(0, len(data) - 2, 3)]
 
 
 def _discard(_result: object) -> None:
-    """Chance does not ask what came of it."""
+    """Ignore the result of a random action."""

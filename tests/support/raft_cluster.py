@@ -1,12 +1,11 @@
-"""A whole cluster of cores in one process: scripted time, network and disks.
+"""A model cluster of Raft cores with scripted time, network and disks.
 
-Nothing happens by itself: a test ticks, delivers, saves and crashes, in an order
-that it chooses, so every run can be repeated exactly. Disks are instant unless
-``slow_disk`` says otherwise; a crash loses what was not saved. Every output passes
-the checks of ``raft_invariants``.
+Nothing happens spontaneously. The test ticks, delivers, saves and crashes in an order of its
+choice, so every run is reproducible. Saves are instant unless ``slow_disk`` is called, and a crash
+loses unsaved state. Every output is checked by ``raft_invariants``.
 
-Nodes are numbers; a number is an address. Who joins later, or comes back with an empty disk,
-has another id at the same address, as the leader's membership says.
+Tests refer to nodes by number, which is also their address. A node that joins later or returns with
+an empty disk gets a new ID at its address from the leader's membership.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -34,11 +33,11 @@ from tests.support.raft_network import Network, Selector, every
 
 __all__ = ["Cluster", "Disk", "Member", "Observer"]
 
-SETTLE_MAX = 100_000  # deliveries after which a cluster is taken to be chasing its tail
+SETTLE_MAX = 100_000  # More deliveries than this indicate a livelock.
 
 
 class Observer:
-    """Told of everything that happens; the default is not interested."""
+    """Callbacks for everything that happens in the cluster. The defaults do nothing."""
 
     def delivered(self, message: Message, node: Member) -> None: ...
 
@@ -57,9 +56,9 @@ class Cluster:
         disks: Mapping[int, tuple[HardState, Sequence[Entry]]] | None = None,
         observer: Observer | None = None,
     ) -> None:
-        """``disks`` gives nodes a past; a node without one is new."""
+        """Start the cluster. ``disks`` holds initial states, and other nodes start empty."""
         self.ids = tuple(node_id(number) for number in range(1, size + 1))
-        self._at = {int(node): node for node in self.ids}  # who lives at each address now
+        self._at = {int(node): node for node in self.ids}  # The current member at each address.
         self._base = base or options()
         self._random_ticks = random_ticks
         self._observer = observer or Observer()
@@ -78,7 +77,7 @@ class Cluster:
     def __getitem__(self, number: int) -> Member:
         return self.members[self._at[number]]
 
-    # --- looking ---------------------------------------------------------------------
+    # --- inspection ------------------------------------------------------------------
 
     @property
     def running(self) -> dict[NodeId, Core]:
@@ -95,13 +94,13 @@ class Cluster:
 
     @property
     def numbers(self) -> list[int]:
-        """Every address that somebody lives at."""
+        """The addresses that have a node."""
         return list(self._at)
 
     # --- nodes -----------------------------------------------------------------------
 
     def crash(self, number: int, *, stored: int | None = None) -> None:
-        """Stop a node; of a running save ``stored`` entries reach the disk, None: nothing."""
+        """Crash a node, keeping ``stored`` entries of a save in progress, or none of it if None."""
         member = self[number]
         member.stop()
         member.disk.crash(stored)
@@ -129,7 +128,7 @@ class Cluster:
         return self.start(node)
 
     def start(self, node: NodeId) -> Member:
-        """Whoever lived at its address before is gone for good, and its disk with it."""
+        """Start an empty node, permanently replacing any node and disk at its address."""
         assert node not in self.members, f"{node} is here already"
         member = Member(node, Disk(HardState(), (), EMPTY_MEMBERSHIP), self._shelf)
         number = member.number
@@ -171,7 +170,7 @@ class Cluster:
         return self[number].take_snapshot(keep)
 
     def trim(self, number: int, bytes_max: int) -> None:
-        """Its log takes more memory than that: what nobody is known to need goes."""
+        """Apply a log memory limit once, dropping entries that no node is known to need."""
         core = self[number].running
         core.log_bytes_max, before = bytes_max, core.log_bytes_max
         self._pump(self[number])
@@ -202,7 +201,7 @@ class Cluster:
     # --- time ------------------------------------------------------------------------
 
     def tick(self, *numbers: int, count: int = 1) -> None:
-        """Time passes for these nodes (all running ones if none is named)."""
+        """Tick the given nodes, or all running nodes if none is given."""
         chosen = [self[number] for number in numbers] or list(self.members.values())
         for _ in range(count):
             for member in chosen:
@@ -213,7 +212,7 @@ class Cluster:
                         self._pump(member)
 
     def timeout(self, number: int) -> None:
-        """One node loses its patience, or as leader checks its quorum."""
+        """Tick a node until its election timeout or, on a leader, its quorum check."""
         state = self[number].running.state
         patience = (
             state.options.election_ticks_max
@@ -223,14 +222,14 @@ class Cluster:
         self.tick(number, count=patience - state.election_elapsed)
 
     def quiet(self) -> None:
-        """Followers stop believing in their leader, but do not campaign yet (§4.2.3)."""
+        """Tick followers until they would grant votes, but not until they campaign (§4.2.3)."""
         for member in list(self.members.values()):
             if member.core is not None and member.role is not Role.LEADER:
                 elapsed = member.core.state.election_elapsed
                 self.tick(member.number, count=max(0, ELECTION_TICKS_MIN - elapsed))
 
     def spread(self) -> None:
-        """Leaders tick once: by then every follower hears how far the log is committed."""
+        """Tick each leader once and settle, so that all followers learn the commit index."""
         self.settle()
         for leader in self.leaders:
             self.tick(leader)
@@ -246,7 +245,7 @@ class Cluster:
     # --- network ---------------------------------------------------------------------
 
     def deliver(self, wanted: Selector = every) -> int:
-        """Deliver such of the messages under way now, not their answers; says how many."""
+        """Deliver the matching messages in flight, but not their responses. Return their count."""
         chosen = self.net.take(wanted)
         for message in chosen:
             self._arrive(message)
@@ -256,7 +255,7 @@ class Cluster:
         self._arrive(self.net.queue.pop(position))
 
     def settle(self) -> None:
-        """Deliver until nothing is under way."""
+        """Deliver messages until none is in flight."""
         for _ in range(SETTLE_MAX):
             if not self.net.queue:
                 return
@@ -291,7 +290,7 @@ class Cluster:
         self._pump(member)
         return True
 
-    # --- the driver's part -------------------------------------------------------------
+    # --- driver ------------------------------------------------------------------------
 
     def _pump(self, member: Member) -> None:
         core, disk = member.running, member.disk

@@ -1,8 +1,7 @@
-"""One core on a bench: made in any state, fed by hand, its disk obeying at once.
+"""Helpers that create a single Raft core in any state and feed it messages.
 
-Nodes are numbers here ("1", "2", …) because that is how traces are read. ``drain``
-plays the part of a driver with an instant disk; tests about durability call
-``ready`` and ``advance`` themselves.
+Node IDs are "1", "2", … to keep traces readable. ``drain`` acts as a driver with an instant disk.
+Tests of durability call ``ready`` and ``advance`` directly.
 """
 
 from collections.abc import Sequence
@@ -73,7 +72,7 @@ def entry(term: int, index: int, data: bytes | None = None) -> Entry:
 
 
 def log_of(*terms: int, first: int = 1) -> tuple[Entry, ...]:
-    """Entries with these terms, the first of them at index ``first``."""
+    """Return entries with these terms, starting at index ``first``."""
     return tuple(entry(term, index) for index, term in enumerate(terms, first))
 
 
@@ -144,7 +143,7 @@ class Collected:
 
 
 def drain(core: Core) -> Collected:
-    """Take all work; every save is durable at once."""
+    """Collect all pending output, completing every save immediately."""
     collected = Collected()
     while True:
         ready = core.ready()
@@ -163,7 +162,7 @@ def feed(core: Core, *messages: Message) -> Collected:
 
 
 def time_out(core: Core) -> None:
-    """Tick until the node's patience ends."""
+    """Tick until the election timeout expires."""
     state = core.state
     for _ in range(state.election_timeout - state.election_elapsed):
         core.tick()
@@ -186,7 +185,7 @@ def make_leader(
 
 
 def elect(core: Core) -> None:
-    """Let everyone vote for it."""
+    """Make the core the leader by granting it every pre-vote and vote."""
     time_out(core)
     drain(core)
     wanted = core.state.term + 1
@@ -223,7 +222,7 @@ def append_entries(
     commit: int = 0,
     read_round: int = 0,
 ) -> AppendEntries:
-    """Entries with these terms after ``prev``; none make a heartbeat."""
+    """Build an AppendEntries with entries of ``terms``. Without terms it is a heartbeat."""
     return AppendEntries(
         to=node_id(to),
         sender=node_id(sender),

@@ -1,7 +1,7 @@
-"""What survives a crash of a model node: its log, its snapshot, and the one save under way.
+"""The disk of a model node: its log, its snapshot, and the single save in progress.
 
-Recovery follows the rule of ``kvorum.storage``: the newest snapshot counts, and the log's
-entries behind it only if the log is known to lead there.
+Recovery follows ``kvorum.storage``. It loads the newest snapshot, and keeps the entries after it
+only if the log is known to lead up to that snapshot.
 """
 
 from collections.abc import Sequence
@@ -30,13 +30,13 @@ class Recovered(Struct, frozen=True):
         return Index(self.base.index + len(self.entries))
 
     def holds(self, entry: EntryId) -> bool:
-        """Whether the entry is here, or a snapshot that covers it."""
+        """Return whether the entry is in the log or covered by the snapshot."""
         at = entry.index - self.base.index
         return at <= 0 or (at <= len(self.entries) and self.entries[at - 1].id == entry)
 
 
 class Disk:
-    """``founding`` is the membership in force before the first entry."""
+    """A node's durable state. ``founding`` is the membership before the first entry."""
 
     def __init__(
         self,
@@ -47,9 +47,9 @@ class Disk:
         self.hard_state = hard_state
         self.entries = list(entries)
         self.founding = founding
-        self.base = ORIGIN  # what the log says that its entries follow
+        self.base = ORIGIN  # The entry that precedes ``entries``.
         self.snapshot: Snapshot | None = None
-        self.part: tuple[Snapshot, int] | None = None  # being received, and how much of it
+        self.part: tuple[Snapshot, int] | None = None  # A partial snapshot and its size so far.
         self.writing: Save | None = None
         self.slow = False
 
@@ -67,7 +67,7 @@ class Disk:
         return save
 
     def crash(self, stored: int | None) -> None:
-        """Power is lost: of the running save nothing (None) or the first entries are there."""
+        """Cut the power. Keep ``stored`` entries of a save in progress, or nothing if None."""
         if self.writing is not None and stored is not None:
             self.store(self.writing, min(stored, len(self.writing.entries)))
         self.writing = None
@@ -85,7 +85,7 @@ class Disk:
         assert save.hard_state.commit <= last_index, "a hint is true of any part of its save"
         self.hard_state = save.hard_state
 
-    # --- starting ------------------------------------------------------------------------
+    # --- recovery ------------------------------------------------------------------------
 
     def recover(self) -> Recovered:
         """Return the state that a restart would recover, without changing the disk."""
@@ -115,13 +115,13 @@ class Disk:
         self.part = None
 
     def received(self, snapshot: Snapshot) -> int:
-        """How much of it is here."""
+        """Return how many bytes of the snapshot are stored, discarding any other partial one."""
         if self.part is None or self.part[0] != snapshot:
             self.part = (snapshot, 0)
         return self.part[1]
 
     def receive(self, snapshot: Snapshot, offset: int, size_bytes: int) -> int:
-        """Store a chunk if it continues what is here; how much there is then."""
+        """Store a chunk if it starts at the current end, and return the bytes now stored."""
         have = self.received(snapshot)
         if offset == have:
             have += size_bytes

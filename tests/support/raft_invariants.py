@@ -1,7 +1,7 @@
-"""What must hold at every moment of every run, checked by the model cluster.
+"""Safety invariants that the model cluster checks after every step.
 
-The five properties of the Raft paper's Figure 3, and what durability adds (§3.8):
-nothing is said that a crash could make untrue.
+They are the five properties in Figure 3 of the Raft paper, plus durability (§3.8): a node sends
+nothing that a crash could make untrue.
 """
 
 from collections.abc import Mapping, Sequence
@@ -42,7 +42,7 @@ class Cursors(NamedTuple):
 
 
 class InvariantError(AssertionError):
-    """A run broke a property that Raft guarantees."""
+    """A violation of a Raft safety property."""
 
 
 def require(holds: bool, rule: str, *facts: object) -> None:
@@ -51,11 +51,11 @@ def require(holds: bool, rule: str, *facts: object) -> None:
 
 
 class Invariants:
-    """The outside observer: it sees every output of every core, and their disks."""
+    """A checker that sees every output and the disk of every core."""
 
     def __init__(self, founding: Membership) -> None:
         self.decided: list[Entry] = []  # entry i at position i - 1, the same for all nodes
-        self.memberships = [founding]  # decided ones, in order
+        self.memberships = [founding]  # Committed memberships, in order.
         self.leaders: dict[Term, NodeId] = {}
         self._votes: dict[tuple[Term, NodeId], set[NodeId]] = {}
         self._seen: dict[NodeId, Cursors] = {}
@@ -68,7 +68,7 @@ class Invariants:
         self._told_removed.discard(node)
 
     def read_asked(self, node: NodeId, ticket: Ticket) -> None:
-        """Whatever anyone has applied by now must be visible to this read (§6.4)."""
+        """Record that this read must see everything that any node has applied so far (§6.4)."""
         self._floors[node, ticket] = len(self.decided)
 
     def check(
@@ -116,7 +116,7 @@ class Invariants:
         term = log.term_at(log.commit)
         assert term is not None
         last = EntryId(term, log.commit)
-        # The change that this very decision started was not in force yet when it was made.
+        # This commit may have appended a new membership, which did not apply to the commit itself.
         counted = (core.membership, core.membership_at(log.commit))
         holders = {node for node, member in members.items() if member.disk.recover().holds(last)}
         require(
@@ -153,7 +153,7 @@ class Invariants:
             self._votes.setdefault((message.term, message.to), set()).add(message.sender)
 
     def _campaigns(self, core: Core, ready: Ready) -> None:
-        """Learners and those that were removed do not disturb (§4.2.1, §4.2.3)."""
+        """Check that learners and removed nodes do not campaign (§4.2.1, §4.2.3)."""
         state = core.state
         for event in ready.events:
             if event.kind is EventKind.REMOVED:
@@ -165,7 +165,7 @@ class Invariants:
                 require(is_voter, "only voters campaign", state.node, known)
 
     def _changes(self, core: Core) -> None:
-        """One change at a time: at most one membership behind what is decided (§4.3)."""
+        """Check that at most one membership entry is uncommitted (§4.3)."""
         log = core.state.log
         behind = log.page(Index(max(log.commit, len(self.decided)) + 1), log.last_index)
         undecided = [entry for entry in behind if entry.kind is EntryKind.MEMBERSHIP]
@@ -195,7 +195,7 @@ class Invariants:
 
 
 def agree(membership: Membership, nodes: AbstractSet[NodeId]) -> bool:
-    """Whether these are a majority of every set of voters, counted as simply as possible."""
+    """Return whether ``nodes`` are a majority of every voter set, by naive counting."""
     return all(
         2 * sum(voter in nodes for voter in voters) > len(voters)
         for voters in membership.majorities
@@ -203,16 +203,16 @@ def agree(membership: Membership, nodes: AbstractSet[NodeId]) -> bool:
 
 
 def follows(before: Membership, after: Membership) -> bool:
-    """Whether every majority of one meets every majority of the other (§4.3)."""
+    """Return whether ``after`` is a valid joint consensus successor of ``before`` (§4.3)."""
     if before.is_joint:
         return after.voters == before.voters and not after.is_joint
     return before.voters in (after.voters, after.outgoing)
 
 
 def log_matching(cores: Mapping[NodeId, Core]) -> None:
-    """Two logs with the same term at an index are the same up to it (Figure 3).
+    """Check that logs with the same term at an index are identical up to it (Figure 3).
 
-    As far as both are in memory: what was compacted is checked by the state machines.
+    Only entries in memory are compared. The state machine check covers compacted ones.
     """
     logs = [core.state.log for core in cores.values()]
     for number, one in enumerate(logs):

@@ -1,4 +1,4 @@
-"""One node of the model cluster, and what its driver does with snapshots."""
+"""A node of the model cluster, including its driver's handling of snapshots."""
 
 from collections.abc import Sequence
 
@@ -32,19 +32,19 @@ class Shelf:
 
 
 class Member:
-    """One node: its core (None while it is down), its disk, and what it was told."""
+    """A node's core (None while it is down), its disk, and the results that it has received."""
 
     def __init__(self, node: NodeId, disk: Disk, shelf: Shelf) -> None:
         self.node = node
         self.disk = disk
         self.core: Core | None = None
-        self.applied: list[Entry] = []  # all since the first, those of a snapshot included
+        self.applied: list[Entry] = []  # All applied entries, including those from a snapshot.
         self.receipts: dict[Ticket, EntryId | None] = {}
         self.refusals: dict[Ticket, str] = {}
         self.reads: dict[Ticket, Index | None] = {}
         self.events: list[Event] = []
         self.loads_slowly = False
-        self.loading: Snapshot | None = None  # complete on disk, its state not in place yet
+        self.loading: Snapshot | None = None  # Complete on disk but not installed yet.
         self._shelf = shelf
 
     @property
@@ -72,7 +72,7 @@ class Member:
 
     @property
     def data(self) -> list[bytes]:
-        """The commands that its state machine was given."""
+        """The commands applied to its state machine."""
         return [e.data for e in self.applied if e.kind is EntryKind.COMMANDS]
 
     def take(self, ready: Ready) -> None:
@@ -122,7 +122,7 @@ class Member:
         )
 
     def collect(self, chunks: Sequence[InstallSnapshot]) -> list[Message]:
-        """Store chunks; the answers, and ``loading`` once everything is here."""
+        """Store chunks and return the responses. Set ``loading`` once a snapshot is complete."""
         answers: list[Message] = []
         for chunk in chunks:
             have = self._receive(chunk)

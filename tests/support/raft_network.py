@@ -1,4 +1,4 @@
-"""The model network: one queue of messages, and everything that may befall them."""
+"""The model network: a single message queue that can be partitioned, delayed and dropped."""
 
 from collections.abc import Callable, Iterable, Sequence
 
@@ -15,7 +15,7 @@ def every(_message: Message) -> bool:
 class Network:
     def __init__(self, numbers: Iterable[int], on_lost: Callable[[Message], None]) -> None:
         self.numbers = list(numbers)  # addresses that exist
-        self.queue: list[Message] = []  # under way, in the order they were sent
+        self.queue: list[Message] = []  # In flight, in the order they were sent.
         self.held: list[Message] = []
         self._holding: list[Selector] = []
         self._cut: set[tuple[str, str]] = set()  # addresses
@@ -27,23 +27,23 @@ class Network:
             (self.held if held else self.queue).append(message)
 
     def take(self, wanted: Selector = every) -> list[Message]:
-        """Remove such messages from the queue."""
+        """Remove the matching messages from the queue and return them."""
         taken = [message for message in self.queue if wanted(message)]
         self.queue = [message for message in self.queue if not wanted(message)]
         return taken
 
     def passes(self, message: Message) -> bool:
-        """Whether the link is up; a message is lost if it is down on arrival."""
+        """Return whether the message's link is up. This is checked on arrival."""
         return (address_of(message.sender), address_of(message.to)) not in self._cut
 
     # --- links -----------------------------------------------------------------------
 
     def cut(self, sender: int, receiver: int) -> None:
-        """Messages in this direction are lost from now on."""
+        """Drop all further messages from ``sender`` to ``receiver``."""
         self._cut.add((str(sender), str(receiver)))
 
     def partition(self, *groups: Iterable[int]) -> None:
-        """Only members of the same group hear each other; the unnamed are alone."""
+        """Allow messages only within each group. Nodes in no group are isolated."""
         group_of = {str(n): group for group, numbers in enumerate(groups) for n in numbers}
         everyone = [str(number) for number in self.numbers]
         self._cut = {
@@ -65,7 +65,7 @@ class Network:
     # --- messages --------------------------------------------------------------------
 
     def hold(self, wanted: Selector) -> None:
-        """Delay such messages, those under way included, until ``release``."""
+        """Hold matching messages, including those in flight, until ``release``."""
         self._holding.append(wanted)
         self.held += self.take(wanted)
 
@@ -76,7 +76,7 @@ class Network:
         self.held = []
 
     def drop(self, wanted: Selector = every) -> list[Message]:
-        """Lose such messages, held ones included; says which."""
+        """Drop the matching messages, including held ones, and return them."""
         lost = [message for message in self.queue + self.held if wanted(message)]
         self.queue = [message for message in self.queue if not wanted(message)]
         self.held = [message for message in self.held if not wanted(message)]

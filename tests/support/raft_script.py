@@ -1,4 +1,4 @@
-"""The language of scenario scripts; tests/scenarios/README.md describes it."""
+"""The interpreter for scenario scripts, whose language tests/scenarios/README.md describes."""
 
 from collections.abc import Callable, Sequence
 from itertools import takewhile
@@ -15,7 +15,7 @@ SEPARATOR = "----"
 
 
 class ScriptError(Exception):
-    """A script says something that cannot be done."""
+    """An invalid or impossible command in a script."""
 
 
 def commands_of(script: str) -> list[list[str]]:
@@ -29,7 +29,7 @@ def commands_of(script: str) -> list[list[str]]:
 
 
 def run(script: str) -> str:
-    """Play a script; its trace ends with one line about each node."""
+    """Run a script and return its trace, which ends with a summary line per node."""
     words, *rest = commands_of(script)
     if words[0] != "nodes":
         raise ScriptError("a script begins with: nodes <number> [limit=<number> …]")
@@ -106,7 +106,7 @@ class Player:
         return node or NodeId(rest[1])
 
     def _snapshot(self, rest: list[str]) -> None:
-        """``snapshot 1 keep=2``: two entries that it covers stay in the log."""
+        """Handle ``snapshot 1 keep=2``, which keeps two of the covered entries in the log."""
         keep = int(rest[1].removeprefix("keep=")) if len(rest) > 1 else 0
         if not self.cluster.snapshot(int(rest[0]), keep):
             raise ScriptError(f"snapshot {rest[0]}: nothing new is applied")
@@ -136,7 +136,7 @@ class Player:
         }
 
     def _tick(self, rest: list[str]) -> None:
-        """``tick 3`` for everyone, ``tick 3 1,2`` for some."""
+        """Handle ``tick 3`` for all nodes, or ``tick 3 1,2`` for the listed ones."""
         self.cluster.tick(*(_group(rest[1]) if len(rest) > 1 else ()), count=int(rest[0]))
 
     def _propose(self, rest: list[str]) -> None:
@@ -159,7 +159,7 @@ class Player:
 
 
 def _past(words: list[str]) -> tuple[int, tuple[HardState, Sequence[Entry]]]:
-    """``past 1 term=3 log=1,2,2``: what the disk of a node holds at the start."""
+    """Parse ``past 1 term=3 log=1,2,2`` into a node's number and initial disk state."""
     facts = dict(word.split("=") for word in words[2:])
     entries = log_of(*_group(facts["log"])) if "log" in facts else ()
     return int(words[1]), (HardState(Term(int(facts["term"]))), entries)
@@ -179,7 +179,10 @@ def _link(word: str) -> tuple[NodeId, NodeId]:
 
 
 def selector(words: Sequence[str]) -> Selector:
-    """Messages that fit every word: a kind (``Ack``), a link (``1→2``, ``1→``) or ``all``."""
+    """Build a filter that matches every word: a kind (``Ack``), a link (``1→2``) or ``all``.
+
+    One end of a link may be left out, as in ``1→``.
+    """
     tests = [_word_selector(word) for word in words if word != "all"]
     if not words:
         raise ScriptError("say which messages: a kind, a link such as 1→2, or all")

@@ -1,4 +1,4 @@
-"""What happened in a cluster, one short line each; scenarios compare these lines."""
+"""A line-based trace of a model cluster, which scenarios compare with the expected output."""
 
 from typing import assert_never
 
@@ -137,7 +137,7 @@ def at(entry: EntryId) -> str:
 
 
 def _told(event: Event) -> str:  # noqa: PLR0911 - one line per kind of event
-    """``event 2 (why)``, as far as there is something to say."""
+    """Format an event with its node and reason, where it has them."""
     match event.kind:
         case EventKind.PRE_CAMPAIGN | EventKind.CAMPAIGN | EventKind.LEADER:
             return f"{event.kind} term={event.term}"
@@ -188,11 +188,11 @@ def consequences(ready: Ready) -> list[str]:
 
 
 class Trace(Observer):
-    """Lines; a delivery that changed nothing worth telling is left out.
+    """An observer that records one line per significant delivery.
 
-    That keeps entries, votes asked for, what was refused, and whatever made a node
-    do something; it hides the answers and heartbeats in between. A heartbeat, an
-    answer or a loss that repeats under the same command is told once.
+    It shows entries, vote requests, rejections, and any message that made a node act. It omits
+    other responses and heartbeats. A heartbeat, response or loss that repeats within one command is
+    shown once.
     """
 
     def __init__(self) -> None:
@@ -230,7 +230,7 @@ class Trace(Observer):
 
 
 def summary(node: Member) -> str:
-    """One line about a node as it is now."""
+    """Describe the node's current state in one line."""
     if node.core is None:
         return f"{node.node}: down"
     state = node.core.state
@@ -244,6 +244,6 @@ def summary(node: Member) -> str:
 
 
 def _members(state: State) -> str:
-    """Told only once there has been a change."""
+    """Describe the membership, or return "" if it has never changed."""
     changed = state.memberships.latest_index > 0 or not state.membership.voters
     return f" [{state.membership.describe() or 'nobody'}]" if changed else ""

@@ -1,4 +1,4 @@
-"""Spans that are only noted, with times that a test sets."""
+"""A fake tracer that records spans, with a clock that the test sets."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -9,7 +9,7 @@ TRACE = 0xABC
 
 
 class Recorded:
-    """Implements ``Span``; ``end_ns`` is None while it is under way."""
+    """A recorded ``Span``. ``end_ns`` is None until it has ended."""
 
     def __init__(
         self,
@@ -51,7 +51,7 @@ class Recorded:
 
 
 class RecordedSpans:
-    """Implements ``Spans`` and ``RequestSpans``; every span is of one trace."""
+    """A fake ``Spans`` and ``RequestSpans`` that puts all spans into one trace."""
 
     def __init__(self) -> None:
         self.made: list[Recorded] = []
@@ -77,7 +77,7 @@ class RecordedSpans:
 
     @contextmanager
     def of_request(self) -> Iterator[Recorded]:
-        """Meanwhile the caller works for a sampled request."""
+        """Run the block as part of a sampled request."""
         self.request = self._made("request", self.context(0), self.time_ns)
         try:
             yield self.request

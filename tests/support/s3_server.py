@@ -1,4 +1,4 @@
-"""A real S3 server (moto's) in a thread, that fails when and as a test says."""
+"""Moto's S3 server in a thread, with fault injection."""
 
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -46,14 +46,14 @@ class Fault(Struct):
 
 
 class _Quiet(WSGIRequestHandler):
-    disable_nagle_algorithm = True  # it makes each answer wait 40 ms for the body
+    disable_nagle_algorithm = True  # Nagle's algorithm delays each response body by 40 ms.
 
     def log(self, type: str, message: str, *args: object) -> None:  # noqa: A002  # as of the base
         """Suppress the server log, because tests check the command's output."""
 
 
 class S3Server:
-    """Everything is forgotten with it; ``seen`` are the requests so far, as "METHOD target"."""
+    """An in-memory S3 server. ``seen`` lists the requests so far as "METHOD target"."""
 
     def __init__(self) -> None:
         self._moto: WSGIApplication = DomainDispatcherApplication(create_backend_app)
@@ -110,7 +110,7 @@ class S3Server:
 
 
 class TestBucket:
-    """A bucket of one test."""
+    """A bucket for a single test."""
 
     __test__ = False
 

@@ -1,4 +1,4 @@
-"""Things that can happen to a store, for tests that try them in any order."""
+"""Store operations that property tests generate in any order."""
 
 from collections.abc import Sequence
 
@@ -12,7 +12,7 @@ from kvorum.mvcc.types import Record
 
 
 class Write(Struct, frozen=True):
-    """One revision, if it changes anything; of a put only what a client gives counts."""
+    """A write of at most one revision. Only the client-supplied fields of its puts are used."""
 
     puts: dict[bytes, Record]
     deletes: list[bytes]
@@ -20,13 +20,13 @@ class Write(Struct, frozen=True):
 
 
 class Tick(Struct, frozen=True):
-    """The next batch, so much later."""
+    """The start of a new batch, ``ms`` later."""
 
     ms: int
 
 
 class Compact(Struct, frozen=True):
-    """To this part of all revisions."""
+    """A compaction of this fraction of all revisions."""
 
     part: float
 

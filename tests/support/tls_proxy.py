@@ -1,4 +1,4 @@
-"""An ingress that ends TLS: what it hears in secret goes on to a node in the clear."""
+"""A TLS-terminating proxy that forwards to a node in plain text, like an ingress."""
 
 import asyncio
 import ssl
@@ -17,7 +17,7 @@ LOCAL = "127.0.0.1"
 
 
 def make_certificate(directory: Path) -> tuple[Path, Path]:
-    """Files of a certificate for this machine, which signed itself, and of its key."""
+    """Write a self-signed certificate for this host and its key, and return their paths."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "test")])
     now = datetime.now(UTC)
@@ -42,7 +42,7 @@ def make_certificate(directory: Path) -> tuple[Path, Path]:
 
 @contextmanager
 def tls_proxy(node_port: int, certificate: Path, key: Path) -> Iterator[int]:
-    """Its port, as long as the body lasts."""
+    """Run the proxy for the duration of the block and yield its port."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
     loop = asyncio.new_event_loop()

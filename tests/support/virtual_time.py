@@ -1,4 +1,4 @@
-"""Tests in virtual time."""
+"""A decorator that runs async tests in virtual time."""
 
 import asyncio
 import functools
@@ -13,7 +13,7 @@ P = ParamSpec("P")
 
 
 def in_virtual_time(test: Callable[P, Coroutine[object, object, None]]) -> Callable[P, None]:
-    """Make a synchronous test of a coroutine function, run on a :class:`VirtualTimeLoop`."""
+    """Wrap an async test so that it runs on a :class:`VirtualTimeLoop`."""
 
     @functools.wraps(test)
     def run(*args: P.args, **kwargs: P.kwargs) -> None:

@@ -1,4 +1,4 @@
-"""Waiting for a condition, with a deadline: the only way tests let time pass."""
+"""Wait for a condition with a deadline. Tests use these functions instead of sleeping."""
 
 import asyncio
 import threading

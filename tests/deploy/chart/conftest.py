@@ -1,4 +1,4 @@
-"""Renders of the chart, made once, side by side, for all tests of this directory."""
+"""Fixtures that render the chart once per case, in parallel, for all tests in this directory."""
 
 from collections.abc import Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -25,7 +25,7 @@ def renders() -> Mapping[str, list[helm.Manifest]]:
 def manifests(
     request: pytest.FixtureRequest, renders: Mapping[str, list[helm.Manifest]]
 ) -> list[helm.Manifest]:
-    """Every case in turn."""
+    """Return the manifests of each case in turn."""
     return renders[request.param]
 
 

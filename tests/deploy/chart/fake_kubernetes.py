@@ -1,4 +1,4 @@
-"""As much of a Kubernetes API as helm asks for: what there is, and the objects that it looks up."""
+"""A minimal fake Kubernetes API for Helm: discovery, and the objects that the chart looks up."""
 
 import json
 import threading
@@ -73,7 +73,7 @@ def _path(manifest: Manifest) -> str:
 
 
 def _lists(objects: Sequence[Manifest]) -> dict[str, Any]:
-    """All of one kind and namespace."""
+    """Return the list responses by path, one for each kind and namespace."""
     empty = {"kind": "StatefulSetList", "apiVersion": "apps/v1", "items": []}
     lists: dict[str, Any] = {f"/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets": empty}
     for each in objects:
@@ -104,7 +104,7 @@ def _handler(answers: Mapping[str, Any]) -> type[BaseHTTPRequestHandler]:
 
     class Handler(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
-        disable_nagle_algorithm = True  # it makes each answer wait 40 ms for the body
+        disable_nagle_algorithm = True  # Nagle's algorithm delays each response body by 40 ms.
 
         def do_GET(self) -> None:
             found = answers.get(self.path.partition("?")[0])

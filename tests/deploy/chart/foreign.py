@@ -1,8 +1,8 @@
-"""The shapes of kinds that are not Kubernetes' own, as far as the chart uses them.
+"""Schemas for the parts of custom resources that the chart uses.
 
-Written down from the documentation of Prometheus Operator, the Gateway API and cert-manager.
-Unknown fields are refused, which an API server may drop silently. Within lists, fields that it
-would fill in are required: Argo CD would see a difference for ever.
+They follow the documentation of Prometheus Operator, the Gateway API and cert-manager. Unknown
+fields, which an API server may drop silently, are rejected. Within lists, fields that the server
+would default are required, because Argo CD would otherwise report a permanent difference.
 """
 
 from typing import Any

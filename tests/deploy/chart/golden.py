@@ -1,7 +1,7 @@
-"""What the chart renders by default, and with everything: kept to be read, and compared by a test.
+"""Golden files of the rendered chart, which reviewers read and a test compares.
 
-After a change that was meant: `python -m tests.deploy.chart.golden` from the repository, and review
-the difference as an operator would.
+After an intended change, run `python -m tests.deploy.chart.golden` from the repository root and
+review the diff as an operator would.
 """
 
 import re
@@ -17,7 +17,7 @@ FOREIGN = {"monitoring.rules.enabled": False, "monitoring.dashboards.enabled": F
 
 
 def golden() -> dict[str, str]:
-    """File name → text. Some releases of Helm end documents with empty lines."""
+    """Render the golden files by name, dropping the blank lines that some Helm releases add."""
     texts = {
         "default.yaml": template(),
         "full.yaml": template(FOREIGN, files=[FILES["full"]]),

@@ -1,4 +1,4 @@
-"""The real helm, and what it renders."""
+"""Run the real helm on the chart and inspect the rendered manifests."""
 
 import json
 import os
@@ -25,7 +25,7 @@ class Refused(Exception):
 
 def helm(*arguments: str) -> str:
     """Run helm without a kubeconfig and return its output. Raises Refused if it fails."""
-    with tempfile.TemporaryDirectory() as home:  # what it finds out about a cluster, it keeps there
+    with tempfile.TemporaryDirectory() as home:  # Helm caches cluster discovery there.
         done = subprocess.run(
             [str(HELM), *arguments],
             capture_output=True,
@@ -55,7 +55,7 @@ def template(
     more: Sequence[str] = (),
     chart: Path = CHART,
 ) -> str:
-    """`helm template` of the chart; values by their dotted paths."""
+    """Run `helm template` on the chart. The keys of ``values`` are dotted paths."""
     where = (release, str(chart), f"--namespace={NAMESPACE}")
     return helm("template", *where, *options(values, files), *more)
 
@@ -90,7 +90,7 @@ def one(found: Sequence[Manifest], kind: str, name: str | None = None) -> Manife
 
 
 def pod_templates(found: Sequence[Manifest]) -> Iterator[tuple[str, Manifest]]:
-    """Every pod that would run, with its metadata and spec, by the name of its maker."""
+    """Yield every pod or pod template with the kind and name of its owner."""
     for manifest in found:
         name, spec = f"{manifest['kind']}/{manifest['metadata']['name']}", manifest.get("spec", {})
         match manifest["kind"]:

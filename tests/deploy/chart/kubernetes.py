@@ -1,6 +1,6 @@
-"""Kubernetes' own schemas, as the package kubernetes-validate ships them, each read only once.
+"""Validate manifests against the Kubernetes schemas in the kubernetes-validate package.
 
-The package's own function reads a megabyte anew for every manifest.
+Each schema is read only once. The package's own function rereads a megabyte for every manifest.
 """
 
 import json
@@ -11,7 +11,7 @@ from jsonschema_rs import Registry, Validator, validator_for
 
 
 class Kubernetes:
-    """One version of Kubernetes; unknown fields are refused."""
+    """The strict schemas of one Kubernetes version, which reject unknown fields."""
 
     def __init__(self, version: str) -> None:
         schemas = files("kubernetes_validate") / "kubernetes-json-schema"

@@ -1,4 +1,4 @@
-"""Values under which the chart must be good, each rendered once for all tests."""
+"""The matrix of values under which the chart is tested."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -9,7 +9,7 @@ FILES = {file.name.removesuffix("-values.yaml"): file for file in CHART.glob("ci
 
 
 class Case(NamedTuple):
-    """A file of ci/ (or none) and values on top of it, under a release's name."""
+    """An optional values file from ci/, overrides for it, and a release name."""
 
     values: Mapping[str, object] = {}
     file: str = ""

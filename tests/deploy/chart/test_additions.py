@@ -1,4 +1,4 @@
-"""What the chart passes on for others: fields of pods and Services, and whole objects."""
+"""Values that the chart passes through: pod and Service fields, and extra manifests."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What an upgrade cannot change, or only in steps, is refused before anything has changed."""
+"""Upgrades that change immutable settings or skip a required step are rejected up front."""
 
 import ssl
 from base64 import b64decode, b64encode
@@ -36,7 +36,7 @@ def why(values: dict[str, object], *objects: Manifest) -> str:
 
 
 def test_the_label_that_selects_pods_cannot_be_changed() -> None:
-    """Services would look for the new one while the StatefulSet keeps the old."""
+    """Services would select the new label while the StatefulSet keeps the old one."""
     before = installed({})
 
     told = why({"nameOverride": "store", "fullnameOverride": "prod-kvorum"}, *before)
@@ -102,7 +102,7 @@ BOTH: dict[str, object] = {
 def test_tls_comes_and_goes_in_steps(
     before: dict[str, object], after: dict[str, object], told: list[str]
 ) -> None:
-    """Pods are replaced one by one: the first new one could not join the others."""
+    """Pods are replaced one at a time, so the first new one could not join the others."""
     refusal = why(after, *installed(before))
     assert all(each in refusal for each in told)
     assert live(BOTH, *installed(before))
@@ -127,7 +127,7 @@ def secret_of(name: str, certificate: str, *authorities: str) -> Manifest:
 
 
 def test_another_authority_comes_after_both_are_trusted() -> None:
-    """New pods and old ones would refuse each other, and the upgrade would stop halfway."""
+    """Old and new pods would reject each other, and the upgrade would stop halfway."""
     own: dict[str, object] = {"tls.mode": "existing", "certificates.existingSecret": "own"}
     before, peers = installed(TLS), {"tls.peers": "required"}
     old, new = ("prod-kvorum-tls", "by A"), ("own", "by B")
@@ -147,7 +147,7 @@ def test_another_authority_comes_after_both_are_trusted() -> None:
 
 
 def test_helm_and_cert_manager_have_an_authority_each() -> None:
-    """Both call the Secret by the same name."""
+    """Both use the same Secret name."""
     issued = TLS | {"tls.mode": "cert-manager", "certificates.issuerRef.name": "internal"}
     optional = {"tls.stage": "optional", "tls.peers": "optional"}
     of_helm = one(installed(TLS), "Secret")
@@ -170,7 +170,7 @@ def test_helm_and_cert_manager_have_an_authority_each() -> None:
 
 
 def test_a_generated_certificate_gets_more_names() -> None:
-    """It is kept as it is, until its Secret is deleted while everybody speaks without TLS, too."""
+    """The certificate is kept until its Secret is deleted, which is safe while TLS is optional."""
     named = BOTH | {"certificates.extraDnsNames": ["kvorum.example"]}
     before = installed(BOTH)
     secret = one(before, "Secret")
@@ -189,7 +189,7 @@ def test_a_lost_authority_is_not_replaced_at_once() -> None:
 
 
 def test_the_pods_secret_is_not_deleted_below_them() -> None:
-    """Helm deletes what it has made and the chart has no more, unless told otherwise."""
+    """Helm deletes objects that the chart no longer renders, unless they are annotated."""
     before, name = installed(TLS), "prod-kvorum-tls"
     own = TLS | {"tls.mode": "existing", "certificates.existingSecret": name}
 
@@ -200,7 +200,7 @@ def test_the_pods_secret_is_not_deleted_below_them() -> None:
 
 
 def test_clients_can_trust_a_cluster_that_is_installed_again() -> None:
-    """Over its kept volumes, with the Secret that the former release left."""
+    """A reinstall over retained volumes reuses the Secret of the previous release."""
     secret = one(installed(TLS), "Secret")
     assert secret["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep"}
     assert one(live(TLS, secret), "Secret")["data"] == secret["data"]

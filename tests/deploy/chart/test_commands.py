@@ -1,4 +1,4 @@
-"""What jobs, hooks and the test run: the real command line understands it."""
+"""The real CLI accepts the commands that the chart's jobs, hooks and test run."""
 
 from argparse import Namespace
 from urllib.parse import SplitResult, urlsplit
@@ -48,7 +48,7 @@ def test_backups_and_the_test_ask_the_client_service(manifests: list[Manifest]) 
 
 
 def test_hooks_ask_the_pods_themselves() -> None:
-    """Before an upgrade and a rollback the Service has the port of another revision."""
+    """Before an upgrade or a rollback, the Service still has another revision's port."""
     found = dict(pod_templates(render({"service.port": 80})))
     pods = [PATTERN.replace("8001", "8081").format(ordinal) for ordinal in range(3)]
     for phase in ("pre-upgrade", "pre-rollback", "post-upgrade"):
@@ -90,7 +90,7 @@ def test_when_hooks_run(default: list[Manifest]) -> None:
 
 
 def test_hooks_end_before_helm_gives_up(default: list[Manifest]) -> None:
-    """Helm waits five minutes for each, unless it is told otherwise; then a reason is better."""
+    """Helm waits five minutes per hook by default. The hook should fail first, with a reason."""
     for job in [each for each in default if each["kind"] == "Job"]:
         arguments = job["spec"]["template"]["spec"]["containers"][0]["args"]
         own = int(arguments[arguments.index("--timeout") + 1].removesuffix("s"))
@@ -100,7 +100,7 @@ def test_hooks_end_before_helm_gives_up(default: list[Manifest]) -> None:
 def test_what_runs_before_an_upgrade_needs_nothing_that_the_upgrade_brings(
     full: list[Manifest],
 ) -> None:
-    """Neither a ServiceAccount, nor a ConfigMap, nor a Secret of this release."""
+    """The hooks use no ServiceAccount, ConfigMap or Secret of this release."""
     for phase in ("pre-upgrade", "pre-rollback"):
         spec = dict(pod_templates(full))[f"Job/prod-kvorum-{phase}"]["spec"]
         assert "serviceAccountName" not in spec

@@ -1,4 +1,4 @@
-"""Values, schema and README agree; versions do; what Grafana and Prometheus get is whole."""
+"""The values, schema, README and versions agree, and dashboards and rules are shipped intact."""
 
 import gzip
 import json
@@ -52,7 +52,7 @@ def test_a_comment_documents_the_key_below_it() -> None:
 
 
 def _known(schema: Mapping[str, Any], path: tuple[str, ...]) -> bool:
-    """Whether the schema names every key on the way (or lets any key in)."""
+    """Return whether the schema declares, or freely allows, every key along ``path``."""
     if "$ref" in schema:
         schema = SCHEMA["definitions"][schema["$ref"].rpartition("/")[2]]
     if not path or not schema.get("properties"):
@@ -80,7 +80,7 @@ def test_every_property_of_the_schema_is_a_value() -> None:
 
 
 def test_the_schema_is_strict_everywhere() -> None:
-    """Objects with named properties take no others: a misspelt value would do nothing."""
+    """Objects must reject unknown properties, or a misspelt value would silently do nothing."""
 
     def loose(schema: Any, path: str) -> Iterator[str]:
         if isinstance(schema, Mapping):
@@ -107,7 +107,7 @@ def test_ci_values_are_in_no_package() -> None:
 
 
 def test_prometheus_gets_the_rules_as_they_are(full: list[Manifest]) -> None:
-    """Alerts speak in templates of their own, which must not be rendered here."""
+    """Alerts contain Prometheus templates, which Helm must not render."""
     text = (CHART / "rules" / "kvorum.rules.yaml").read_text(encoding="utf-8")
     text = text.replace("docs/runbooks/", "https://runbooks.example/kvorum/")
     others = "unless on (namespace, job) kvorum:backup_max_age:hours != 26"
@@ -122,7 +122,7 @@ def test_prometheus_gets_the_rules_as_they_are(full: list[Manifest]) -> None:
 
 
 def test_backups_may_be_as_old_as_their_schedule_makes_them() -> None:
-    """Nothing else of the rules changes; values of an earlier release lack the age."""
+    """No other rule changes. The values of earlier releases do not have this setting."""
     enabled: dict[str, object] = {"monitoring.rules.enabled": True}
     plain, weekly, earlier = (
         one(render(enabled | {"monitoring.rules.backupMaxAgeHours": age}), "PrometheusRule")["spec"]
@@ -158,7 +158,7 @@ def test_grafana_gets_every_dashboard(full: list[Manifest]) -> None:
 
 @pytest.mark.parametrize("file", ["full"])
 def test_a_release_fits_into_a_secret(file: str) -> None:
-    """Helm keeps chart and manifests in one Secret, packed, of a mebibyte at most."""
+    """Helm stores the compressed chart and manifests in one Secret of at most 1 MiB."""
     files = [path.read_bytes() for path in CHART.rglob("*") if path.is_file()]
     release = b"".join([*files, template(files=[FILES[file]]).encode()])
 

@@ -1,4 +1,4 @@
-"""Nothing that is rendered changes unseen."""
+"""The rendered chart matches the golden files."""
 
 from difflib import unified_diff
 

@@ -1,4 +1,4 @@
-"""Whatever the values: Kubernetes would take it, and its parts fit together."""
+"""For all tested values, the manifests are valid for Kubernetes and consistent with each other."""
 
 import re
 from collections import Counter
@@ -53,7 +53,7 @@ def test_kubernetes_schemas_accept_all(manifests: list[Manifest], kubernetes: Ku
 def test_unknown_and_wrong_fields_are_refused(
     default: list[Manifest], kubernetes: Kubernetes
 ) -> None:
-    """The schemas do refuse."""
+    """This proves that the schema validation can fail."""
     service = one(default, "Service", "prod-kvorum")
     for wrong in ({"clusterIp": "None"}, {"ports": [{"port": "http"}]}):
         with pytest.raises(ValidationError):
@@ -61,7 +61,7 @@ def test_unknown_and_wrong_fields_are_refused(
 
 
 def test_a_foreign_shape_is_refused(full: list[Manifest]) -> None:
-    """The shapes written down here do refuse."""
+    """This proves that the custom resource schemas can fail."""
     route = one(full, "HTTPRoute")
     wrong = route | {"spec": route["spec"] | {"parentRef": []}}
     with pytest.raises(ValidationError, match="parentRef"):
@@ -81,7 +81,7 @@ def test_there_is_one_of_each(manifests: list[Manifest]) -> None:
 
 
 def test_names_are_short_enough(manifests: list[Manifest]) -> None:
-    """A CronJob's jobs have eleven characters more, and a pod's labels hold "<set>-<hash>"."""
+    """A CronJob's Jobs add eleven characters, and a pod label contains "<set>-<hash>"."""
     longest = {"CronJob": 52, "StatefulSet": 52, "Service": 63, "Job": 63, "Pod": 63}
     for manifest in manifests:
         name = manifest["metadata"]["name"]
@@ -100,7 +100,7 @@ def test_labels_are_labels(manifests: list[Manifest]) -> None:
 
 
 def test_labels_of_one_object_win_over_common_ones() -> None:
-    """And stand there once: a key that comes twice is an error to Kustomize and to Argo CD."""
+    """Each label appears once, because Kustomize and Argo CD reject duplicate keys."""
     for switch, labels in (
         ("monitoring.serviceMonitor.enabled", "monitoring.serviceMonitor.labels"),
         ("monitoring.rules.enabled", "monitoring.rules.labels"),
@@ -115,7 +115,7 @@ def test_labels_of_one_object_win_over_common_ones() -> None:
 
 
 def test_a_strategy_without_partition_has_none(renders: Mapping[str, list[Manifest]]) -> None:
-    """Kubernetes refuses `rollingUpdate` beside OnDelete; its schema does not know."""
+    """Kubernetes rejects `rollingUpdate` with OnDelete, although its schema allows it."""
     spec = one(renders["pods-deleted-by-hand"], "StatefulSet")["spec"]
 
     assert spec["updateStrategy"] == {"type": "OnDelete"}
@@ -130,7 +130,7 @@ def test_a_mesh_can_be_kept_out_of_what_ends(renders: Mapping[str, list[Manifest
 
 
 def test_pod_labels_name_no_version(manifests: list[Manifest]) -> None:
-    """Else a new version of the chart would restart every pod."""
+    """Otherwise every new chart version would restart all pods."""
     for _, pod in pod_templates(manifests):
         assert not {"helm.sh/chart", "app.kubernetes.io/version"} & set(pod["metadata"]["labels"])
 
@@ -192,7 +192,7 @@ def test_every_pod_has_a_network_policy(manifests: list[Manifest]) -> None:
 
 
 def _named_ports(manifest: Manifest) -> Iterator[str]:
-    """Names by which a manifest speaks of a container's ports."""
+    """Yield the container port names that a manifest refers to."""
     match manifest["kind"]:
         case "Service":
             yield from (port["targetPort"] for port in manifest["spec"]["ports"])
@@ -245,7 +245,7 @@ def test_ways_in_lead_to_the_client_service(full: list[Manifest]) -> None:
 
 
 def test_a_route_can_belong_to_what_is_no_gateway() -> None:
-    """Such as a Service, whose group is empty."""
+    """An example is a Service, whose API group is empty."""
     parent = {"group": "", "kind": "Service", "name": "prod-kvorum"}
     found = render({"httpRoute.enabled": True, "httpRoute.parentRefs": [parent]})
     assert one(found, "HTTPRoute")["spec"]["parentRefs"] == [parent]
@@ -272,7 +272,7 @@ def test_prometheus_finds_the_headless_service(full: list[Manifest]) -> None:
     ("interval", "timeout"), [("5s", "5s"), ("900ms", "900ms"), ("10s", "10s"), ("1m", "10s")]
 )
 def test_a_scrape_ends_before_the_next(interval: str, timeout: str) -> None:
-    """Prometheus refuses a timeout that is longer than the interval."""
+    """Prometheus rejects a timeout that is longer than the interval."""
     monitor = "monitoring.serviceMonitor"
     found = render({f"{monitor}.enabled": True, f"{monitor}.interval": interval})
     (endpoint,) = one(found, "ServiceMonitor")["spec"]["endpoints"]

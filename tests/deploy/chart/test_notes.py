@@ -1,4 +1,4 @@
-"""What `helm install` tells: commands that work, and what is unsafe."""
+"""The notes of `helm install` contain working commands and warn about unsafe settings."""
 
 import re
 import shlex

@@ -1,4 +1,4 @@
-"""Every pod of every render: restricted, and the nodes' contract with Kubernetes."""
+"""Every rendered pod is restricted, and node pods are configured as Kubernetes requires."""
 
 import re
 from typing import Any
@@ -9,7 +9,7 @@ from tests.deploy.chart.helm import Manifest, containers, one, pod_templates, re
 
 
 def test_every_pod_is_restricted(manifests: list[Manifest]) -> None:
-    """Pod Security Standards, profile restricted, and more: read-only root, no token."""
+    """Pods meet the restricted Pod Security Standard, with a read-only root and no API token."""
     for name, pod in pod_templates(manifests):
         spec = pod["spec"]
         security = spec["securityContext"]
@@ -76,7 +76,7 @@ def test_a_node_is_named_by_its_pod(default: list[Manifest]) -> None:
 
 
 def test_references_between_variables_come_after_what_they_name(manifests: list[Manifest]) -> None:
-    """Kubernetes expands $(NAME) only by variables that stand before."""
+    """Kubernetes expands $(NAME) only from variables that are defined earlier."""
     for _, pod in pod_templates(manifests):
         for container in containers(pod):
             known: set[str] = set()
@@ -125,7 +125,7 @@ def test_a_start_may_take_as_long_as_the_values_say(
 
 
 def test_the_grace_period_exceeds_the_way_out(manifests: list[Manifest]) -> None:
-    """preStop, then handing over and draining: two seconds and a few."""
+    """After preStop, the node needs a few seconds to transfer leadership and drain."""
     spec = one(manifests, "StatefulSet")["spec"]["template"]["spec"]
     (program, seconds) = spec["containers"][0]["lifecycle"]["preStop"]["exec"]["command"]
 
@@ -144,7 +144,7 @@ def test_updates_go_one_at_a_time_and_starts_all_at_once(default: list[Manifest]
 
 
 def test_claims_hold_nothing_that_a_new_chart_changes(manifests: list[Manifest]) -> None:
-    """The templates of claims are immutable."""
+    """A StatefulSet's volumeClaimTemplates are immutable."""
     for claim in one(manifests, "StatefulSet")["spec"].get("volumeClaimTemplates", []):
         told = str(claim)
         assert "helm.sh" not in told

@@ -65,7 +65,7 @@ def told(script: str, fake: str = "") -> list[list[str]]:
 
 @pytest.fixture
 def procedures(tmp_path: Path) -> list[Manifest]:
-    """Quorum loss, and then a restore: from a bucket, and from a volume."""
+    """Return the pods that the quorum loss and restore procedures create."""
     wanted = re.compile(r"on_volume|delete_claims_but\(\)")
     text = "".join(map(chapter, ("Offline maintenance", "On Kubernetes", "Backup and restore")))
     return made(tmp_path, *(block for block in blocks(text) if wanted.search(block)))
@@ -137,7 +137,7 @@ def test_they_have_the_settings_of_their_node(
 def test_claims_of_the_former_cluster_are_deleted(
     stateful_sets: dict[str, Manifest], tmp_path: Path
 ) -> None:
-    """Whatever a scale-down left: a pod that finds it is kept out of the new cluster."""
+    """This includes PVCs left by a scale-down, whose data would keep a pod out of the cluster."""
     (function,) = (block for block in blocks(PAGE) if "delete_claims_but()" in block)
     numbers = ("0", "1", "2", "10", "read-0")
     claims = " ".join(f"persistentvolumeclaim/data-kvorum-{number}" for number in numbers)
@@ -212,7 +212,7 @@ def test_commands_of_the_page_are_the_command_lines() -> None:
 
 
 def test_members_are_changed_as_the_user_of_the_hooks() -> None:
-    """The leader may be another node than that of the pod, which lets its owner in."""
+    """The admin socket covers only the pod's own node, which may not be the leader."""
     (block,) = (block for block in blocks(PAGE) if "rollout()" in block)
     ran = [words[words.index("env") + 1 :] for words in told(block) if "exec" in words]
     found = dict(pod_templates(render({"auth.enabled": True}, release="kvorum")))
@@ -247,7 +247,7 @@ def test_every_volume_is_kept_until_a_survivor_is_chosen(
 
 
 def test_other_volumes_are_kept_until_the_survivor_has_started() -> None:
-    """It may turn out to be useless only then."""
+    """The survivor's data may turn out to be unusable only when it starts."""
     steps, _, replica = chapter("On Kubernetes").partition("### If the survivor is a read replica")
     for text, words in (
         (steps, ("--replicas 1`", "Once it is ready", "\n   delete_claims_but 0\n", "\n6. ")),
@@ -259,7 +259,7 @@ def test_other_volumes_are_kept_until_the_survivor_has_started() -> None:
 
 
 def test_the_backup_of_a_survivor_is_restored_for_it_alone(tmp_path: Path) -> None:
-    """The volumes of the others may be lost: their pods are added afterwards."""
+    """The other volumes may be lost, so their pods are added afterwards."""
     (words,) = re.findall(r"`(\$file, --other-nodes[^`]*)`", chapter("On Kubernetes"))
     (function,) = (block for block in blocks(PAGE) if "on_volume() {" in block)
     command = f'on_volume 0 "kvorum, snapshot, restore, {words}"'
@@ -269,7 +269,7 @@ def test_the_backup_of_a_survivor_is_restored_for_it_alone(tmp_path: Path) -> No
 
 
 def test_the_former_cluster_has_read_replicas_no_more(stateful_sets: dict[str, Manifest]) -> None:
-    """The new one refuses them with their data."""
+    """The new cluster rejects read replicas that have the old cluster's data."""
     sets = stateful_sets.keys()
     text = chapter("Offline maintenance") + chapter("On Kubernetes")
     scaled = re.findall(r"scale\s+statefulset\s+(\S+)\s+--replicas\s+(\d)", text)
@@ -281,7 +281,7 @@ def test_the_former_cluster_has_read_replicas_no_more(stateful_sets: dict[str, M
 
 
 def test_users_get_the_passwords_of_the_secret(tmp_path: Path) -> None:
-    """All that the chart has made, where it mounts them."""
+    """The procedure covers every user that the chart generates, at the path where it is mounted."""
     (block,) = (block for block in blocks(PAGE) if "kvorum user passwd" in block)
     (words,) = told(block)
     found = render({"auth.enabled": True}, release="kvorum")
@@ -314,7 +314,7 @@ def test_logs_of_many_pods_are_not_cut(page: Path) -> None:
 
 
 def test_commands_in_a_pod_use_files_of_the_users_machine() -> None:
-    """A pod has no place for them, or one that is about to be emptied."""
+    """A pod has no place for the files, except a volume that is about to be emptied."""
     pages = {page.stem: page.read_text(encoding="utf-8") for page in RUNBOOKS}
     (setup,) = (block for block in blocks(pages["README"]) if "kvorum()" in block)
     (words,) = told(f"{setup}\nkvorum import -")

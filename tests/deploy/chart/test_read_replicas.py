@@ -1,4 +1,4 @@
-"""Read replicas: the voters' pods once more, with names and a Service of their own."""
+"""Read replicas run the same pods as voters, with their own names and Service."""
 
 from tests.deploy.chart import foreign
 from tests.deploy.chart.helm import Manifest, one, pod_templates, render
@@ -71,7 +71,7 @@ def test_the_network_lets_nodes_of_both_kinds_talk() -> None:
 
 
 def test_voters_are_left_alone() -> None:
-    """Not one of them restarts because read replicas come or go."""
+    """Adding or removing read replicas restarts no voter."""
     changed = differences(render(), render({"readReplicas": 3}))
     assert changed == {
         f"StatefulSet/{NAME}",

@@ -1,4 +1,4 @@
-"""Values that cannot work are refused before anything is installed, and told why."""
+"""Invalid values are rejected with an explanation before anything is installed."""
 
 import pytest
 
@@ -213,7 +213,7 @@ REFUSED_BY_SCHEMA = [
     ({"extraManifests": [1]}, "/extraManifests/0"),
     ({"podDisruptionBudget.unhealthyPodEvictionPolicy": "Never"}, "/podDisruptionBudget/"),
     ({"rollout.before.timeout": "4m"}, "timeout"),
-    # Blank entries: Helm drops them, and the chart's default with them.
+    # Helm drops null entries, together with the chart's default.
     ({"replicaCount": None}, "missing property 'replicaCount'"),
     ({"image.repository": None}, "missing property 'repository'"),
     ({"persistence": None}, "missing property 'persistence'"),
@@ -265,7 +265,7 @@ def test_all_problems_are_told_at_once() -> None:
 
 
 def test_what_is_refused_can_be_allowed_or_mended() -> None:
-    """The way out that a refusal names is one."""
+    """The fix that each error message suggests works."""
     ways: list[dict[str, object]] = [
         {"replicaCount": 4, "allowEvenReplicas": True},
         {

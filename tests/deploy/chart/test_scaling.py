@@ -1,4 +1,4 @@
-"""Scaling restarts nobody: the pod template does not depend on how many pods there are."""
+"""Scaling restarts no pod, because the pod template does not depend on the replica count."""
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -57,7 +57,7 @@ def stateful_set(found: list[Manifest]) -> Manifest:
 
 
 def named(found: list[Manifest]) -> int:
-    """How many pods OTHER_NODES names, which are the first ones."""
+    """Return the number of pods in OTHER_NODES, which must be the lowest ordinals."""
     settings = one(found, "ConfigMap", "prod-kvorum")["data"]["OTHER_NODES"].split(",")
     assert [each.partition(".")[0] for each in settings] == [
         f"prod-kvorum-{ordinal}" for ordinal in range(len(settings))
@@ -72,7 +72,7 @@ def founders(found: list[Manifest]) -> int:
 
 
 def differences(one_render: list[Manifest], other: list[Manifest]) -> set[str]:
-    """Kinds and names of what a cluster would see change, hooks left out."""
+    """Return the kind and name of each object that differs, ignoring hooks."""
     lasting = [
         {(m["kind"], m["metadata"]["name"]): m for m in found if "helm.sh/hook" not in _notes(m)}
         for found in (one_render, other)
@@ -127,7 +127,7 @@ def test_a_founder_that_was_alone_founds_no_second_cluster(replicas: int) -> Non
 
 
 def test_scaling_everything_that_can_be_switched_on(full: list[Manifest]) -> None:
-    """ci/full: five pods, founded by three, as the values say without a cluster to ask."""
+    """ci/full has five pods and sets three initial members, so it needs no cluster lookup."""
     smaller = render({"replicaCount": 3}, files=[FILES["full"]])
 
     assert founders(full) == founders(smaller) == 3
@@ -177,7 +177,7 @@ def claims(count: int) -> list[Manifest]:
 
 
 def test_founders_without_data_may_not_outvote_claims_that_were_kept() -> None:
-    """Two empty nodes of three are a majority: they could form a cluster beside the kept one."""
+    """Two empty nodes of three are a majority and could form a second cluster."""
     refused = "of the 3 initial members, only 1 would have a retained PVC"
     with pytest.raises(Refused, match=refused):
         live({}, *claims(1))
@@ -189,7 +189,7 @@ def test_founders_without_data_may_not_outvote_claims_that_were_kept() -> None:
 
 
 def test_an_install_over_kept_claims_has_to_have_as_many_nodes() -> None:
-    """No hook runs at an install, so nobody would add or remove members."""
+    """No hook runs on install, so members would not be added or removed."""
     noted = one(render(), "ConfigMap", "prod-kvorum-cluster")
     assert noted["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep"}
     for replicas in (1, 5):
@@ -207,7 +207,7 @@ def test_kept_claims_do_not_stop_a_scale_up() -> None:
 
 
 def test_the_name_cannot_be_changed() -> None:
-    """Helm would remove the cluster, and install an empty one."""
+    """Helm would delete the cluster and install an empty one."""
     installed = stateful_set(render())
 
     with pytest.raises(Refused, match=r"runs the cluster prod-kvorum, and renaming it to store"):
@@ -217,7 +217,7 @@ def test_the_name_cannot_be_changed() -> None:
 
 
 def test_the_domain_cannot_be_changed() -> None:
-    """SELF_ADDRESS is a part of a member's id: a node refuses to start under another one."""
+    """SELF_ADDRESS is part of a member's ID, so a node does not start with a different one."""
     installed = stateful_set(render())
 
     with pytest.raises(
@@ -227,7 +227,7 @@ def test_the_domain_cannot_be_changed() -> None:
 
 
 def test_claims_cannot_be_changed() -> None:
-    """Kubernetes would refuse it too, and not say what to do."""
+    """Kubernetes would also reject the change, but without saying what to do."""
     installed = stateful_set(render())
 
     with pytest.raises(Refused, match=r"--cascade=orphan, and upgrade with foundingReplicas=3"):

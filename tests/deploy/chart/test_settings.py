@@ -1,4 +1,4 @@
-"""What a node is told: the chart's names, bounds and defaults are the service's own."""
+"""The chart's setting names, bounds and defaults match those of the service."""
 
 import json
 from typing import Any
@@ -43,7 +43,7 @@ def test_the_schema_knows_exactly_the_settings() -> None:
 
 
 def test_a_node_starts_with_what_the_chart_tells_it(manifests: list[Manifest]) -> None:
-    """The real loader accepts it; OTHER_NODES loses the node itself."""
+    """The real settings loader accepts it and removes the node itself from OTHER_NODES."""
     told = expanded(manifests)
     found = load_settings(None, told)
 
@@ -78,7 +78,7 @@ def test_null_means_the_default(renders: dict[str, list[Manifest]]) -> None:
 
 
 def test_own_hosts_come_beside_those_of_the_chart_and_own_sites_replace_them() -> None:
-    """Else jobs would be refused; and who names sites may want no others."""
+    """Jobs need the chart's hosts, whereas a user who lists origins may want only those."""
     ways_in = {"ingress.enabled": True, "ingress.hosts": ["kv.example", "*.kv.example"]}
     own = {"ALLOWED_ORIGINS": "https://console.example", "ALLOWED_HOSTS": "proxy.example"}
     found = load_settings(None, expanded(render(ways_in | {"config": own})))
@@ -89,7 +89,7 @@ def test_own_hosts_come_beside_those_of_the_chart_and_own_sites_replace_them() -
 
 
 def test_every_setting_can_be_given() -> None:
-    """Each to its default: written as the schema wants it, read by the node."""
+    """Each setting is given its default in the schema's form, and the node must read it back."""
     values: dict[str, Any] = {}
     depending = ("OTEL_RESOURCE_ATTRIBUTES", "TLS_MODE", "PEER_TLS_MODE")
     for name, field in FIELDS.items():
@@ -105,7 +105,7 @@ def test_every_setting_can_be_given() -> None:
 
 
 def test_the_guards_know_the_defaults() -> None:
-    """They compare election timeouts with the defaults of what is not given."""
+    """The guards validate election timeouts using the defaults of unset values."""
     guards = (CHART / "templates" / "guards.yaml").read_text(encoding="utf-8")
     for name in ("MIN_ELECTION_TIMEOUT_MS", "MAX_ELECTION_TIMEOUT_MS", "BROADCAST_TIME_MS"):
         assert f'"{name}" | default {FIELDS[name].default} |' in guards

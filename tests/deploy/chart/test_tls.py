@@ -1,4 +1,4 @@
-"""TLS of the nodes: everybody who speaks with them follows."""
+"""Everything in the chart that connects to the nodes follows their TLS settings."""
 
 import ssl
 from base64 import b64decode
@@ -99,7 +99,7 @@ def test_a_generated_certificate_fits(tmp_path: Path) -> None:
     [("24h", "480m"), ("720h", "14400m"), ("2160h", "720h"), ("9000h", "720h")],
 )
 def test_a_certificate_is_renewed_within_its_lifetime(duration: str, renewed: str) -> None:
-    """cert-manager refuses to renew one before it is made."""
+    """cert-manager rejects a renewBefore that exceeds the certificate's duration."""
     spec = one(render(ISSUED | {"certificates.duration": duration}), "Certificate")["spec"]
     assert (spec["duration"], spec["renewBefore"]) == (duration, renewed)
 

@@ -1,4 +1,4 @@
-"""The chart as a part of another one: beside other programs, or several times in one release."""
+"""The chart as a subchart, next to other applications or several times in one release."""
 
 import json
 import shutil
@@ -48,7 +48,7 @@ def test_a_release_can_get_a_second_cluster(umbrella: Path) -> None:
 
 
 def test_each_cluster_of_a_release_has_its_own_name(umbrella: Path) -> None:
-    """It is what Services select pods by."""
+    """Services select pods by this name."""
     name: dict[str, object] = {"kva.nameOverride": "store", "kva.fullnameOverride": "a"}
     first = stateful_set(live(ONE | name, chart=umbrella))
     with pytest.raises(Refused, match=r"nameOverride is store, which the cluster a "):
@@ -59,7 +59,7 @@ def test_each_cluster_of_a_release_has_its_own_name(umbrella: Path) -> None:
 
 
 def test_no_hook_asks_a_cluster_that_an_upgrade_adds() -> None:
-    """The one before a rollback stays: a later revision may go back to this one."""
+    """The pre-rollback hook stays, because a later revision may roll back to this one."""
     added = {"pre-rollback", "post-upgrade"}
     assert hooks(live({})) == hooks(live({}, *claims(3))) == added
 

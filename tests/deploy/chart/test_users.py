@@ -1,4 +1,4 @@
-"""Users of a new cluster: nodes get them, and whatever the chart runs is one of them."""
+"""The chart creates the initial users on the nodes, and its jobs authenticate as those users."""
 
 from base64 import b64decode
 

@@ -1,4 +1,4 @@
-"""The dashboards' files as data, and their queries as Prometheus gets them."""
+"""Load the dashboard files and extract their Prometheus queries."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -42,12 +42,12 @@ def load(path: Path) -> Json:
 
 
 def panels(document: Json) -> list[Json]:
-    """Without the rows' headings."""
+    """Return the dashboard's panels, without row headings."""
     return [panel for panel in document["panels"] if panel["type"] != "row"]
 
 
 def targets() -> Iterator[Target]:
-    """All queries of all panels."""
+    """Yield the queries of all panels."""
     for path in FILES:
         document = load(path)
         for panel in panels(document):

@@ -1,4 +1,4 @@
-"""Queries that may rightly be empty in health, and why; promtool proves that they work."""
+"""Queries that may be empty on a healthy cluster, with test series for promtool."""
 
 from collections.abc import Mapping
 
@@ -6,9 +6,10 @@ from msgspec import Struct
 
 
 class Rare(Struct, frozen=True):
-    """``query`` is the panel's name with the query's letter.
+    """A query that is normally empty, and a test case for it.
 
-    Of ``series``, one sample a minute, it shows ``expected`` after five minutes.
+    ``query`` is the panel's name followed by the query's letter. Given ``series`` with one sample
+    per minute, it must return ``expected`` after five minutes.
     """
 
     query: str

@@ -1,4 +1,4 @@
-"""The dashboards: as the sources say, in Grafana's form, laid out well, with queries that parse."""
+"""The dashboards are up to date, valid for Grafana, well laid out, and have valid queries."""
 
 import json
 import re
@@ -96,13 +96,13 @@ def show(rare: Rare, tmp_path: Path) -> None:
 
 
 def test_rates_are_as_wide_as_grafana_says() -> None:
-    """A fixed window would be empty where somebody scrapes less often."""
+    """A fixed window would be empty with a longer scrape interval."""
     windows = {w for one in targets() for w in re.findall(r"\[([^\]]*)\]", one.expr)}
     assert windows == {"$__rate_interval"}
 
 
 def test_the_service_shows_nothing_that_no_panel_asks_for() -> None:
-    """A metric that nobody looks at is a mistake of one side or the other."""
+    """A metric without a panel is either unnecessary or missing from the dashboards."""
     asked = {name for one in targets() for name in metrics_of(one.expr)}
     families = {re.sub("_(bucket|sum|count)$", "", name) for name in asked}
     ours = {name for name in existing_metrics() if name.startswith("kvorum_")}
@@ -110,19 +110,19 @@ def test_the_service_shows_nothing_that_no_panel_asks_for() -> None:
 
 
 UNUSED = {
-    "kvorum_certificate_lifetime_seconds",  # for an alert, which compares the time left with it
-    "kvorum_first_index",  # bytes of the log in memory tell more
-    "kvorum_peer_sent_messages_total",  # bytes tell more
+    "kvorum_certificate_lifetime_seconds",  # Used by the certificate expiry alert.
+    "kvorum_first_index",  # The log's size in memory is more useful.
+    "kvorum_peer_sent_messages_total",  # Bytes are more useful.
     "kvorum_peer_received_messages_total",
-    "kvorum_peer_received_bytes_total",  # what others send
+    "kvorum_peer_received_bytes_total",  # Mirrors the bytes that peers send.
     "kvorum_peer_connections_total",  # attempts are shown
     "kvorum_certificate_reload_failures_total",  # an alert watches it
-    "kvorum_is_read_replica",  # alerts count voters by it
+    "kvorum_is_read_replica",  # Alerts use it to count voters.
     "kvorum_users_mode",  # it changes once or twice in a cluster's life
-    "kvorum_is_disk_stalled",  # an alert watches it; the log's panels show no syncs
+    "kvorum_is_disk_stalled",  # Has an alert. The log panels show the missing syncs.
     "kvorum_election_timeout_seconds",  # follows from the sync and round trip panels
     "kvorum_request_timeout_seconds",  # follows from the commit panel
-    "kvorum_store_is_full",  # an alert watches it; the quota's panel shows it coming
+    "kvorum_store_is_full",  # Has an alert. The quota panel shows the trend.
 }
 
 

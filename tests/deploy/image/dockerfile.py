@@ -1,4 +1,4 @@
-"""As much of Dockerfiles and .dockerignore as this project's need."""
+"""A minimal parser for this project's Dockerfile and .dockerignore."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ class Instruction(NamedTuple):
 
 
 def instructions(text: str) -> list[Instruction]:
-    """Lines put together, comments left out."""
+    """Parse the instructions, joining continuation lines and dropping comments."""
     lines = [line for line in text.splitlines() if not line.lstrip().startswith("#")]
     whole = re.sub(r"\\\n\s*", " ", "\n".join(lines))
     found = [line.split(maxsplit=1) for line in whole.splitlines() if line.strip()]
@@ -38,9 +38,10 @@ def copied_from_context(found: Sequence[Instruction]) -> list[str]:
 
 
 def ignores(patterns: Sequence[str], path: str) -> bool:
-    """Whether .dockerignore keeps ``path`` out: the last pattern decides that fits it or a parent.
+    """Return whether .dockerignore excludes ``path``.
 
-    ``*`` stops at slashes, ``**/`` stands for any directories.
+    The last pattern that matches the path or a parent wins. ``*`` does not match slashes, and
+    ``**/`` matches any number of directories.
     """
     ignored = False
     parts = PurePosixPath(path).parts

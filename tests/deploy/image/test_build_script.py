@@ -1,4 +1,4 @@
-"""Which engine `make image` takes, and what it is told; stand-ins record their arguments."""
+"""The engine and arguments that `make image` chooses, tested with recording stubs."""
 
 import os
 import shutil
@@ -83,7 +83,7 @@ def test_a_failed_build_fails(path: Path) -> None:
 
 
 def test_a_clone_names_its_revision_and_the_time_of_it(path: Path) -> None:
-    """Git is asked for both, and says that something was changed since."""
+    """Both come from Git. Uncommitted changes add the suffix -dirty."""
     engine(path, "podman")
     git = path / "git"
     git.write_text(

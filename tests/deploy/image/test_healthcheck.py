@@ -1,4 +1,4 @@
-"""The image's health check, against small servers that answer as a node might."""
+"""The image's health check, tested against small servers that imitate a node."""
 
 import socket
 import subprocess
@@ -70,7 +70,7 @@ def test_another_answer_is_unhealthy_and_told() -> None:
 
 
 def test_a_node_that_asks_for_https_lives() -> None:
-    """Its certificate may be set in an env file, which the check does not read."""
+    """TLS may be configured in an env file, which the check does not read."""
     with answering("127.0.0.1", b"HTTP/1.1 400 Bad Request\r\n\r\n") as (port, _):
         done = check(f"0.0.0.0:{port}")
     assert done.returncode == 0, done.stderr

@@ -1,4 +1,4 @@
-"""The Dockerfile as far as it can be judged without building it; `make image-test` builds it."""
+"""Static checks of the Dockerfile. `make image-test` builds it."""
 
 import json
 import os
@@ -32,7 +32,7 @@ IGNORED = [
 
 
 def sent(*sources: str) -> list[str]:
-    """Files that the engine would send to the builder, as .dockerignore lets them through."""
+    """Return the files under ``sources`` that .dockerignore admits to the build context."""
     found: list[str] = []
     for source in sources:
         path = ROOT / source

@@ -1,4 +1,4 @@
-"""Programs that record how they are called instead of doing anything, on a PATH of their own."""
+"""Stub programs that record their arguments, on a separate PATH."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[3]
 KIND = ROOT / "deploy" / "kind"
 IMAGE_ID = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
-# What the scripts use besides: everything else of this machine stays out of sight, Git too, which
-# only a clone has a use for.
+# The real programs that the scripts need. All others are hidden, including Git, which is only
+# useful in a clone.
 REAL = ("bash", "basename", "cat", "cksum", "dirname", "env", "grep", "mktemp", "rm", "sed")
 SCRIPT = f"""#!/usr/bin/env bash
 call="$(basename "$0") $*"
@@ -65,5 +65,5 @@ class StandIns:
 
     @property
     def applied(self) -> str:
-        """All that came in at `kubectl apply`."""
+        """Return everything that was piped to `kubectl apply`."""
         return self._applied.read_text()

@@ -1,4 +1,4 @@
-"""What up.sh applies: accepted by Kubernetes' schemas, restricted, and fitting together."""
+"""The manifests that up.sh applies are valid, restricted and consistent with each other."""
 
 import copy
 import json
@@ -62,7 +62,7 @@ def one(found: list[Manifest], kind: str, name: str) -> Manifest:
 
 
 def created_configmaps() -> dict[str, list[Path]]:
-    """Names and files of the ConfigMaps that up.sh makes."""
+    """Return the files of each ConfigMap that up.sh creates, by name."""
     script = (KIND / "up.sh").read_text().replace("\\\n", " ")
     found = {}
     for name, rest in re.findall(r"^ +configmap (\S+) (.*)$", script, re.MULTILINE):

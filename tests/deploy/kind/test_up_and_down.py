@@ -1,7 +1,7 @@
-"""up.sh and down.sh against stand-ins for kind, kubectl, helm, docker and podman.
+"""Test up.sh and down.sh with stubs for kind, kubectl, helm, docker and podman.
 
-A real cluster would have to pull images; what is asked of each program, in which order, and what
-becomes of a failure is all there without.
+A real cluster would have to pull images. The stubs are enough to check the calls, their order, and
+the handling of failures.
 """
 
 import re

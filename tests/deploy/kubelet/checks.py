@@ -34,7 +34,7 @@ UNREADY_LIMIT_S = 10.0
 
 
 def dns(_cluster):
-    """Pods get new IP addresses while CoreDNS caches the old ones."""
+    """Measure the outage when pods get new IP addresses while CoreDNS caches the old ones."""
     release.install({})
     # A second Service that ignores readiness shows how much of the pause is Kubernetes' own.
     selector = get("service", "kvorum")["spec"]["selector"]

@@ -132,7 +132,7 @@ def _source_digest():
 
 
 def has_kubelet():
-    """Whether a kubelet is running. Two would share the cgroup ``kubepods``."""
+    """Return whether a kubelet is running. Two would share the cgroup ``kubepods``."""
     return any(_read(name) == "kubelet\n" for name in Path("/proc").glob("[0-9]*/comm"))
 
 

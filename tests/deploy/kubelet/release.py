@@ -116,7 +116,7 @@ def remove():
 
 
 def now():
-    """Seconds on the clock that /proc reports start times on."""
+    """Return the seconds on the clock that /proc uses for process start times."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 

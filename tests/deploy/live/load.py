@@ -1,4 +1,4 @@
-"""What clients do while dashboards and alerts are watched: some of everything, not much of it."""
+"""A light mixed workload that runs while dashboards and alerts are checked."""
 
 import asyncio
 import itertools
@@ -16,15 +16,15 @@ WATCH_S = 1.0
 
 
 class Load:
-    """Clients of the nodes at ``rest`` and ``peers`` (host:port), until cancelled.
+    """Clients of the nodes at ``rest`` and ``peers`` (host:port), which run until cancelled.
 
-    Whatever a node answers, or that it does not, is part of the story.
+    Errors and timeouts are expected, because the tests kill nodes.
     """
 
     def __init__(
         self, rest: Mapping[int, str], peers: Mapping[int, str], *, clients: int = 1
     ) -> None:
-        """``clients``: that read and write, for each node."""
+        """Create the load, with ``clients`` readers and writers per node."""
         self._rest = rest
         self._peers = peers
         self._clients = clients
@@ -41,7 +41,7 @@ class Load:
         for turn in turns:
             with suppress(httpx.TransportError, grpc.aio.AioRpcError):
                 await turn
-            await asyncio.sleep(PAUSE_S)  # a client's pace, nothing is awaited by it
+            await asyncio.sleep(PAUSE_S)  # Paces the client and synchronises nothing.
 
     def _keys(self, client: httpx.AsyncClient, node: int) -> "Turns":
         for number in itertools.count():
@@ -71,7 +71,7 @@ class Load:
 
     async def _health_check(self, node: int) -> None:
         async with grpc.aio.insecure_channel(self._peers[node]) as channel:
-            health: Any = health_pb2_grpc.HealthStub(channel)  # its types know no asyncio
+            health: Any = health_pb2_grpc.HealthStub(channel)  # Its types omit asyncio.
             await health.Check(health_pb2.HealthCheckRequest())
 
 

@@ -1,4 +1,4 @@
-"""Debian's Prometheus as a process, and what it knows."""
+"""Run Debian's Prometheus as a process and query it."""
 
 import asyncio
 import json
@@ -20,22 +20,22 @@ JOB = "kvorum"
 
 
 def preferred() -> tuple[str, ...]:
-    """Before a command: the machine's other work must not make the watched ones look unwell.
+    """Return a command prefix that raises priority, so that host load does not trigger alerts.
 
-    Only root may be preferred.
+    It is empty unless running as root.
     """
     return ("nice", "-n", "-15") if os.geteuid() == 0 else ()
 
 
 class Preferred(Loopback):
-    """Nodes that get the processor before other work of this machine."""
+    """Loopback nodes that run with a raised CPU priority."""
 
     def inside(self, node: int) -> Sequence[str]:
         return preferred()
 
 
 class Series(Struct, frozen=True):
-    """``samples``: time in seconds since 1970, and value."""
+    """A time series. ``samples`` are pairs of Unix time in seconds and value."""
 
     labels: Mapping[str, str]
     samples: list[tuple[float, float]]
@@ -47,9 +47,9 @@ class Alert(Struct, frozen=True, order=True):
 
 
 class Prometheus:
-    """Scrapes ``targets`` every second, and evaluates ``rules`` as often.
+    """A Prometheus that scrapes ``targets`` and evaluates ``rules`` every second.
 
-    ``targets``: host:port by the name that becomes the label ``instance``.
+    ``targets`` maps each ``instance`` label to a host:port.
     """
 
     def __init__(
@@ -105,7 +105,7 @@ class Prometheus:
         except httpx.TransportError:
             return False
 
-    # --- asking ------------------------------------------------------------------------
+    # --- queries -----------------------------------------------------------------------
 
     async def query(self, expr: str) -> list[Series]:
         """Run an instant query, omitting scalars and NaN."""

@@ -1,8 +1,8 @@
-"""The rule file with time made to pass quicker: what takes minutes there takes seconds here.
+"""A copy of the alert rules with compressed time, so that minutes become seconds.
 
 Every ``for`` and every window is divided by ``PACE``, but ``for`` stays long enough for an election
-with its scrapes. Thresholds stay what they are, so counts within a window are rather harder to
-reach than in real time, and shares and quantiles are as they were.
+and its scrapes. Thresholds are unchanged. Counts within a window are therefore harder to reach than
+in real time, while ratios and quantiles are unaffected.
 """
 
 import re
@@ -20,7 +20,7 @@ _SPAN = re.compile(r"(?<=\[)(\d+)([smhd])(?=\])|(?<=offset )(\d+)([smhd])\b")
 
 
 def scaled(source: Path, target: Path, without: Collection[str] = ()) -> Path:
-    """``target``, written; ``without`` these alerts."""
+    """Write the scaled rules to ``target``, omitting the alerts in ``without``, and return it."""
     document: dict[str, Any] = yaml.safe_load(source.read_text(encoding="utf-8"))
     for group in document["groups"]:
         group["rules"] = [rule for rule in group["rules"] if rule.get("alert") not in without]

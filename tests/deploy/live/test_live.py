@@ -1,7 +1,6 @@
 """Five real nodes under a real Prometheus: every panel has data, and the right alerts fire.
 
-Time passes ``PACE`` times as quickly for the rules as it does in life; see
-:mod:`tests.deploy.live.scaled`.
+The rules run ``PACE`` times faster than in production. See :mod:`tests.deploy.live.scaled`.
 """
 
 import asyncio
@@ -28,7 +27,7 @@ VALUES = {"__rate_interval": "10s", "namespace": ".*", "job": "kvorum", "node": 
 SETTINGS = {
     "SNAPSHOT_ENTRIES": "1000",
     "STATE_CHECK_INTERVAL_S": "2",
-    "MIN_ELECTION_TIMEOUT_MS": "1000",  # the machine has other work
+    "MIN_ELECTION_TIMEOUT_MS": "1000",  # The host may be busy.
     "MAX_ELECTION_TIMEOUT_MS": "1400",
 }
 WELL_S = 36
@@ -45,7 +44,7 @@ REQUESTS_FAIL = Alert("KvorumHttpErrors", "critical")
 
 
 class Scene:
-    """A cluster under load, and who watches it."""
+    """A cluster under load and the Prometheus that monitors it."""
 
     def __init__(self, nodes: Processes, watcher: Prometheus) -> None:
         self.nodes = nodes
@@ -61,7 +60,7 @@ class Scene:
         return await self._watcher.alerts("firing", self._began_s, await self._watcher.now_s())
 
     async def fire(self, expected: Collection[Alert]) -> None:
-        """All of ``expected`` do, and nothing else does until then."""
+        """Wait until all ``expected`` alerts have fired, and assert that no other has."""
 
         async def have_fired() -> bool:
             return set(expected) <= await self.fired()
@@ -100,7 +99,7 @@ class Scene:
         await eventually(f"mark {name}", is_there)
 
     async def show_everything(self) -> None:
-        """Every panel's queries get data in time, but those that health leaves empty."""
+        """Wait until every query has data, except those that are empty on a healthy cluster."""
         empty = {rare.query for rare in RARE}
         for target in targets():
             if target.name not in empty:
@@ -120,7 +119,7 @@ def targets_of(rest: Mapping[int, str]) -> Mapping[str, str]:
 
 @asynccontextmanager
 async def scene(directory: Path) -> AsyncIterator[Scene]:
-    """Five nodes with a leader, clients at work, Prometheus beside them."""
+    """Start five nodes, their clients and Prometheus."""
     places = Preferred()
     peers, rest = (
         {node: f"{host}:{port}" for node, (host, port) in addresses.items() if node in NODES}
@@ -148,7 +147,7 @@ async def scene(directory: Path) -> AsyncIterator[Scene]:
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def play(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Scene]:
-    """One cluster for the whole story, whose acts are the tests, in their order."""
+    """Provide one cluster for all tests in this module, which run in order."""
     async with scene(tmp_path_factory.mktemp("live")) as begun:
         yield begun
 
@@ -162,7 +161,7 @@ async def test_in_health_every_panel_has_data_and_no_alert_fires(play: Scene) ->
 @pytest.mark.long
 async def test_the_leader_is_killed(play: Scene) -> None:
     await play.begin()
-    await play.stay_well()  # also if it is the first act: rules look back
+    await play.stay_well()  # Rules look back in time, even in the first test.
     leader = await play.nodes.leader()
     play.nodes.kill([leader])
     await play.marked("New leader")

@@ -1,7 +1,7 @@
-"""``make pods``: the whole life of a release with the chart's own values and times, then a table.
+"""``make pods``: run a release's whole life cycle with the chart's real timings, and report.
 
-Probes, pauses, DNS and endpoints have the delays that they have in a cluster, so it takes some
-minutes; the tests play the same chapters in a hurry.
+Probes, back-off, DNS and endpoints have the same delays as in a cluster, so this takes a few
+minutes. The tests run the same chapters with shorter delays.
 """
 
 import asyncio

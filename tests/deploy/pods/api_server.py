@@ -1,7 +1,7 @@
-"""As much of a Kubernetes API server as Helm's ``lookup`` asks: discovery, and some objects.
+"""A minimal Kubernetes API server for Helm's ``lookup``: discovery and a few kinds of object.
 
-``helm template --dry-run=server`` renders with it as `helm upgrade` does in a cluster: what the
-chart finds out about live StatefulSets and Secrets it finds out here.
+With it, ``helm template --dry-run=server`` sees live StatefulSets and Secrets, as `helm upgrade`
+does in a cluster.
 """
 
 import asyncio
@@ -67,7 +67,7 @@ Find = Callable[[str, str, str], Manifest | None]
 
 
 class ApiServer:
-    """On loopback; ``kubeconfig`` leads there."""
+    """A server on loopback, which the file ``kubeconfig`` points to."""
 
     def __init__(self, find: Find, kubeconfig: Path) -> None:
         self.kubeconfig = kubeconfig
@@ -93,7 +93,7 @@ class ApiServer:
             self._server.close()
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """One request; then the connection is closed."""
+        """Handle one request and close the connection."""
         try:
             head = await reader.readuntil(b"\r\n\r\n")
             method, target, _ = head.decode("latin-1").split(" ", 2)

@@ -1,4 +1,4 @@
-"""What the nodes in the pods say of themselves and of each other."""
+"""Query the nodes in the pods for their leader, term and members."""
 
 import ssl
 from base64 import b64encode
@@ -43,7 +43,7 @@ class Nodes:
         return dict(answer.body)
 
     async def leader(self) -> int:
-        """Once all pods that are there agree on it."""
+        """Wait until all existing pods agree on a leader, and return its ordinal."""
 
         async def agreed() -> str:
             answers = [

@@ -1,6 +1,6 @@
-"""What befalls a release: each chapter does one thing to it and checks what must hold.
+"""Life cycle steps for a release. Each chapter performs one operation and checks the result.
 
-The clients write all the time. A chapter begins and ends with all pods ready.
+Clients write throughout. All pods are ready at the start and at the end of each chapter.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ async def scale_up(stage: Stage) -> None:
 
 
 async def scale_up_over_old_disks(stage: Stage) -> None:
-    """Disks of former members are there, and Helm does not wait: the hook does."""
+    """Scale up onto the PVCs of removed members, relying on the hook instead of Helm's wait."""
     before = stage.pids()
     assert {"data-kvorum-3", "data-kvorum-4"} <= stage.cluster.claims.names()
     async with stage.chapter("scale 3 to 5 over old disks") as chapter:
@@ -47,7 +47,7 @@ async def scale_up_over_old_disks(stage: Stage) -> None:
 
 
 async def scale_down(stage: Stage) -> None:
-    """Members leave before their pods go, and their disks stay."""
+    """Scale down, and check that members are removed before their pods and keep their PVCs."""
     before = stage.pids()
     last = stage.cluster.pod(4)
     async with stage.chapter("scale 5 to 3") as chapter:
@@ -62,7 +62,7 @@ async def scale_down(stage: Stage) -> None:
 
 
 async def read_replicas(stage: Stage) -> None:
-    """They join by themselves, vote never, and are removed before their pods go."""
+    """Check that read replicas join automatically as learners and leave before their pods."""
     before = stage.pids()
     for count in (2, 1):
         async with stage.chapter(f"{count} read replicas") as chapter:
@@ -94,7 +94,7 @@ def _config(stage: Stage) -> dict[str, int]:
 
 
 async def drain(stage: Stage) -> None:
-    """One pod may be evicted, not two; it comes back under its name with another address."""
+    """Evict the leader's pod, and check that a second eviction is rejected until it is back."""
     ordinal = await stage.nodes.leader()
     pod = stage.cluster.pod(ordinal)
     async with stage.chapter("drain of the leader's machine") as chapter:
@@ -113,7 +113,7 @@ async def drain(stage: Stage) -> None:
 
 
 async def kill_leader(stage: Stage) -> None:
-    """``kill -9`` of the process: the container starts again in the same pod."""
+    """Kill the leader's process, and check that its container restarts in the same pod."""
     pod = stage.cluster.pod(await stage.nodes.leader())
     assert pod.container is not None
     async with stage.chapter("kill -9 of the leader"):
@@ -125,10 +125,10 @@ async def kill_leader(stage: Stage) -> None:
 
 
 async def kill_all(stage: Stage) -> None:
-    """Power is lost everywhere at once: what was acknowledged is on the disks.
+    """Kill all pods at once, as in a power cut. Acknowledged writes must survive.
 
-    The table says how long after their start clients can write again. Startup probes wait for the
-    nodes, so they make no warnings.
+    The report shows how soon after the restart clients can write. Startup probes must wait for the
+    nodes without causing warnings.
     """
     async with stage.chapter("kill of all pods at once") as chapter:
         pods = stage.pods()
@@ -148,7 +148,7 @@ async def _ended(stage: Stage, exit_codes: list[int], count: int) -> None:
 
 
 async def lose_disk(stage: Stage) -> None:
-    """Machine and disk are gone: the pod comes back empty, and votes again by itself."""
+    """Lose a pod and its disk. The pod must come back empty and become a voter automatically."""
     ordinal = (await stage.nodes.leader() + 1) % len(stage.pods())
     async with stage.chapter("loss of a pod and its disk"):
         await stage.cluster.lose_claim(ordinal)
@@ -157,7 +157,7 @@ async def lose_disk(stage: Stage) -> None:
 
 
 async def refused_upgrade(stage: Stage) -> None:
-    """While a member is down an upgrade would take the majority: the hook refuses it."""
+    """Check that the hook rejects an upgrade while a member is down, which would lose quorum."""
     ordinal = len(stage.pods()) - 1
     pod = stage.cluster.pod(ordinal)
     async with stage.chapter("upgrade while a member is down"):
@@ -194,7 +194,7 @@ async def bad_upgrade(stage: Stage) -> None:
 
 
 async def reinstall(stage: Stage) -> None:
-    """`helm uninstall` keeps the disks, and an install over them goes on with what they hold."""
+    """Check that `helm uninstall` keeps the PVCs and that a new install resumes from them."""
     await stage.traffic.stop()
     count = len(stage.pods())
     revision = max([await stage.nodes.revision(ordinal) for ordinal in range(count)])

@@ -1,6 +1,6 @@
-"""An installation with values-production.yaml, and what those who may do with it.
+"""Helpers for authenticated access to an installation with values-production.yaml.
 
-Passwords and certificates are read where the chart puts them, as its notes tell.
+Passwords and certificates are read from the chart's Secrets, as its notes describe.
 """
 
 import re

@@ -1,7 +1,7 @@
-"""Kubernetes in miniature: one namespace with what the chart asks of it.
+"""A miniature Kubernetes: one namespace with the features that the chart needs.
 
-It is a StatefulSet controller, a kubelet for each pod, DNS, Services, evictions and Jobs around
-real processes; :mod:`tests.deploy.pods.releases` is its Helm. Needs root.
+It provides a StatefulSet controller, a kubelet per pod, DNS, Services, evictions and Jobs around
+real processes. :mod:`tests.deploy.pods.releases` provides Helm. Requires root.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ _POLICY = "helm.sh/resource-policy"
 
 
 class Habits(Struct, frozen=True):
-    """How this cluster behaves. ``pace``: factor for periods of probes and pauses of restarts."""
+    """The cluster's settings. ``pace`` scales probe periods and restart back-off."""
 
     namespace: str = "shop"
     domain: str = "cluster.local"
@@ -45,11 +45,11 @@ class Habits(Struct, frozen=True):
 
 
 class JobFailed(Exception):
-    """The text is what its pod printed last."""
+    """A failed Job or test pod. The message contains the output of its last pod."""
 
 
 class Cluster:
-    """Use as an asynchronous context manager: in the end nothing of it is left but its logs."""
+    """The simulated cluster, an async context manager that removes all but its logs on exit."""
 
     def __init__(self, image: Image, habits: Habits | None = None) -> None:
         self.habits = habits or Habits()
@@ -62,8 +62,8 @@ class Cluster:
         """Read replicas, where the release has some."""
         self._tables: dict[str, dict[str, Manifest]] = {"ConfigMap": {}, "Secret": {}}
         self._budgets: Sequence[Manifest] = ()
-        self.held: set[int] = set()  # ordinals of pods for which there is no machine
-        self._others: list[Pod] = []  # of Jobs and tests
+        self.held: set[int] = set()  # Ordinals of pods that cannot be scheduled.
+        self._others: list[Pod] = []  # Job and test pods.
         self._runs: dict[str, int] = defaultdict(int)
         self.services = Services(
             self.network,
@@ -117,7 +117,7 @@ class Cluster:
             shutil.rmtree(self.directory)
         else:
             kept = self.directory.rename(self.directory.with_name(f"kept-{self.directory.name}"))
-            print(f"logs and data: {kept}")  # under a name that the next harness leaves alone
+            print(f"logs and data: {kept}")  # The next run does not remove this name.
 
     def _live(self, kind: str, namespace: str, name: str) -> Manifest | None:
         if namespace != self.habits.namespace:
@@ -206,7 +206,7 @@ class Cluster:
             raise
 
     def check(self) -> None:
-        """Raise what made a pod or the controller fail."""
+        """Raise the exception of any failed pod or of the controller."""
         if self._controller is not None and self._controller.done():
             self._controller.result()
         for pod in self.pods():
@@ -225,7 +225,7 @@ class Cluster:
         await eventually("all pods are gone", all_gone)
         self._stateful = None
 
-    # --- what people and machines do ----------------------------------------------------
+    # --- operator actions and machine failures ------------------------------------------
 
     def evict(self, ordinal: int) -> None:
         """Evict a pod like `kubectl drain`. Raises :class:`Refused` if a PDB forbids it."""
@@ -236,7 +236,7 @@ class Cluster:
         pod.terminate()
 
     def _ask(self, budget: Manifest, pod: Pod) -> None:
-        """Ready pods may go if enough are left, others if there are enough, or by AlwaysAllow."""
+        """Raise :class:`Refused` if the PodDisruptionBudget forbids evicting the pod."""
         covered = [
             each for each in self.pods() if selects(budget["selector"]["matchLabels"], each.labels)
         ]
@@ -276,7 +276,7 @@ class Cluster:
             self._others.remove(pod)
 
     async def run_job(self, job: Manifest) -> str:
-        """Until one of its pods succeeds: what that one printed. Raises :class:`JobFailed`."""
+        """Retry a Job until a pod succeeds and return its output. Raises :class:`JobFailed`."""
         spec = job["spec"]
         code, log = 1, ""
         async with asyncio.timeout(spec.get("activeDeadlineSeconds", 600)):
@@ -305,7 +305,7 @@ def _owned(manifest: Manifest, namespace: str) -> Manifest:
 
 
 async def _told(pod: Pod, access: Access) -> list[str]:
-    """How a pod is, in its own words where it is not ready."""
+    """Describe a pod's state, adding its readiness report and last log lines if not ready."""
     lines = [f"{pod.name}: ready {pod.is_ready}, restarts {pod.restarts}, {pod.exit_codes}"]
     if not pod.is_ready:
         with RestClient({0: (pod.ip, 8081)}, access) as client:

@@ -1,4 +1,4 @@
-"""Pods as processes need root and network namespaces; the summary tells what clients saw."""
+"""Fixtures for pod tests, which need root and network namespaces, and the final report."""
 
 import os
 import tempfile
@@ -17,7 +17,7 @@ MISSED = pytest.StashKey[list[str]]()
 
 
 def why_no_pods() -> str:
-    """Empty if pods can be started here, else the reason for people."""
+    """Return why pods cannot be started on this host, or "" if they can."""
     if os.geteuid() != 0:
         return "not root"
     absent = missing_programs()
@@ -29,7 +29,7 @@ def image(pytestconfig: pytest.Config) -> Image:
     """Read the image's settings from the Dockerfile, or skip if this host cannot run pods."""
     if reason := why_no_pods():
         pytestconfig.stash.setdefault(MISSED, []).append(reason)
-        pytest.skip(reason)  # the summary says so loudly
+        pytest.skip(reason)  # The summary lists the skip.
     remove_leftovers(Path(tempfile.gettempdir()))
     compile_package()
     return read_image()
@@ -37,7 +37,7 @@ def image(pytestconfig: pytest.Config) -> Image:
 
 @pytest.fixture(scope="session")
 def rows(pytestconfig: pytest.Config) -> list[Row]:
-    """Where chapters put what the summary tells."""
+    """Return the list of chapter results that the terminal summary shows."""
     return pytestconfig.stash.setdefault(ROWS, [])
 
 

@@ -1,4 +1,4 @@
-"""A started container: its process, its log, its end."""
+"""A running container: start it, signal it, run commands in it and wait for its exit."""
 
 import asyncio
 import os
@@ -12,9 +12,9 @@ from tests.deploy.pods.sandbox import Box, Security, enter_command, start_comman
 
 
 class Container:
-    """One run of a container; after its end a new one takes its place.
+    """One run of a container. A restart creates a new instance.
 
-    ``pid``: of its PID 1, as this machine numbers it.
+    ``pid`` is the host PID of the container's PID 1.
     """
 
     def __init__(self, process: asyncio.subprocess.Process, security: Security) -> None:
@@ -24,8 +24,8 @@ class Container:
 
     @classmethod
     async def start(cls, box: Box, workplace: Path, log: Path) -> "Container":
-        """``log`` is appended to."""
-        shutil.rmtree(workplace, ignore_errors=True)  # of its former run
+        """Start a container whose output is appended to ``log``."""
+        shutil.rmtree(workplace, ignore_errors=True)  # Left by the previous run.
         command = start_command(box, workplace)
         with log.open("ab") as output:
             process = await asyncio.create_subprocess_exec(
@@ -36,7 +36,7 @@ class Container:
         return container
 
     async def _found(self) -> bool:
-        """`unshare` forks, and its child is PID 1 inside."""
+        """Look for the child of `unshare`, which is PID 1. Return True if found or exited."""
         if pids := _children(self._process.pid):
             self.pid = pids[0]
         return bool(pids) or not self.is_running
@@ -46,7 +46,7 @@ class Container:
         return self._process.returncode is None
 
     def send(self, number: signal.Signals) -> None:
-        """To its PID 1, which passes it on if it is an init."""
+        """Send a signal to the container's PID 1, which forwards it if it is an init."""
         if self.is_running:
             os.kill(self.pid, number)
 
@@ -56,12 +56,12 @@ class Container:
             os.kill(pid, number)
 
     async def ended(self) -> int:
-        """Exit code as a kubelet tells it: 128 + number for a signal."""
+        """Wait for the exit code, which is 128 + the number of a fatal signal, as in Kubernetes."""
         code = await self._process.wait()
         return code if code >= 0 else 128 - code
 
     async def execute(self, command: Sequence[str]) -> int:
-        """Run a command inside; its exit code."""
+        """Run a command in the container and return its exit code."""
         return (await self.told(command))[0]
 
     async def told(self, command: Sequence[str]) -> tuple[int, str]:
@@ -76,7 +76,7 @@ class Container:
         )
         try:
             output, _ = await process.communicate()
-        except asyncio.CancelledError:  # it takes too long
+        except asyncio.CancelledError:  # The caller timed out.
             process.kill()
             await process.wait()
             raise
@@ -89,7 +89,7 @@ def _environment(pid: int) -> list[str]:
 
 
 def _children(pid: int) -> list[int]:
-    """None of a process that is gone."""
+    """Return the PIDs of a process's children, or [] if the process is gone."""
     try:
         return [
             int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()

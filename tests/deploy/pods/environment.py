@@ -1,8 +1,8 @@
-"""A container's environment, command and arguments by the rules of Kubernetes.
+"""Build a container's environment and command line by the rules of Kubernetes.
 
-Later sources win: links to Services, ``envFrom`` in its order, ``env`` in its order. ``$(NAME)``
-is replaced where NAME is defined *before* that place, and stays as it is where it is not;
-``$$(NAME)`` is the way to write it literally (API reference, Container v1: env, command, args).
+Later sources win: Service links, then ``envFrom`` in order, then ``env`` in order. ``$(NAME)`` is
+expanded if NAME was defined earlier, and is otherwise left unchanged. ``$$(NAME)`` escapes it (API
+reference, Container v1: env, command, args).
 """
 
 import base64
@@ -55,7 +55,7 @@ def environment(container: Manifest, sources: Sources) -> dict[str, str]:
 def command_line(
     container: Manifest, entrypoint: Sequence[str], arguments: Sequence[str], env: Mapping[str, str]
 ) -> list[str]:
-    """``command`` replaces the image's ENTRYPOINT and its CMD, ``args`` only the CMD."""
+    """Build the command line. ``command`` replaces ENTRYPOINT and CMD, ``args`` only CMD."""
     command = container.get("command")
     args = container.get("args")
     words = [*(command or entrypoint), *(args or (() if command else arguments))]
@@ -74,7 +74,7 @@ def _all_of(source: Manifest, sources: Sources) -> Iterator[tuple[str, str]]:
 
 
 def _value(variable: Manifest, defined: Mapping[str, str], sources: Sources) -> str | None:
-    """None: optional, and not there."""
+    """Resolve a variable's value. Return None if its source is optional and missing."""
     origin = variable.get("valueFrom")
     if origin is None:
         return expand(variable.get("value", ""), defined)

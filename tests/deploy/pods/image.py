@@ -1,4 +1,4 @@
-"""What the Dockerfile's last stage says to whoever starts a container from it."""
+"""Read the runtime settings of the image from the Dockerfile's last stage."""
 
 import compileall
 import json
@@ -25,7 +25,7 @@ def compile_package() -> None:
 
 
 def read_image(dockerfile: Path = ROOT / "Dockerfile") -> Image:
-    """Exec forms only. PATH is this machine's: its programs stand in for the image's."""
+    """Parse the last stage, in exec form only. PATH is the host's, whose programs are used."""
     environment: dict[str, str] = {}
     words: dict[str, list[str]] = {"ENTRYPOINT": [], "CMD": []}
     user, group = 0, 0

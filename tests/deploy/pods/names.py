@@ -1,9 +1,8 @@
-"""The cluster's DNS: A records of Services and pods, with the caching that CoreDNS does.
+"""The cluster's DNS server: A records of Services and pods, cached as in CoreDNS.
 
-Answers are authoritative for everything: what is not known does not exist (NXDOMAIN). Every
-answer, also a negative one, is kept for ``ttl_s``, as CoreDNS keeps it (5 s by default): so the
-name of a new pod may be missing for that long after somebody asked too early, and a pod that moved
-may be found at its former address.
+It is authoritative for all names, so unknown ones get NXDOMAIN. Positive and negative responses are
+cached for ``ttl_s`` (5 s by default in CoreDNS). After an early query, a new pod's name may be
+missing for that long, and a pod that has moved may resolve to its old address.
 """
 
 import asyncio
@@ -24,7 +23,7 @@ Resolve = Callable[[str], Sequence[str] | None]
 
 
 class Names(asyncio.DatagramProtocol):
-    """The server. ``asked`` counts what came: names with their answers' sizes (-1: NXDOMAIN)."""
+    """The DNS server. ``asked`` counts queries by name and number of records (-1: NXDOMAIN)."""
 
     def __init__(self, resolve: Resolve, *, ttl_s: float) -> None:
         self._resolve = resolve
@@ -43,7 +42,7 @@ class Names(asyncio.DatagramProtocol):
     async def close(self) -> None:
         if self._transport is not None:
             self._transport.close()
-            await self._closed.wait()  # else the next server finds the address in use
+            await self._closed.wait()  # Otherwise the next server finds the address in use.
         if self._streams is not None:
             self._streams.close()
 
@@ -68,7 +67,7 @@ class Names(asyncio.DatagramProtocol):
         except (EOFError, OSError):
             writer.close()
 
-    # --- one question ------------------------------------------------------------------
+    # --- queries -----------------------------------------------------------------------
 
     def answer(self, query: bytes) -> bytes:
         """Return the DNS response (RFC 1035) to a query with a single question."""

@@ -1,7 +1,7 @@
-"""A bridge, and for every pod a network namespace with an address of its own.
+"""The pod network: a bridge, and a network namespace with its own address for each pod.
 
-The harness, its DNS server and the Services have addresses on the bridge. They are of
-198.19.0.0/16, which RFC 2544 sets aside for tests, and nothing routes out of it.
+The harness, its DNS server and the Services have addresses on the bridge. All addresses are in
+198.19.0.0/16, which RFC 2544 reserves for tests, and there is no route out.
 """
 
 import os
@@ -20,20 +20,20 @@ _DNS, _HOST, _FIRST_SERVICE, _FIRST_POD = 253, 254, 230, 1
 
 
 class Network:
-    """Namespaces are numbered and addresses handed out in turn: no pod gets a former one's soon."""
+    """An allocator of namespaces and addresses, which rotates to avoid reusing them soon."""
 
     def __init__(self) -> None:
         taken = run("ip", "-4", "addr", "show")
-        # Each process begins elsewhere: two that look at the same moment find different ones.
+        # Start at an offset derived from the PID, so that concurrent runs pick different subnets.
         numbers = ((os.getpid() + n) % 256 for n in range(256))
         free = (n for n in numbers if f" 198.19.{n}." not in taken)
         self._subnet = f"198.19.{next(free)}"
         self._bridge = f"{LINK_PREFIX}{os.getpid():x}b"
-        self._plugged: dict[str, tuple[str, str]] = {}  # address → namespace, cable
+        self._plugged: dict[str, tuple[str, str]] = {}  # address → namespace, veth link
         self._services = 0
         self._serial = 0
-        # Otherwise a bridge has the lowest address of its ports, and neighbours forget it only
-        # after half a minute when that one leaves.
+        # Without a fixed MAC, a bridge uses the lowest one of its ports. When that port leaves,
+        # neighbours keep the stale address for half a minute.
         run("ip", "link", "add", self._bridge, "address", _BRIDGE_MAC, "type", "bridge")
         run("ip", "addr", "add", f"{self._subnet}.{_HOST}/24", "dev", self._bridge)
         run("ip", "addr", "add", f"{self._subnet}.{_DNS}/24", "dev", self._bridge)
@@ -74,7 +74,7 @@ class Network:
 
     def unplug(self, address: str) -> None:
         name, outer = self._plugged.pop(address)
-        # With its namespace it would go, too, but only when the kernel has time: names come again.
+        # The kernel would remove the link with its namespace, but too late to reuse its name.
         run("ip", "link", "del", outer)
         run("ip", "netns", "del", name)
 
@@ -97,7 +97,7 @@ def _namespaces() -> Iterator[str]:
         if not _is_alive(path.name.removeprefix(NAMESPACE_PREFIX).split("-")[0]):
             for pid in run("ip", "netns", "pids", path.name).split():
                 os.kill(int(pid), signal.SIGKILL)
-            run("ip", "netns", "del", path.name)  # and the cables that end in it
+            run("ip", "netns", "del", path.name)  # This also removes its veth links.
             yield path.name
 
 

@@ -1,4 +1,4 @@
-"""What manifests are, and the few questions that everybody here asks of them."""
+"""The manifest type and helpers for querying manifests."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -8,7 +8,7 @@ Manifest = dict[str, Any]
 
 
 class Refused(Exception):
-    """The API server, or an admission check of it, would not take this; the text says why."""
+    """An object or request that the API server or an admission check would reject."""
 
 
 def name_of(manifest: Manifest) -> str:
@@ -17,7 +17,7 @@ def name_of(manifest: Manifest) -> str:
 
 
 def annotation(manifest: Manifest, name: str) -> str:
-    """Empty if it has none of that name."""
+    """Return an annotation's value, or "" if it is not set."""
     return str((manifest["metadata"].get("annotations") or {}).get(name, ""))
 
 
@@ -33,5 +33,5 @@ def the(manifests: Iterable[Manifest], kind: str, name: str = "") -> Manifest:
 
 
 def selects(selector: Mapping[str, str], labels: Mapping[str, str]) -> bool:
-    """Equality-based, as Services and ``matchLabels`` have it; an empty one selects nothing."""
+    """Match an equality-based label selector. An empty selector matches nothing."""
     return bool(selector) and all(labels.get(key) == value for key, value in selector.items())

@@ -1,9 +1,9 @@
-"""One pod, from its start to its removal, as a kubelet lives it.
+"""The life cycle of one pod, as a kubelet manages it.
 
-A pod has an address and a network namespace for its life, whatever becomes of its containers. A
-container that ends is started again, after a pause that doubles. Termination: not ready from that
-moment on, the preStop hook, SIGTERM, and SIGKILL when the grace period, which includes the hook,
-is over (Kubernetes: Pod lifecycle).
+A pod keeps its address and network namespace across container restarts. A container that exits is
+restarted with exponential back-off. A terminating pod stops being ready at once, runs its preStop
+hook, and gets SIGTERM. It gets SIGKILL when the grace period, which includes the hook, is over
+(Kubernetes: Pod lifecycle).
 """
 
 import asyncio
@@ -47,12 +47,12 @@ class Surroundings(Struct, frozen=True):
 
 class Pod:
     def __init__(self, manifest: Manifest, around: Surroundings) -> None:
-        """``manifest``: a Pod with name and namespace; it gets its uid here."""
+        """Create a pod from a manifest with a name and a namespace, and assign its UID."""
         manifest["metadata"]["uid"] = str(uuid.uuid4())
         self.manifest = manifest
         self.name = name_of(manifest)
         self.ip = ""
-        self.started_s = 0.0  # its newest container, by the monotonic clock
+        self.started_s = 0.0  # Monotonic start time of the latest container.
         self.container: Container | None = None
         self.is_ready = False
         self.ready_since_s = 0.0
@@ -60,7 +60,7 @@ class Pod:
         self.is_gone = False
         self.restarts = 0
         self.exit_codes: list[int] = []
-        self.failed_starts = 0  # startup probes: a kubelet makes a warning event of each
+        self.failed_starts = 0  # Failed startup probes, each a warning event in Kubernetes.
         self.log = around.directory / "logs" / f"{self.name}.log"
         self.term_to_end_s: float | None = None
         self._around = around
@@ -70,7 +70,7 @@ class Pod:
         self._life: asyncio.Task[None] | None = None
         self._ending: asyncio.Task[None] | None = None
 
-    # --- what others ask ---------------------------------------------------------------
+    # --- status ------------------------------------------------------------------------
 
     @property
     def labels(self) -> Mapping[str, str]:
@@ -78,7 +78,7 @@ class Pod:
 
     @property
     def template(self) -> Manifest:
-        """Its container: the chart's pods have one."""
+        """The spec of the pod's only container."""
         containers: Sequence[Manifest] = self.manifest["spec"]["containers"]
         if len(containers) != 1 or self.manifest["spec"].get("initContainers"):
             raise Refused(f"{self.name}: the harness runs pods of one container")
@@ -86,20 +86,20 @@ class Pod:
 
     @property
     def serves(self) -> bool:
-        """Whether Services send clients here."""
+        """Whether Services route clients to this pod."""
         return self.is_ready and not self.is_terminating
 
     def ready_for_s(self) -> float:
         return time.monotonic() - self.ready_since_s if self.serves else -1.0
 
     def failure(self) -> BaseException | None:
-        """Why it cannot live, such as a ConfigMap that does not exist."""
+        """Return the exception that stopped the pod, such as a missing ConfigMap, or None."""
         for task in (self._life, self._ending):
             if task is not None and task.done() and not task.cancelled() and task.exception():
                 return task.exception()
         return None
 
-    # --- life --------------------------------------------------------------------------
+    # --- running -----------------------------------------------------------------------
 
     def start(self) -> None:
         """Assign the pod an address and start the task that runs its container."""
@@ -130,10 +130,10 @@ class Pod:
             pause_s = min(max(_BACKOFF_S, pause_s * 2), 300.0) if self.restarts > 1 else 0.0
 
     async def _run_container(self) -> int:
-        """Start it, watch it by its probes, and wait for its end."""
+        """Start the container, run its probes, and return its exit code."""
         self.container = await Container.start(self._box(), self._directory / "box", self.log)
         self.started_s = time.monotonic()
-        if self.is_terminating:  # it was told so while this one started
+        if self.is_terminating:  # Termination was requested while the container was starting.
             self.container.send(signal.SIGKILL)
         watching = asyncio.create_task(self._watch(self.container))
         try:
@@ -184,7 +184,7 @@ class Pod:
             self.ready_since_s = time.monotonic()
             self._around.changed()
 
-    # --- end ---------------------------------------------------------------------------
+    # --- termination -------------------------------------------------------------------
 
     def terminate(self) -> None:
         """Start a graceful termination in the background, like `kubectl delete pod`."""
@@ -199,7 +199,7 @@ class Pod:
         await self._remove()
 
     async def _stop(self, container: Container) -> None:
-        """preStop, SIGTERM, and SIGKILL after the grace period."""
+        """Run preStop and send SIGTERM, then send SIGKILL if the grace period expires."""
         grace_s = self.manifest["spec"].get("terminationGracePeriodSeconds", 30)
         try:
             async with asyncio.timeout(grace_s):
@@ -241,7 +241,7 @@ class Pod:
         self.is_gone = True
         self._around.changed()
 
-    # --- what its container is started with --------------------------------------------
+    # --- container configuration -------------------------------------------------------
 
     def _box(self) -> Box:
         template, spec, around = self.template, self.manifest["spec"], self._around
@@ -294,5 +294,5 @@ def security(spec: Manifest, container: Manifest, image: Image) -> Security:
 
 
 def digest(template: Manifest) -> str:
-    """Names a revision of a pod template."""
+    """Return the hash that identifies a revision of a pod template."""
     return hashlib.sha256(repr(template).encode()).hexdigest()[:10]

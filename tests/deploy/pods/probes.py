@@ -1,4 +1,4 @@
-"""Startup, liveness and readiness probes, asked as a kubelet asks them (Container v1: Probe)."""
+"""Startup, liveness and readiness probes, run as a kubelet runs them (Container v1: Probe)."""
 
 import asyncio
 import ssl
@@ -13,7 +13,7 @@ Execute = Callable[[Sequence[str]], Awaitable[int]]
 
 
 class Probe(Struct, frozen=True):
-    """Times are seconds, of the manifest's multiplied by the pace. A GET, or a ``command``."""
+    """An HTTP GET or ``command`` probe. Times are in seconds, already scaled by the pace."""
 
     path: str
     port: int
@@ -63,9 +63,10 @@ async def http_status(ip: str, port: int, path: str, *, tls: ssl.SSLContext | No
 
 
 def probe(container: Manifest, kind: str, *, pace: float) -> Probe | None:
-    """``kind``: startupProbe, livenessProbe or readinessProbe.
+    """Parse the container's startupProbe, livenessProbe or readinessProbe, if it has one.
 
-    ``pace`` shortens delays and periods. A timeout stays what it is: the program is no faster here.
+    ``pace`` scales delays and periods. The timeout is unchanged, because the program is no faster
+    here.
     """
     given = container.get(kind)
     if given is None:

@@ -1,7 +1,7 @@
-"""Helm in miniature: what the real `helm template` renders, with the hooks run where they belong.
+"""A miniature Helm that applies the output of the real `helm template` and runs its hooks.
 
-It renders as against a cluster (``--dry-run=server``), so that the chart's look-ups find what is
-live. Histories of releases are not here.
+It renders with ``--dry-run=server``, so that the chart's lookups find live objects. There is no
+release history.
 """
 
 import asyncio
@@ -31,9 +31,9 @@ def render(
     upgrade: bool = False,
     kubeconfig: Path | None = None,
 ) -> list[Manifest]:
-    """Every manifest of the chart, hooks included; looked up with ``kubeconfig``, if given.
+    """Render all manifests including hooks, with lookups through ``kubeconfig`` if given.
 
-    AssertionError with helm's words where it refuses.
+    Raises AssertionError with helm's message if rendering fails.
     """
     # Services are proxied by the test process here, which would delay every Raft message when
     # that process is busy. `make kubelet` covers the peer Services.
@@ -55,7 +55,7 @@ def render(
 class Release:
     """One installation of the chart in a cluster.
 
-    ``said``: what hooks printed, by hook. ``rendered``: what Kubernetes was given last.
+    ``said`` has the output of each hook. ``rendered`` has the manifests applied last.
     """
 
     def __init__(self, cluster: Cluster, *, name: str = "kvorum") -> None:
@@ -84,7 +84,7 @@ class Release:
         return [each for each in rendered if not annotation(each, _HOOK)]
 
     async def _render(self, values: Values, *, upgrade: bool) -> list[Manifest]:
-        return await asyncio.to_thread(  # the API server is in this one
+        return await asyncio.to_thread(  # The API server runs on this event loop.
             render,
             values,
             release=self.name,

@@ -1,11 +1,11 @@
-"""A container without a container engine: namespaces, a root of its own, an unprivileged user.
+"""Containers without a container engine: namespaces, a private root and an unprivileged user.
 
-What `crun` would do is done by a shell script as PID 1 of new mount, PID, UTS and IPC namespaces:
-it mounts a new root with the system's programs, this environment's Python and the package, all
-read-only, then the volumes, becomes the user and turns into the image's entrypoint. Needs root.
+A shell script does the work of `crun` as PID 1 of new mount, PID, UTS and IPC namespaces. It mounts
+a read-only root with the system's programs, this environment's Python and the package, and then the
+volumes. It then switches user and execs the image's entrypoint. Requires root.
 
-Not here: cgroups (limits of memory and CPU), seccomp, a user namespace. The programs are those of
-this machine, not of the image.
+There are no cgroups (memory and CPU limits), seccomp or user namespace. The programs are the
+host's, not the image's.
 """
 
 import shlex
@@ -25,7 +25,7 @@ NEEDED_PROGRAMS = ("ip", "nsenter", "unshare", "setpriv", "mount", "umount", "pi
 
 
 class Mount(Struct, frozen=True):
-    """A directory of this machine that the container sees at ``path``."""
+    """A host directory that is mounted at ``path`` in the container."""
 
     source: Path
     path: str
@@ -95,7 +95,7 @@ def _script(box: Box, root: Path, etc: Path) -> Iterator[str]:
     yield f"cd {_q(root)} && pivot_root . .old && cd / && umount -l /.old && rmdir /.old"
     if box.security.read_only_root:
         yield "mount -o remount,bind,ro /"
-    # Nothing of this machine's environment may reach the program: Kubernetes gives it all it has.
+    # The program must see only the variables that Kubernetes sets, and none of the host's.
     given = [f"{name}={value}" for name, value in box.environment.items()]
     yield shlex.join(["exec", "env", "-i", *given, *_privileges(box.security), *box.command])
 

@@ -1,7 +1,7 @@
-"""What answers a stranger: every port that a pod listens at, every route and every method there.
+"""Check what a test pod serves without credentials, on every port, route and method.
 
-The stranger reaches all addresses, speaks plain text and TLS, and has neither a password nor a
-certificate.
+The client can reach all of the pod's addresses and uses both plain text and TLS, but has neither a
+password nor a certificate.
 """
 
 import asyncio
@@ -69,7 +69,7 @@ def etcd_requests() -> list[Asked]:
 
 
 def _body_of(path: str) -> str:
-    """Where etcd's gateway serves a method, a request that would do."""
+    """Return a valid request body if ``path`` is an etcd gateway method, and otherwise "{}"."""
     name = GATEWAY.get(path, "")
     return MessageToJson(ROWS[name][0].request, indent=None) if name else "{}"
 
@@ -83,7 +83,7 @@ def stranger() -> ssl.SSLContext:
     context = ssl.create_default_context()
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
-    context.set_ecdh_curve("prime256v1")  # each Python has it; a machine may prefer slower ones
+    context.set_ecdh_curve("prime256v1")  # Always available, and faster than some defaults.
     return context
 
 
@@ -110,9 +110,9 @@ async def _ask(client: httpx.AsyncClient, method: str, path: str) -> tuple[int, 
     try:
         async with client.stream(method, path, content=body) as answer:
             if "content-length" in answer.headers:
-                await answer.aread()  # so that its connection serves others, too
+                await answer.aread()  # Allows the connection to be reused.
                 return answer.status_code, f"{answer.headers} {answer.text}"
-            begun = await anext(answer.aiter_text(), "")  # of a stream, which would go on
+            begun = await anext(answer.aiter_text(), "")  # A stream never ends.
             return answer.status_code, begun
     except httpx.TimeoutException:
         raise
@@ -121,7 +121,7 @@ async def _ask(client: httpx.AsyncClient, method: str, path: str) -> tuple[int, 
 
 
 def calls() -> Iterator[tuple[str, bytes]]:
-    """Every method of every service that kvorum has, with a request that would do."""
+    """Yield the path and a valid request for every gRPC method that kvorum serves."""
     for name, rows in ROWS.items():
         yield ETCD[name].path, rows[0].request.SerializeToString()
     watch = kvorum_pb2.WatchRequest(prefix=b"").SerializeToString()
@@ -155,9 +155,9 @@ async def _call(client: Client, path: str, request: bytes) -> bytes | CallFailed
 
 
 def is_served(path: str, said: bytes | CallFailed | None) -> bool:
-    """Whether a stranger was let in, whatever became of the request."""
+    """Return whether the call got past authentication, whatever its result."""
     if isinstance(said, CallFailed):
-        others = (Status.UNIMPLEMENTED, Status.UNAVAILABLE)  # the latter: no connection stood
+        others = (Status.UNIMPLEMENTED, Status.UNAVAILABLE)  # UNAVAILABLE: the connection failed.
         return not is_refusal(said) and said.status not in others
     match path.rpartition("/")[2]:
         case "Watch" if said is not None and path.startswith("/etcdserverpb"):

@@ -1,8 +1,8 @@
-"""Services: which pods stand behind each, under which names, and the way there for clients.
+"""Services: their endpoints, their DNS records, and forwarding to their pods.
 
-What kube-proxy does for a cluster address is done by a listener on it, which hands each connection
-to the next ready pod in turn. Without a ready pod nobody listens, and connections are refused.
-Names and listeners follow the pods after ``delay_s``, as endpoints do.
+In place of kube-proxy, a listener on the cluster IP forwards connections to the ready pods in
+round-robin order. Without a ready pod there is no listener, so connections are refused. Like real
+endpoints, records and listeners follow the pods after ``delay_s``.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ from tests.deploy.pods.probes import port_number
 
 
 class Forwarder:
-    """One port of a cluster address."""
+    """A TCP proxy for one port of a cluster IP."""
 
     def __init__(self, address: str, port: int) -> None:
         self._address, self._port = address, port
@@ -42,7 +42,7 @@ class Forwarder:
         try:
             await self._forward(reader, writer)
         except (OSError, asyncio.CancelledError):
-            pass  # the client sees its connection end, as it would
+            pass  # The client sees its connection close, as in Kubernetes.
         finally:
             writer.transport.abort()
             self._open.discard(task)
@@ -76,11 +76,11 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
             writer.write(data)
             await writer.drain()
     except OSError:
-        pass  # either end is gone: the other one is told by closing
+        pass  # One end is gone, and closing notifies the other.
 
 
 class Services:
-    """All of one namespace."""
+    """The Services of one namespace."""
 
     def __init__(self, network: Network, *, namespace: str, domain: str, delay_s: float) -> None:
         self._network = network
@@ -97,14 +97,14 @@ class Services:
         return tuple(self._services.values())
 
     def apply(self, services: Iterable[Manifest]) -> None:
-        """Exactly these are there from now on."""
+        """Replace the set of Services."""
         self._services = {name_of(each): each for each in services}
         for name, service in self._services.items():
             if service["spec"].get("clusterIP") != "None" and name not in self._addresses:
                 self._addresses[name] = self._network.service_address()
 
     def address(self, name: str) -> str:
-        """Its cluster address."""
+        """Return the Service's cluster IP."""
         return self._addresses[name]
 
     def resolve(self, name: str) -> Sequence[str] | None:

@@ -1,4 +1,4 @@
-"""A cluster with a release in it and clients that write all the time: what the chapters play on."""
+"""The environment for chapters: a cluster, an installed release, and continuous writers."""
 
 import asyncio
 import time
@@ -21,7 +21,7 @@ Values = Mapping[str, Any]
 HASTY: Values = {
     "minReadySeconds": 0,
     "preStopSeconds": 1,
-    # A busy machine stands still now and then; elections that nobody planned are counted here.
+    # A busy host stalls occasionally, and these tests count unplanned elections.
     "config": {"MIN_ELECTION_TIMEOUT_MS": 1500, "MAX_ELECTION_TIMEOUT_MS": 2500},
     "rollout": {
         "before": {"backoffLimit": 0, "extraArgs": ["--drain", "2s"]},
@@ -41,7 +41,7 @@ class Row(Struct, frozen=True):
 
 
 class Stage:
-    """``rows`` gets one row for each chapter."""
+    """A release under load. ``rows`` receives the result of each chapter."""
 
     def __init__(self, cluster: Cluster, values: Values, rows: list[Row]) -> None:
         self.cluster = cluster
@@ -71,14 +71,14 @@ class Stage:
         await self.release.upgrade(self.values, within_s=120.0, event="rollback")
 
     async def let_write(self) -> None:
-        """Clients write from now on, and the first of them has succeeded."""
+        """Start the writers and wait for their first writes."""
         service = self.cluster.services.address(self.release.name)
         self._traffic = Traffic(service, REST_PORT, access=self.cluster.access)
         self._traffic.start()
         await self.progress(10)
 
     async def progress(self, writes: int) -> None:
-        """Wait until so many more writes are acknowledged."""
+        """Wait until ``writes`` more writes have been acknowledged."""
         wanted = len(self.traffic.acknowledged) + writes
 
         async def done() -> bool:
@@ -87,9 +87,10 @@ class Stage:
         await eventually(f"{writes} writes are acknowledged", done)
 
     async def writes_again_s(self) -> float:
-        """Seconds from the start of the last container until a client that comes then can write.
+        """Return the seconds from the last container's start until a new client can write.
 
-        The others may wait for an answer from a pod that is gone, for as long as they like.
+        The existing writers are unsuitable, because they may still be waiting for a pod that is
+        gone.
         """
         place = {0: (self.cluster.services.address(self.release.name), REST_PORT)}
 
@@ -107,7 +108,7 @@ class Stage:
 
     @asynccontextmanager
     async def chapter(self, name: str) -> AsyncIterator["Chapter"]:
-        """Tells what it cost; clients must be able to write when it ends."""
+        """Record the block's duration, elections and errors. Writes must succeed after it."""
         await self.progress(20)
         self.traffic.take()
         chapter = Chapter(await self.nodes.term())
@@ -119,9 +120,9 @@ class Stage:
         self.rows.append(Row(name + chapter.note, seconds, chapter.elections, self.traffic.take()))
 
     async def judge(self) -> None:
-        """End the writing; every acknowledged write must be there, on every node."""
+        """Stop the writers and check that every node has every acknowledged write."""
         await self.traffic.stop()
-        self.traffic.access = self.cluster.access  # a release that was installed anew has another
+        self.traffic.access = self.cluster.access  # A reinstall creates new credentials.
         problems: list[str] = []
         readers = self.cluster.readers
         for pod in [*self.pods(), *(readers.pods.values() if readers is not None else ())]:
@@ -148,7 +149,7 @@ class Stage:
 
 
 class Chapter:
-    """``elections`` is known after its end; ``note`` is told with its name."""
+    """A running chapter. ``elections`` is set at its end, and ``note`` extends its name."""
 
     def __init__(self, term: int) -> None:
         self.term = term
@@ -160,7 +161,7 @@ class Chapter:
 async def staged(
     image: Image, rows: list[Row], *, values: Values = HASTY, habits: Habits | None = None
 ) -> AsyncIterator[Stage]:
-    """Installed and written to; in the end the clients' account is settled."""
+    """Install the chart and start the writers. On exit, check that no write was lost."""
     async with Cluster(image, habits) as cluster:
         stage = Stage(cluster, values, rows)
         await stage.install()

@@ -1,9 +1,9 @@
-"""The StatefulSet controller: `podManagementPolicy: Parallel`, rolling updates, kept claims.
+"""The StatefulSet controller: `podManagementPolicy: Parallel`, rolling updates, retained PVCs.
 
-One call of :meth:`StatefulSet.sync` does what one sync of the real controller does, in its order:
-create what is missing, all at once; end what has too high an ordinal, all at once; then, from the
-highest ordinal down to the partition, end the first pod of an older revision, but only while every
-pod above it is available (pkg/controller/statefulset, updateStatefulSet).
+| :meth:`StatefulSet.sync` follows one sync of the real controller. It creates all missing pods, and
+terminates all pods with too high an ordinal. Then, from the highest ordinal down to the partition,
+it terminates the first pod of an older revision, but only if every pod above it is available
+(pkg/controller/statefulset, updateStatefulSet).
 """
 
 import copy
@@ -16,7 +16,7 @@ from tests.deploy.pods.volumes import claim_name
 
 
 class StatefulSet:
-    """``held``: ordinals whose pods stay pending, as for want of a machine; others change it."""
+    """One StatefulSet. ``held`` is a live set of ordinals whose pods stay pending."""
 
     def __init__(self, manifest: Manifest, around: Surroundings, held: AbstractSet[int]) -> None:
         self._around = around
@@ -60,7 +60,7 @@ class StatefulSet:
 
     @property
     def is_over(self) -> bool:
-        """Deleted, and all pods are gone."""
+        """Whether the StatefulSet is deleted and all its pods are gone."""
         return self._is_deleted and not self.pods
 
     # --- one sync ----------------------------------------------------------------------
@@ -88,7 +88,7 @@ class StatefulSet:
         pod.start()
 
     def _first_updated(self) -> int:
-        """Ordinals below it keep the current revision: the partition, or those not yet updated."""
+        """Return the lowest ordinal on the new revision, given the partition and progress."""
         partition = self._strategy().get("partition", 0)
         current = sum(
             self._is(pod, self._current) and not pod.is_terminating for pod in self.pods.values()
@@ -117,16 +117,16 @@ class StatefulSet:
             self._current = self._update
 
     def is_available(self, pod: Pod) -> bool:
-        """Ready for ``minReadySeconds``."""
+        """Return whether the pod has been ready for ``minReadySeconds``."""
         return pod.serves and pod.ready_for_s() >= self._manifest["spec"].get("minReadySeconds", 0)
 
     def _is(self, pod: Pod, revision: str) -> bool:
         return self._revisions[pod.manifest["metadata"]["uid"]] == revision
 
-    # --- what others wait for ----------------------------------------------------------
+    # --- status ------------------------------------------------------------------------
 
     def is_settled(self) -> bool:
-        """All pods are there, of the newest revision, and available; nothing else is."""
+        """Return whether exactly the desired pods exist, all updated and available."""
         return sorted(self.pods) == list(range(self.replicas)) and all(
             self._is(pod, self._update) and self.is_available(pod) for pod in self.pods.values()
         )
@@ -163,7 +163,7 @@ class StatefulSet:
             for claim in self._manifest["spec"].get("volumeClaimTemplates") or ()
         ]
 
-    # --- claims ------------------------------------------------------------------------
+    # --- PVCs --------------------------------------------------------------------------
 
     def _release_claims(self, pod: str) -> None:
         """Delete a removed pod's PVCs if the retention policy says so. The default keeps them."""

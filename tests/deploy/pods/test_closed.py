@@ -1,6 +1,6 @@
-"""The chart with values-production.yaml: closed to strangers, and of use to those who may.
+"""With values-production.yaml, the chart rejects unauthenticated clients and serves its users.
 
-All tests share one installation. One of the stories of test_pods.py has such a release, too.
+All tests share one installation. test_pods.py also upgrades such a release.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""What a container is started with, by the rules of Kubernetes."""
+"""A container's environment and command line follow the rules of Kubernetes."""
 
 import base64
 

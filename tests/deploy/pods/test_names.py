@@ -1,4 +1,4 @@
-"""The cluster's DNS, asked over both transports."""
+"""The cluster's DNS server, queried over UDP and TCP."""
 
 import asyncio
 import struct
@@ -13,14 +13,14 @@ HOST = "127.0.0.1"
 
 
 class World:
-    """The names that exist, and the server's answers to questions."""
+    """The existing DNS records and a client for the server."""
 
     def __init__(self, port: int) -> None:
         self.known: dict[str, list[str]] = {}
         self.port = port
 
     async def ask(self, name: str, kind: int = A) -> tuple[int, list[str]]:
-        """Over TCP: response code and addresses."""
+        """Query over TCP and return the response code and the addresses."""
         reader, writer = await asyncio.open_connection(HOST, self.port)
         query = question(name, kind)
         writer.write(struct.pack("!H", len(query)) + query)

@@ -1,4 +1,4 @@
-"""What a pod leaves behind is in nobody's way."""
+"""A deleted pod's network does not conflict with a new pod's."""
 
 import os
 
@@ -7,7 +7,7 @@ import pytest
 from tests.deploy.pods.network import Network
 
 
-@pytest.mark.usefixtures("image")  # which says whether there can be namespaces
+@pytest.mark.usefixtures("image")  # Skips the test if namespaces are unavailable.
 def test_names_come_again_while_a_former_namespace_lives_on() -> None:
     former = Network()
     _, name = former.plug_in()

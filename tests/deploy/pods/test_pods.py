@@ -1,4 +1,4 @@
-"""The chart's pods as processes, through what Kubernetes does to them; `make pods` at length."""
+"""Run the chart's pods as processes through Kubernetes operations. `make pods` is the long form."""
 
 from pathlib import Path
 
@@ -35,7 +35,7 @@ async def test_nothing_acknowledged_is_lost_in(story: str, image: Image, rows: l
 
 
 async def test_a_closed_release_is_upgraded_in_use(image: Image, rows: list[Row]) -> None:
-    """Hooks, probes and clients sign in by TLS; certificate and passwords stay what they are."""
+    """Hooks, probes and clients use TLS, and the certificate and passwords are unchanged."""
     async with staged(image, rows, values=closed.VALUES) as stage:
         before = [stage.cluster.content("Secret", name) for name in closed.SECRETS]
         await chapters.roll(stage)
@@ -55,7 +55,7 @@ async def test_the_service_can_have_another_port_and_its_own_again(image: Image)
 
 
 async def test_read_replicas_may_be_there_from_the_beginning(image: Image) -> None:
-    """They start while the cluster is being formed, and must not become a part of that."""
+    """They start while the cluster is bootstrapping, and must not become initial members."""
     async with Cluster(image) as cluster:
         await Release(cluster).install({**HASTY, "readReplicas": 1})
         await Nodes(cluster).become(voters(3) | readers(1))
@@ -64,7 +64,7 @@ async def test_read_replicas_may_be_there_from_the_beginning(image: Image) -> No
 @pytest.mark.long
 @pytest.mark.timeout(400)
 async def test_a_lone_founder_that_lost_its_disk_waits_for_the_others(image: Image) -> None:
-    """Its cluster has grown meanwhile: with an empty volume it must not found another one."""
+    """The cluster has grown since, so the pod must not bootstrap a new one on its empty volume."""
     async with staged(image, [], values={**HASTY, "replicaCount": 1}) as stage:
         cluster, before = stage.cluster, stage.pids()
         await stage.upgrade(replicaCount=3)

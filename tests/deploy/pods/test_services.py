@@ -1,4 +1,4 @@
-"""The way to the pods behind a service."""
+"""Forwarding from a Service to its pods."""
 
 import asyncio
 import socket
@@ -10,7 +10,7 @@ HOST = "127.0.0.1"
 
 
 async def test_an_ended_way_leaves_no_task_behind() -> None:
-    """Nobody else holds those that copy: they could be destroyed while they wait."""
+    """Nothing else references the copying tasks, so they could be destroyed while pending."""
     pod_port = free_port()
     pod = await asyncio.start_server(lambda _, writer: writer.close(), HOST, pod_port)
     forwarder = Forwarder(HOST, free_port())

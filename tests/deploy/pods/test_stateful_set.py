@@ -1,4 +1,4 @@
-"""The controller's decisions, with pods that are only told about."""
+"""The StatefulSet controller's decisions, tested with fake pods."""
 
 import time
 from pathlib import Path
@@ -14,7 +14,7 @@ from tests.deploy.pods.volumes import Claims
 
 
 class ToldPod:
-    """Ready and gone when the test says so."""
+    """A fake pod whose readiness and removal the test controls."""
 
     def __init__(self, manifest: Manifest, around: object) -> None:
         manifest["metadata"]["uid"] = f"uid-{id(self)}"

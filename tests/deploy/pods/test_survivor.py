@@ -41,7 +41,7 @@ async def execute(pod: Pod, *words: str) -> str:
 
 
 async def serves_owner(pod: Pod) -> bool:
-    """Whoever may run commands in it: its socket comes a moment after it is ready."""
+    """Return whether the admin socket works, which happens shortly after the pod is ready."""
     if pod.container is None or not pod.is_ready:
         return False
     return await pod.container.execute(["kvorum", "member", "list"]) == 0
@@ -69,7 +69,7 @@ async def test_a_read_replica_can_outlive_all_voters(image: Image, tmp_path: Pat
         await stage.nodes.become(voters(3) | readers(1))
         replica = reading.pod(0)
         await eventually("it serves its owner", lambda: serves_owner(replica))
-        await execute(replica, "kvorum", "put", "colour", "green")  # it answers once it has it
+        await execute(replica, "kvorum", "put", "colour", "green")  # Waits until applied.
         await scale(cluster, voting, 0)
         await scale(cluster, reading, 0)
 

@@ -1,8 +1,8 @@
-"""Clients of the Service that write all the time, and keep account of what they were promised.
+"""Clients that write continuously through the Service and record each acknowledgement.
 
-Every other one takes a new connection for each request. Each writes keys of its own, one after the
-other, and asks again under the same request id until it knows the outcome. So an acknowledged write
-that is missing in the end was lost, and revisions that do not grow were given twice.
+Every second client opens a new connection per request. Each writes its own keys sequentially, and
+retries with the same request ID until it knows the outcome. An acknowledged write that is missing
+at the end was therefore lost, and a revision that does not increase was assigned twice.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ class Tally(Struct):
 
     acknowledged: int = 0
     errors: Counter[str] = field(default_factory=Counter)
-    longest_s: float = 0.0  # from asking first to the acknowledgement
+    longest_s: float = 0.0  # From the first attempt to the acknowledgement.
 
     def __str__(self) -> str:
         failed = sum(self.errors.values())
@@ -41,7 +41,7 @@ class Tally(Struct):
 
 
 class Traffic:
-    """``address``: the Service's. The writers begin with :meth:`start`."""
+    """Writers for the Service at ``address``, which run after :meth:`start`."""
 
     def __init__(
         self, address: str, port: int, *, writers: int = 3, access: Access | None = None
@@ -97,7 +97,7 @@ class Traffic:
                 await asyncio.sleep(_PAUSE_S)
 
     async def _until_known(self, client: RestClient, key: str, value: int) -> int:
-        """Its revision."""
+        """Retry a write until it is acknowledged and return its revision."""
         path = f"/key/{key.replace('/', '%2F')}"
         while True:
             try:

@@ -1,4 +1,4 @@
-"""Disks: claims that stay, empty directories and files of ConfigMaps that end with their pod."""
+"""Pod volumes: persistent PVCs, and emptyDir, ConfigMap and Secret volumes."""
 
 import os
 import shutil
@@ -11,13 +11,13 @@ from tests.deploy.pods.sandbox import Mount
 
 
 class Claims:
-    """Persistent volumes, one directory for each claim. A new one is root's, as most are."""
+    """Persistent volumes, one directory per PVC. New ones belong to root, as is usual."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
 
     def directory(self, name: str) -> Path:
-        """Made if there is none: the class of storage provisions at once."""
+        """Return the PVC's directory, provisioning it immediately if it does not exist."""
         path = self._directory / name
         path.mkdir(parents=True, exist_ok=True)
         return path
@@ -84,7 +84,7 @@ def _source(
 
 
 def _files(tables: Mapping[str, Manifest], name: str, source: Manifest, directory: Path) -> Path:
-    """``source`` says which of them, under which names and modes."""
+    """Write the keys of a ConfigMap or Secret as files, following the volume's ``source``."""
     is_optional = source.get("optional", False)
     if name not in tables and not is_optional:
         raise Refused(f"volume: {name} not found")

@@ -1,4 +1,4 @@
-"""The rule file as data, promtool, and the names of metrics in queries."""
+"""Load the alert rules, run promtool, and extract metric names from queries."""
 
 import re
 import subprocess
@@ -59,25 +59,25 @@ _OPERATORS = frozenset({"and", "or", "unless", "bool", "offset"})
 
 
 def metrics_of(expr: str) -> set[str]:
-    """Names of the metrics that a query asks for, as written: with ``_bucket`` and the like."""
+    """Return the metric names in a query, including suffixes such as ``_bucket``."""
     bare = _LABELS.sub("", _MATCHERS.sub("", _STRINGS.sub('""', expr)))
     return set(_NAME.findall(bare)) - _OPERATORS
 
 
 def increases_in(expr: str) -> set[str]:
-    """Names of the series whose ``increase`` a query asks for."""
+    """Return the names of the series to which a query applies ``increase``."""
     return set(re.findall(r"\bincrease\(\s*(\w+)", expr))
 
 
 def shown_from_the_start() -> set[str]:
-    """Names of the series that a node shows before anything has happened."""
+    """Return the names of the series that a node exports from start-up."""
     registry = CollectorRegistry()
     ServiceMetrics(registry, version="0")
     return {sample.name for metric in registry.collect() for sample in metric.samples}
 
 
 def existing_metrics() -> set[str]:
-    """Every series name that a node can show, from the service's own registry."""
+    """Return every series name that a node can export, according to its registry."""
     registry = CollectorRegistry()
     topics = ServiceMetrics(registry, version="0").topics
     ours = {name for topic in topics for family in topic.families for name in _series(family)}

@@ -1,6 +1,6 @@
-"""Clusters that are well, as series for promtool: nothing may fire on them.
+"""Series of healthy clusters for promtool, on which no alert may fire.
 
-An interval is 15 s. ``_xN`` is N scrapes without the series.
+The scrape interval is 15 s. ``_xN`` stands for N scrapes without the series.
 """
 
 from collections.abc import Sequence
@@ -11,13 +11,13 @@ Series = dict[str, str]
 
 
 class Scenario(Struct, frozen=True):
-    """``minutes``: when nothing may fire."""
+    """Input series, and the ``minutes`` at which no alert may be firing."""
 
     series: Series
     minutes: Sequence[int]
 
 
-_COUNTERS = {  # what grows on every node of a cluster under load, by 15 s
+_COUNTERS = {  # Increase per 15 s on each node under load.
     'kvorum_http_requests_total{status="200", method="PUT", route="/key/{key}"}': 15_000,
     'kvorum_http_requests_total{status="404", method="GET", route="/key/{key}"}': 3_000,
     'kvorum_http_requests_total{status="503", method="GET", route="/readyz"}': 3,
@@ -25,7 +25,7 @@ _COUNTERS = {  # what grows on every node of a cluster under load, by 15 s
     'kvorum_grpc_requests_total{method="grpc.health.v1.Health/Check", code="OK"}': 3,
     'kvorum_watches_ended_total{reason="closed"}': 100,
 }
-_HISTOGRAMS = {  # the bucket that holds everything
+_HISTOGRAMS = {  # The bucket that contains all observations.
     "kvorum_commit_duration_seconds": "0.004",
     "kvorum_apply_duration_seconds": "0.0005",
     "kvorum_wal_fsync_duration_seconds": "0.002",
@@ -100,7 +100,7 @@ def gauges(size: int, *, leads: bool, term: int = 7) -> dict[str, float]:
 
 
 def cluster(size: int, *, busy: bool, samples: int = 340) -> Series:
-    """85 minutes of ``size`` nodes of which the first leads."""
+    """Return 85 minutes of series for ``size`` nodes, of which the first is the leader."""
     series: Series = {}
     for number in range(1, size + 1):
         leads = number == 1
@@ -109,7 +109,7 @@ def cluster(size: int, *, busy: bool, samples: int = 340) -> Series:
 
 
 def _founding() -> Series:
-    """Two of three new nodes wait ten minutes for the third's volume."""
+    """Return series in which two new nodes wait ten minutes for the third's volume."""
     series: Series = {}
     for name in ("n1", "n2"):
         later = "0x39 1x300"
@@ -132,7 +132,7 @@ _ALL = 340
 
 
 def _rolling() -> Series:
-    """Each of five restarts, from n5 down to n1, which has led; then n2 leads."""
+    """Return a rolling restart from n5 down to the leader n1, after which n2 leads."""
     series: Series = {}
     for position, name in enumerate(("n5", "n4", "n3", "n2", "n1")):
         leaves = _FIRST + _APART * position
@@ -172,14 +172,14 @@ def _row(*parts: tuple[float | str, int]) -> str:
 
 
 def _away(before: str, after: str, leaves: int, until: int = _ALL) -> str:
-    """``before`` until the node leaves, nothing for a minute, then ``after``."""
+    """Return values: ``before`` until the node leaves, a one-minute gap, then ``after``."""
     back = leaves + _AWAY
     parts = [_row((before, leaves), ("stale", 1), ("_", _AWAY - 1)), _row((after, until - back))]
     return " ".join(filter(None, parts))
 
 
 def _bulk_load() -> Series:
-    """60 % of the quota within ten minutes, and then nothing more."""
+    """Return series in which the store reaches 60 % of its quota in ten minutes, then stops."""
     return {
         _with('kvorum_build_info{version="0.1.0"}', "n1"): "1x1000",
         _with("kvorum_store_quota_bytes", "n1"): "1000x1000",

@@ -1,4 +1,4 @@
-"""The alert rules: sound, tested one by one, silent in health, each with a runbook."""
+"""The alert rules are valid, individually tested, silent when healthy, and have runbooks."""
 
 import json
 import re
@@ -39,7 +39,7 @@ def test_alerts_fire_when_they_should_and_not_before(path: Path) -> None:
 
 
 def test_every_alert_of_every_severity_is_tested() -> None:
-    """A severity that is expected nowhere has no test."""
+    """An alert and severity that no promtool test expects is untested."""
     tested = {
         (check["alertname"], expected["exp_labels"]["severity"])
         for path in TEST_FILES
@@ -69,7 +69,7 @@ def test_nothing_fires_in_health(name: str, tmp_path: Path) -> None:
 
 
 def test_releases_have_backups_of_different_ages(tmp_path: Path) -> None:
-    """Their rules are in one Prometheus. Those of `a` see to `c`, which has none, as well."""
+    """All rules share one Prometheus. Those of `a` also cover `c`, which has no rules."""
     for release, age in {"a": 26, "b": 170}.items():
         values = {"monitoring.rules.enabled": True, "monitoring.rules.backupMaxAgeHours": age}
         made = one(render(values, release=f"{release}-kvorum"), "PrometheusRule")["spec"]
@@ -89,7 +89,7 @@ def test_releases_have_backups_of_different_ages(tmp_path: Path) -> None:
     tests = [late(27, "abc", ""), late(28, "abc", "ac"), late(172, "ab", "ab")]
     document = {
         "rule_files": ["a", "b"],
-        "evaluation_interval": "1h",  # what was recorded an hour ago counts no more
+        "evaluation_interval": "1h",  # Values recorded an hour ago are stale.
         "group_eval_order": ["kvorum-backups", "kvorum-store"],
         "tests": tests,
     }
@@ -109,7 +109,7 @@ def test_every_metric_of_a_rule_exists() -> None:
 
 
 def test_what_is_counted_for_an_alert_begins_at_0() -> None:
-    """``increase`` misses the first burst of a series that begins with it."""
+    """``increase`` misses the first burst if the series does not exist before it."""
     counted = {name for rule in rules() for name in increases_in(rule.expr)}
     assert {"kvorum_watches_ended_total", "kvorum_stalls_total"} <= counted
     assert not counted - shown_from_the_start() - SHOWN_ONCE_THERE_IS_A_CERTIFICATE
@@ -126,7 +126,7 @@ class TestEachRule:
         assert rule.annotations["description"].endswith((".", "{{ end }}"))
 
     def test_keeps_clusters_apart(self, rule: Rule) -> None:
-        """An aggregation that forgets the namespace mixes clusters of one name."""
+        """An aggregation without the namespace would mix clusters of the same name."""
         for labels in re.findall(r"\bby \(([^)]*)\)", rule.expr):
             assert labels.startswith("namespace, job"), labels
 

@@ -1,7 +1,7 @@
-"""Build the image on a Debian made by debootstrap, run three nodes of it: `make image-test`.
+"""`make image-test`: build the image on a debootstrap base and run three nodes from it.
 
-Needs root, debootstrap, podman, buildah and some minutes. Arguments go to the build, for instance
-`--secret id=pip.conf,src=…`. What it makes lives below build/image-test.
+It needs root, debootstrap, podman and buildah, and takes a few minutes. Arguments are passed to the
+build, for example `--secret id=pip.conf,src=…`. All output is under build/image-test.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The base by debootstrap, the image by the shipped script, and what two builds differ in."""
+"""Create the base with debootstrap, build the image, and compare two builds."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.deploy.image.real.engine import Podman, run
 ROOT = Path(__file__).resolve().parents[4]
 SUITE = "trixie"
 BASE = "localhost/trixie-base:test"
-# What Debian's slim images leave out, too.
+# Debian's slim images also omit these.
 LEFT_OUT = ("usr/share/doc", "usr/share/man", "usr/share/locale", "usr/share/info")
 CACHES = ("var/cache/apt", "var/lib/apt/lists", "var/log")
 
@@ -61,7 +61,7 @@ def compressed_bytes(podman: Podman, image: str, scratch: Path) -> int:
 
 
 def differences(podman: Podman, one: str, other: str, scratch: Path) -> list[str]:
-    """Paths whose contents, owners, modes or times differ between two images."""
+    """Return the paths whose content, owner, mode or time differs between two images."""
     a, b = (
         _files(podman, image, scratch / f"{number}.tar")
         for number, image in enumerate((one, other))

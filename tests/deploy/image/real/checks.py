@@ -1,4 +1,4 @@
-"""What the image must hold and must not, and how nodes in it behave."""
+"""Checks of the image's content and of the behaviour of nodes that run from it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.deploy.image.real.engine import Podman, hardening
 from tests.deploy.image.real.nodes import NODES, Nodes
 from tests.support.wait import eventually
 
-# Prints what should not be there.
+# A script that prints the files that must not be in the image.
 UNWANTED = r"""
 for program in gcc cc ld make pip pip3 curl; do command -v "$program"; done
 find /opt/kvorum -path '*/site-packages/*' -maxdepth 5 \( -name pip -o -name setuptools \)
@@ -23,7 +23,7 @@ for source in $(find /opt/kvorum/lib /usr/lib/python3.13 -name '*.py'); do
   cached=${source%/*}/__pycache__/${source##*/}
   test -e "${cached%.py}.cpython-313.pyc" || echo "not compiled: $source"
 done
-"""  # as root: it may look everywhere
+"""  # Run as root, so that it can read every directory.
 ZOMBIES = "grep -l '^State:.Z' /proc/[0-9]*/status || true"
 CONFINED = {
     "CapEff": "0000000000000000",
@@ -63,11 +63,11 @@ def check_image(podman: Podman, image: str) -> Iterator[str]:
 
 
 def check_alone(podman: Podman, image: str) -> Iterator[str]:
-    """One node, which must be said: a cluster's node without its list would found another one."""
+    """Check a single node, which must be requested explicitly to avoid an accidental cluster."""
     name, volume = "kvorum-image-test-alone", "kvorum-image-test"
 
     def ready() -> bool:
-        # Bash, for nothing else in the image can ask quickly; /readyz answers without a body
+        # Bash is the only quick HTTP client in the image. The status line is enough.
         script = (
             "exec 3<>/dev/tcp/127.0.0.1/8081 && printf 'GET /readyz HTTP/1.0\\r\\n\\r\\n' >&3"
             " && read -r _ status _ <&3 && echo $status || true"
@@ -99,7 +99,7 @@ def check_alone(podman: Podman, image: str) -> Iterator[str]:
 
 
 def check_cluster(nodes: Nodes) -> Iterator[str]:
-    """Start, use, crash, return, leave: what a Kubernetes pod goes through."""
+    """Take three nodes through a pod's life cycle: start, serve, crash, restart and stop."""
     began = time.monotonic()
     for node in NODES:
         nodes.start(node)

@@ -1,4 +1,4 @@
-"""Podman with a store of its own below a scratch directory, so that nobody's images change."""
+"""Run Podman with a private store in a scratch directory, leaving the host's images alone."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def run(command: Sequence[str], *, env: Mapping[str, str] | None = None) -> str:
 
 
 def said(command: Sequence[str], *, env: Mapping[str, str]) -> str:
-    """Both outputs: a node logs to standard error."""
+    """Run a command and return its combined output, because nodes log to standard error."""
     environ = {**os.environ, **env}
     done = subprocess.run(
         command,
@@ -38,14 +38,14 @@ def said(command: Sequence[str], *, env: Mapping[str, str]) -> str:
 
 
 def enter_own_mounts(argv: Sequence[str]) -> None:
-    """Start again without the cgroup v2 mount of a hybrid machine, which crun refuses."""
+    """Re-execute without the cgroup v2 mount of a hybrid host, which crun rejects."""
     if CGROUP2.is_mount():
         script = 'umount "$1" && shift && exec "$@"'
         os.execvp("unshare", ["unshare", "--mount", "sh", "-c", script, "sh", str(CGROUP2), *argv])
 
 
 class Podman:
-    """`podman`, and what else uses its store through ``environ``."""
+    """A runner for `podman`. Other tools can use the same store through ``environ``."""
 
     def __init__(self, scratch: Path) -> None:
         config = scratch / "storage.conf"
@@ -85,7 +85,7 @@ def hardening() -> list[str]:
         "--user=10001:10001",
         "--cap-drop=all",
         "--security-opt=no-new-privileges",
-        "--no-healthcheck",  # its timers need systemd; the check is run by hand
+        "--no-healthcheck",  # Its timers need systemd, so tests run the check directly.
         f"--ulimit=nofile={files}:{files}",  # Podman's own defaults may be more than it may set
         "--ulimit=nproc=4096:4096",
     ]

@@ -1,4 +1,4 @@
-"""Three nodes in containers on this machine's loopback, with volumes that outlive them."""
+"""Three nodes in containers on the host's loopback, with persistent volumes."""
 
 from __future__ import annotations
 
@@ -64,12 +64,12 @@ class Nodes:
         return self._podman("exec", self.name(node), *command)
 
     def kill(self, node: int) -> None:
-        """Process 1, and with it all: as `kill -9` or the kernel when memory runs out."""
+        """Kill the container's PID 1 and so all its processes, as the OOM killer might."""
         self._podman("kill", "--signal=KILL", self.name(node))
         self._podman("wait", self.name(node))
 
     def stop(self, node: int) -> None:
-        """SIGTERM, and SIGKILL after the time Kubernetes would wait."""
+        """Send SIGTERM, and SIGKILL after Kubernetes' default grace period."""
         self._podman("stop", "--time=30", self.name(node))
 
     def state(self, node: int) -> dict[str, Any]:
@@ -78,7 +78,7 @@ class Nodes:
         return state
 
     def get(self, node: int, path: str) -> httpx.Response | None:
-        """None while nobody listens."""
+        """Send a GET and return the response, or None if the connection fails."""
         try:
             return self._client.get(f"http://127.0.0.1:{REST_PORT + node}{path}")
         except httpx.TransportError:
