@@ -17,6 +17,7 @@ import uvloop
 from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
+from kvorum.asgi import UnreadResponses
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.auth.login import Caller
@@ -31,7 +32,6 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
-from kvorum.rest.asgi import UnreadResponses
 from kvorum.rest.fastpath import FastPath
 from kvorum.rest.types import RestOptions
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics

@@ -12,6 +12,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.app.connected_node import Node
 from kvorum.app.options import listener_rules
 from kvorum.app.web import WebServer
+from kvorum.asgi import ASGIApp
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.cluster import Promotions
 from kvorum.etcd.gateway import EtcdHttp
@@ -20,7 +21,6 @@ from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers
 from kvorum.http2.server import Handshakes, RejectingProtocol, Server
 from kvorum.node.health import Serving
-from kvorum.rest.asgi import ASGIApp, HTTPScope
 from kvorum.settings import Settings
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.distribution import Distribution
@@ -81,7 +81,7 @@ class EtcdServer:
             auth,
             handlers,
             registry,
-            check=lambda scope: pages.check(cast("HTTPScope", scope)),
+            check=pages.check,
         )
         self._is_draining = node.service.drain.is_on
         self._web = WebServer(

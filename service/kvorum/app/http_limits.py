@@ -11,7 +11,7 @@ from typing import Final, Protocol, cast
 from httptools import HttpParserInvalidMethodError, HttpParserInvalidURLError
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
-from kvorum.rest.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadResponses
+from kvorum.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadResponses
 
 # --- Connection limit -----------------------------------------------------------------------------
 

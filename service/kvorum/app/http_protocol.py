@@ -21,9 +21,9 @@ from kvorum.app.http_limits import (
     error_response,
 )
 from kvorum.app.security import without_certificate
+from kvorum.asgi import UNREAD, ASGIApp, UnreadResponses
 from kvorum.compiling import mypyc_attr
 from kvorum.node.auth.login import Caller
-from kvorum.rest.asgi import UNREAD, ASGIApp, UnreadResponses
 from kvorum.rest.fastpath import FastPath
 from kvorum.rest.middleware import ADMISSION, CALLER
 from kvorum.telemetry.spans import Admission

@@ -20,6 +20,7 @@ from typing import Any, Final, Literal, cast
 
 from kvorum.addresses import ADMIN_SOCKET, socket_path, split_address
 from kvorum.app.http_limits import PROBES, error_response
+from kvorum.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
 from kvorum.errors import (
     Conflict,
     InvalidRequest,
@@ -34,7 +35,6 @@ from kvorum.mvcc.commands import Access, GrantPermission, Mode, Permission
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.authenticator import Authenticator
-from kvorum.rest.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
 from kvorum.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
 from kvorum.settings import Settings
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics

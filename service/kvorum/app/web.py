@@ -12,7 +12,7 @@ import uvicorn
 
 from kvorum.app.http_limits import ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
-from kvorum.rest.asgi import ASGIApp
+from kvorum.asgi import ASGIApp
 from kvorum.rest.fastpath import FastPath
 from kvorum.telemetry.metrics.requests import ClientSample
 from kvorum.tls.connection import Gate

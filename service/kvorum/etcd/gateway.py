@@ -21,16 +21,28 @@ from contextlib import asynccontextmanager
 from http.client import responses
 from io import BytesIO
 from types import MappingProxyType
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 from urllib.parse import parse_qs
 
 from google.protobuf import json_format
 from google.protobuf.descriptor import FieldDescriptor
 from google.protobuf.message import Message
+from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
-from prometheus_client.exposition import choose_encoder
 
-from kvorum.errors import InvalidRequest, KvorumError
+from kvorum.asgi import (
+    JSON_TYPE,
+    NO_STORE,
+    TEXT_TYPE,
+    BodyReader,
+    EncodedResponse,
+    HTTPScope,
+    Receive,
+    Send,
+    cancel_on_disconnect,
+    metrics_response,
+)
+from kvorum.errors import InvalidRequest, KvorumError, Overloaded, TooLarge
 from kvorum.etcd.api import METHODS, STREAMS, Callers, Method, failure
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.maintenance import VERSION
@@ -44,12 +56,6 @@ from kvorum.tls.peer_certificate import certificate_in
 
 # --- HTTP requests and responses ------------------------------------------------------------------
 
-Scope = Mapping[str, Any]
-Receive = Callable[[], Awaitable[Mapping[str, Any]]]
-Send = Callable[[Any], Awaitable[None]]
-
-JSON_TYPE = "application/json"
-TEXT_TYPE = "text/plain; charset=utf-8"
 _BODY_BYTES_MAX = 4 << 20
 _ALL_BYTES_MAX = 64 << 20
 
@@ -71,17 +77,11 @@ _STATUSES = {
 """The HTTP status for each gRPC status. All others map to 500."""
 
 
-class Response(NamedTuple):
-    status: int
-    body: bytes
-    content_type: str = JSON_TYPE
+def json_response(status: int, content: Mapping[str, Any]) -> EncodedResponse:
+    return EncodedResponse(status, json.dumps(content, separators=(",", ":")).encode())
 
 
-def json_response(status: int, content: Mapping[str, Any]) -> Response:
-    return Response(status, json.dumps(content, separators=(",", ":")).encode())
-
-
-def error_response(failure: CallFailed) -> Response:
+def error_response(failure: CallFailed) -> EncodedResponse:
     """Format an error as etcd 3.5 does, with the ``error`` field that some clients still read."""
     content = {"error": failure.text, "code": int(failure.status), "message": failure.text}
     return json_response(_http_status(failure), content)
@@ -104,47 +104,6 @@ def _http_status(failure: CallFailed) -> int:
     return _STATUSES.get(failure.status, 500)
 
 
-async def start_response(
-    send: Send, status: int, content_type: str, size_bytes: int | None = None
-) -> None:
-    """Send the status and headers. Without ``size_bytes``, the body is chunked."""
-    headers = [(b"content-type", content_type.encode("latin-1")), (b"cache-control", b"no-store")]
-    if size_bytes is not None:
-        headers.append((b"content-length", b"%d" % size_bytes))
-    await send({"type": "http.response.start", "status": status, "headers": headers})
-
-
-async def respond(send: Send, response: Response) -> None:
-    await start_response(send, response.status, response.content_type, len(response.body))
-    await send({"type": "http.response.body", "body": response.body})
-
-
-class BodyReader:
-    """Reads request bodies, limiting both their size and the total of all incomplete ones."""
-
-    def __init__(self) -> None:
-        self._all_bytes = 0
-
-    async def read(self, receive: Receive) -> bytes:
-        """Return the body. Raise ``CallFailed`` if it exceeds a limit or the client disconnects."""
-        body, more = bytearray(), True
-        try:
-            while more:
-                message = await receive()
-                if message["type"] != "http.request":
-                    raise CallFailed(Status.CANCELLED, "the client disconnected mid-request")
-                part, more = message.get("body", b""), message.get("more_body", False)
-                body += part
-                self._all_bytes += len(part)
-                if len(body) > _BODY_BYTES_MAX:
-                    raise EtcdError.TOO_LARGE.error()
-                if self._all_bytes > _ALL_BYTES_MAX:
-                    raise EtcdError.TOO_MANY_REQUESTS.error()
-        finally:
-            self._all_bytes -= len(body)
-        return bytes(body)
-
-
 # --- gRPC calls over HTTP/1.1 ---------------------------------------------------------------------
 
 _CONVERSION_FACTOR = 2
@@ -154,7 +113,7 @@ _CONVERSION_FACTOR = 2
 class JsonCall:
     """The base class of gateway calls, which presents an HTTP request as a gRPC call."""
 
-    def __init__(self, path: str, scope: Scope) -> None:
+    def __init__(self, path: str, scope: HTTPScope) -> None:
         self.path = path
         self.scope = scope
         self.metadata = {
@@ -187,7 +146,7 @@ class GatewayMemory:
 class JsonUnaryCall(JsonCall):
     """A unary gateway call. The future ``result`` gets the encoded response or the error."""
 
-    def __init__(self, path: str, scope: Scope, memory: GatewayMemory) -> None:
+    def __init__(self, path: str, scope: HTTPScope, memory: GatewayMemory) -> None:
         super().__init__(path, scope)
         self.memory = memory
         self._held_bytes = 0
@@ -215,7 +174,7 @@ class JsonStreamCall(JsonCall):
     def __init__(
         self,
         path: str,
-        scope: Scope,
+        scope: HTTPScope,
         *,
         requests: Iterator[bytes],
         send: Callable[[bytes], Awaitable[None]],
@@ -393,27 +352,25 @@ class JsonLines:
     def __init__(self, send: Send, response_type: type[Message]) -> None:
         self._send = send
         self._response_type = response_type
-        self._has_started = False
+        self.has_started = False
 
     async def add(self, message: bytes) -> None:
         text = await to_json(self._response_type, message)
         await self._put(b'{"result":%b}\n' % text)
 
     async def _put(self, line: bytes, *, more: bool = True) -> None:
-        if not self._has_started:
-            self._has_started = True
-            await start_response(self._send, 200, JSON_TYPE)
+        if not self.has_started:
+            self.has_started = True
+            headers = [(b"content-type", JSON_TYPE), (b"cache-control", NO_STORE)]
+            await self._send({"type": "http.response.start", "status": 200, "headers": headers})
         await self._send({"type": "http.response.body", "body": line, "more_body": more})
 
     async def end(self) -> None:
         await self._put(b"", more=False)
 
     async def fail(self, failure: CallFailed) -> None:
-        """Send an error as the last line, or as the HTTP response if nothing has been sent."""
-        if self._has_started:
-            await self._put(stream_error(failure) + b"\n", more=False)
-        else:
-            await respond(self._send, error_response(failure))
+        """Send an error as the last line."""
+        await self._put(stream_error(failure) + b"\n", more=False)
 
 
 @asynccontextmanager
@@ -432,29 +389,29 @@ class Gateway:
 
     def __init__(self, handlers: Handlers) -> None:
         self._handlers = handlers
-        self._bodies = BodyReader()
+        self._bodies = BodyReader(_ALL_BYTES_MAX)
         self._memory = GatewayMemory()
 
-    async def unary(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
+    async def unary(self, method: Method, scope: HTTPScope, receive: Receive, send: Send) -> None:
         """Serve a unary method, and send its response or error."""
         call = JsonUnaryCall(method.path, scope, self._memory)
         try:
-            body = await self._bodies.read(receive)
+            body = await self._read_body(receive)
             request = next(requests_in(method.request, body))  # later objects are ignored
             async with _deadline(call):
                 encoded = await self._call(call, request, receive)
-            response = Response(200, await to_json(method.response, encoded))
+            response = EncodedResponse(200, await to_json(method.response, encoded))
         except CallFailed as failure:
             response = error_response(failure)
         finally:
             call.release()
-        await respond(send, response)
+        await response(scope, receive, send)
 
-    async def stream(self, method: Method, scope: Scope, receive: Receive, send: Send) -> None:
+    async def stream(self, method: Method, scope: HTTPScope, receive: Receive, send: Send) -> None:
         """Serve a streaming method, and send its responses and any error."""
         lines = JsonLines(send, method.response)
         try:
-            body = await self._bodies.read(receive)
+            body = await self._read_body(receive)
             call = JsonStreamCall(
                 method.path,
                 scope,
@@ -464,9 +421,23 @@ class Gateway:
             async with _deadline(call):
                 await self._run_until_disconnect(call, receive)
         except CallFailed as failure:
-            await lines.fail(failure)
+            if lines.has_started:
+                await lines.fail(failure)
+            else:
+                await error_response(failure)(scope, receive, send)
         else:
             await lines.end()
+
+    async def _read_body(self, receive: Receive) -> bytes:
+        """Return the body. Raise ``CallFailed`` if it exceeds a limit or the client disconnects."""
+        try:
+            return await self._bodies.read(receive, None, _BODY_BYTES_MAX)
+        except TooLarge as error:
+            raise EtcdError.TOO_LARGE.error() from error
+        except Overloaded as error:
+            raise EtcdError.TOO_MANY_REQUESTS.error() from error
+        except InvalidRequest as error:
+            raise CallFailed(Status.CANCELLED, "the client disconnected mid-request") from error
 
     async def _call(self, call: JsonUnaryCall, request: bytes, receive: Receive) -> bytes:
         unary = self._handlers.unary.get(call.path)
@@ -484,41 +455,21 @@ class Gateway:
             raise CallFailed(Status.CANCELLED, "the client disconnected before the response")
         return messages[0]
 
-    async def _stream(self, call: JsonStreamCall) -> None:
+    async def _run_until_disconnect(self, call: JsonStreamCall, receive: Receive) -> None:
+        """Run a stream handler, and cancel it if the client disconnects."""
         stream = self._handlers.stream.get(call.path)
         if stream is None:
             raise CallFailed(Status.UNIMPLEMENTED, f"unknown method {call.path}")
-        await stream(call)
-
-    async def _run_until_disconnect(self, call: JsonStreamCall, receive: Receive) -> None:
-        """Run a stream handler, and cancel it if the client disconnects."""
-        handling = asyncio.ensure_future(self._stream(call))
-        disconnect = asyncio.ensure_future(receive())
-        try:
-            await asyncio.wait((handling, disconnect), return_when=asyncio.FIRST_COMPLETED)
-            if handling.done():
-                handling.result()
-        finally:
-            disconnect.cancel()
-            handling.cancel()
-            await asyncio.wait((handling, disconnect))
+        async with cancel_on_disconnect(receive):
+            await stream(call)
 
 
-def metrics(registry: CollectorRegistry, accept: str) -> Response:
-    """Render the metrics as Prometheus text, or as OpenMetrics if ``accept`` asks for it."""
-    try:
-        encoder, content_type = choose_encoder(accept)
-    except (TypeError, ValueError):  # an unparsable version in the header
-        encoder, content_type = choose_encoder("")
-    return Response(200, encoder(registry), content_type)
-
-
-# --- Probes and metrics ---------------------------------------------------------------------------
+# --- Probes ---------------------------------------------------------------------------------------
 
 Query = Mapping[str, Sequence[str]]
 
 
-async def health(node: KvService, query: Query) -> Response:
+async def health(node: KvService, query: Query) -> EncodedResponse:
     """Serve ``/health``, which fails on an alarm, without a leader, or if a read fails.
 
     With ``serializable=true`` only this node is checked, which suits liveness probes.
@@ -547,13 +498,15 @@ def _has_leader(node: KvService) -> bool:
     return leadership.is_leader or bool(leadership.leader_id)
 
 
-def ready(node: KvService, query: Query, *, is_authenticated: bool) -> Response:
+def ready(node: KvService, query: Query, *, is_authenticated: bool) -> EncodedResponse:
     """Serve ``/readyz``. Only authenticated clients are told why the node is not ready."""
     is_ready, reason = node.is_ready()
     if not is_ready:
         reason = reason if is_authenticated else "not ready"
-        return Response(503, f"[-]serving failed: {reason}\n".encode(), TEXT_TYPE)
-    return Response(200, b"[+]serving ok\nok\n" if "verbose" in query else b"ok\n", TEXT_TYPE)
+        return EncodedResponse(503, f"[-]serving failed: {reason}\n".encode(), TEXT_TYPE)
+    return EncodedResponse(
+        200, b"[+]serving ok\nok\n" if "verbose" in query else b"ok\n", TEXT_TYPE
+    )
 
 
 # --- Routes ---------------------------------------------------------------------------------------
@@ -597,8 +550,8 @@ _NOT_ALLOWED = json_response(
 )
 
 
-_NO_PAGE = Response(404, b"404 page not found\n", TEXT_TYPE)
-_NO_PROBE = Response(405, b"Method Not Allowed\n", TEXT_TYPE)
+_NO_PAGE = EncodedResponse(404, b"404 page not found\n", TEXT_TYPE)
+_NO_PROBE = EncodedResponse(405, b"Method Not Allowed\n", TEXT_TYPE)
 _VERSIONS = json_response(200, dict.fromkeys(("etcdserver", "etcdcluster", "storage"), VERSION))
 _PROBES = frozenset(("/health", "/livez", "/readyz", "/version"))
 
@@ -612,7 +565,7 @@ class EtcdHttp:
         handlers: Handlers,
         registry: CollectorRegistry,
         *,
-        check: Callable[[Scope], None],
+        check: Callable[[HTTPScope], None],
     ) -> None:
         self._node = auth.internal
         self._auth = auth
@@ -621,30 +574,31 @@ class EtcdHttp:
         self._gateway = Gateway(handlers)
         self._check = check
 
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+    async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
         try:
             self._check(scope)
         except InvalidRequest as error:
             content = {"code": int(Status.PERMISSION_DENIED), "message": str(error)}
-            await respond(send, json_response(403, content))
+            await json_response(403, content)(scope, receive, send)
             return
         name = ROUTES.get(scope["path"])
         if name is None:
             is_bad_method = scope["path"] in _PROBES and scope["method"] not in ("GET", "HEAD")
-            await respond(send, _NO_PROBE if is_bad_method else await self._probe(scope))
+            response = _NO_PROBE if is_bad_method else await self._probe(scope)
+            await response(scope, receive, send)
         elif scope["method"] != "POST":
-            await respond(send, _NOT_ALLOWED)
+            await _NOT_ALLOWED(scope, receive, send)
         else:
             handle = self._gateway.stream if name in STREAMS else self._gateway.unary
             await handle(METHODS[name], scope, receive, send)
 
-    async def _probe(self, scope: Scope) -> Response:
+    async def _probe(self, scope: HTTPScope) -> EncodedResponse:
         query = parse_qs(scope["query_string"].decode("latin-1"), keep_blank_values=True)
         match scope["path"]:
             case "/health":
                 return await health(self._node, query)
             case "/livez":
-                return Response(200, b"ok\n", TEXT_TYPE)
+                return EncodedResponse(200, b"ok\n", TEXT_TYPE)
             case "/readyz":
                 is_authenticated = await self._authentication_error(scope) is None
                 return ready(self._node, query, is_authenticated=is_authenticated)
@@ -654,20 +608,17 @@ class EtcdHttp:
                 rejection = (
                     None if self._auth.awaits_users else await self._authentication_error(scope)
                 )
-                return rejection or self._metrics(scope)
+                accept = dict(scope["headers"]).get(b"accept", b"")
+                return rejection or metrics_response(self._registry, accept)
             case path:
                 return _NOT_FOUND if path.startswith("/v3/") else _NO_PAGE
 
-    def _metrics(self, scope: Scope) -> Response:
-        accept = dict(scope["headers"]).get(b"accept", b"").decode("latin-1")
-        return metrics(self._registry, accept)
-
-    async def _authentication_error(self, scope: Scope) -> Response | None:
+    async def _authentication_error(self, scope: HTTPScope) -> EncodedResponse | None:
         """Return the error response for a client that may not call the API, or None if it may."""
         try:
             await self._callers.service_for(JsonCall(scope["path"], scope))
         except (CallFailed, KvorumError) as error:
             rejection = error_response(failure(error))
             # gRPC methods report missing credentials as INVALID_ARGUMENT.
-            return rejection._replace(status=401) if rejection.status == 400 else rejection
+            return replace(rejection, status=401) if rejection.status == 400 else rejection
         return None

@@ -18,8 +18,8 @@ from litestar.exceptions import (
 from litestar.routes import HTTPRoute
 from msgspec.structs import replace
 
+from kvorum.asgi import CLOSE, EncodedResponse
 from kvorum.errors import InvalidRequest
-from kvorum.rest.asgi import CLOSE, EncodedResponse
 from kvorum.rest.controllers.auth import (
     RoleController,
     SessionController,

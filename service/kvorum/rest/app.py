@@ -12,9 +12,9 @@ from typing import cast
 
 from prometheus_client import CollectorRegistry
 
+from kvorum.asgi import ASGIApp, BodyReader, HTTPScope, Receive, Scope, Send
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.watches.feed import ProgressNotifier
-from kvorum.rest.asgi import ASGIApp, BodyReader, HTTPScope, Receive, Scope, Send
 from kvorum.rest.headers import combine_repeated
 from kvorum.rest.middleware import (
     CONTEXT,

@@ -12,8 +12,8 @@ from typing import Final
 
 from msgspec import Struct
 
+from kvorum.asgi import HTTPScope
 from kvorum.errors import InvalidRequest
-from kvorum.rest.asgi import HTTPScope
 from kvorum.rest.errors import ForeignPage, UnknownHost
 
 ANY: Final = "*"

@@ -12,6 +12,7 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
+from kvorum.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.errors import (
     Compacted,
     Conflict,
@@ -35,7 +36,6 @@ from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Repeated, Status
 from kvorum.node.health import ALARM_RAISED, LEADERS_IS_SMALLER, is_leaders_smaller
 from kvorum.node.status import Leadership, StoreInfo
-from kvorum.rest.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.rest.schemas import Position, Problem
 
 _log = logging.getLogger("kvorum.rest")

@@ -24,6 +24,15 @@ from typing import Any, Final, Protocol
 
 from msgspec.structs import replace
 
+from kvorum.asgi import (
+    CLOSE,
+    JSON_TYPE,
+    LARGE_BYTES,
+    NO_STORE,
+    EncodedResponse,
+    UnreadResponses,
+    encode_json,
+)
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import OutcomeUnknown
 from kvorum.mvcc.commands import CompareAndSet, Delete, Put
@@ -35,15 +44,6 @@ from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
 from kvorum.node.txn_results import Transaction, is_light
 from kvorum.node.types import KeyQuery, ReadResult, Staleness
-from kvorum.rest.asgi import (
-    CLOSE,
-    JSON_TYPE,
-    LARGE_BYTES,
-    NO_STORE,
-    EncodedResponse,
-    UnreadResponses,
-    encode_json,
-)
 from kvorum.rest.errors import ErrorContext, problem_response
 from kvorum.rest.headers import (
     REVISION_MAX,

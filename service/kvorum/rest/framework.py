@@ -21,10 +21,7 @@ from litestar.response.base import ASGIResponse
 from litestar.typing import FieldDefinition
 from msgspec import Struct
 
-from kvorum.errors import InvalidRequest
-from kvorum.mvcc.types import KeyRange
-from kvorum.node.service import KvService
-from kvorum.rest.asgi import (
+from kvorum.asgi import (
     JSON_TYPE,
     LARGE_BYTES,
     UNREAD,
@@ -37,6 +34,9 @@ from kvorum.rest.asgi import (
     cancel_on_disconnect,
     encode_json,
 )
+from kvorum.errors import InvalidRequest
+from kvorum.mvcc.types import KeyRange
+from kvorum.node.service import KvService
 from kvorum.rest.headers import (
     REVISION_MAX,
     check_encoding,

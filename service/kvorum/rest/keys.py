@@ -14,6 +14,7 @@ from typing import Required, TypedDict, cast
 import msgspec
 from msgspec import UNSET, Raw, UnsetType
 
+from kvorum.asgi import JSON_TYPE, EncodedResponse, encode_json
 from kvorum.errors import Compacted, InvalidRequest
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import (
@@ -28,7 +29,6 @@ from kvorum.mvcc.types import (
 )
 from kvorum.node.service import KvService
 from kvorum.node.types import ReadResult, Staleness
-from kvorum.rest.asgi import JSON_TYPE, EncodedResponse, encode_json
 from kvorum.rest.errors import (
     KEY_NOT_FOUND,
     PRECONDITION_FAILED,

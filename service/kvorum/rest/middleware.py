@@ -13,13 +13,13 @@ from urllib.parse import urlsplit
 from msgspec import Struct
 from msgspec.structs import replace
 
+from kvorum.asgi import BodyReader, EncodedResponse, HTTPScope, Message, Receive, Scope, Send
 from kvorum.errors import InvalidRequest, Rejected, Unauthenticated
 from kvorum.node.auth.login import Caller
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
 from kvorum.node.watches.feed import FrameCache, ProgressNotifier
-from kvorum.rest.asgi import BodyReader, EncodedResponse, HTTPScope, Message, Receive, Scope, Send
 from kvorum.rest.browser import cookie_token
 from kvorum.rest.errors import ErrorContext, problem_response
 from kvorum.rest.probes import PROBE_PATHS, Probes

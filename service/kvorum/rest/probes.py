@@ -4,11 +4,10 @@ import asyncio
 from typing import Final
 
 from prometheus_client import CollectorRegistry
-from prometheus_client.exposition import choose_encoder
 
+from kvorum.asgi import TEXT_TYPE, EncodedResponse, metrics_response
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
-from kvorum.rest.asgi import TEXT_TYPE, EncodedResponse
 from kvorum.rest.errors import NOT_READY, RETRY_SOON, RequestFailed
 
 PROBE_PATHS: Final = frozenset({"/livez", "/readyz", "/metrics"})
@@ -47,12 +46,7 @@ class Probes:
         return EncodedResponse(200, text.encode(), TEXT_TYPE)
 
     def metrics(self, accept: bytes) -> EncodedResponse:
-        """Return all metrics in the Prometheus format, or as OpenMetrics if ``accept`` asks."""
-        try:
-            encoder, content_type = choose_encoder(accept.decode("latin-1"))
-        except (TypeError, ValueError):  # The requested version cannot be parsed.
-            encoder, content_type = choose_encoder("")
-        return EncodedResponse(200, encoder(self._registry), content_type.encode("latin-1"))
+        return metrics_response(self._registry, accept)
 
 
 def _raft_state(kv: KvService) -> str:

@@ -9,6 +9,7 @@ from typing import Final, TypeVar
 import msgspec
 from msgspec import UNSET, UnsetType
 
+from kvorum.asgi import EncodedResponse, encode_json
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation, WriteOp
 from kvorum.mvcc.json_compare import check_nesting
@@ -18,7 +19,6 @@ from kvorum.node.service import KvService
 from kvorum.node.txn_results import Deleted, Get, TxnOp, TxnOpResult
 from kvorum.node.writes import overlap
 from kvorum.rest import schemas
-from kvorum.rest.asgi import EncodedResponse, encode_json
 from kvorum.rest.errors import RequestFailed, command_error, quota_detail, replay_headers
 from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_value, new_value, valid_lease, value_bytes

@@ -5,14 +5,12 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from kvorum.etcd.gateway import Scope
-
 
 class Client:
     """One HTTP request. :meth:`leave` disconnects the client."""
 
     def __init__(self, method: str, path: str, body: bytes = b"", query: bytes = b"") -> None:
-        self.scope: Scope = {
+        self.scope: Any = {
             "method": method,
             "path": path,
             "query_string": query,

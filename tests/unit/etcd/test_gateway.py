@@ -11,7 +11,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import InvalidRequest, NoLeader
 from kvorum.etcd.api import METHODS
-from kvorum.etcd.gateway import ROUTES, EtcdHttp, Scope, stream_error, to_json
+from kvorum.etcd.gateway import ROUTES, EtcdHttp, stream_error, to_json
 from kvorum.etcd.metrics import NAMES, EtcdAliasRegistry
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall
@@ -226,7 +226,7 @@ async def test_probes() -> None:
 
 
 async def test_cross_site_requests_are_rejected() -> None:
-    def refuse(_: Scope) -> None:
+    def refuse(_: object) -> None:
         raise InvalidRequest("a page of another site")
 
     node, client = FakeService(), Client("POST", "/v3/kv/put")

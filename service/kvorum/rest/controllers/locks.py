@@ -11,12 +11,12 @@ from litestar import Controller, delete, get, post, put
 from litestar.params import JSONBody
 from msgspec import UNSET, Raw, UnsetType
 
+from kvorum.asgi import cancel_on_disconnect
 from kvorum.errors import Conflict, Full, InvalidRequest, WatchEnded
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.locks import LeaderWatch, LockService, QueueEntry
 from kvorum.node.service import KvService
-from kvorum.rest.asgi import cancel_on_disconnect
 from kvorum.rest.controllers.leases import LeaseId, TtlSeconds
 from kvorum.rest.controllers.watch import (
     EVENT_STREAM,

@@ -8,6 +8,7 @@ from litestar.connection import ASGIConnection
 from litestar.params import JSONBody
 from msgspec import UNSET, Raw, UnsetType, convert
 
+from kvorum.asgi import NO_STORE, Headers, encode_json
 from kvorum.errors import Compacted, InvalidRequest
 from kvorum.mvcc.auth import OPERATOR, described
 from kvorum.mvcc.commands import (
@@ -34,7 +35,6 @@ from kvorum.mvcc.types import Status
 from kvorum.node.snapshots import Backup
 from kvorum.node.status import LogEntry
 from kvorum.node.types import Action
-from kvorum.rest.asgi import NO_STORE, Headers, encode_json
 from kvorum.rest.errors import COMPACTED, CONFLICT, command_error, replay_headers
 from kvorum.rest.framework import Consistency, Kv, Request, RequestId, Response, Stream, in_query
 from kvorum.rest.headers import REVISION_MAX

@@ -15,6 +15,15 @@ from typing import Annotated, Any, Literal, cast
 from litestar import Controller, get
 from msgspec import UNSET, Struct, UnsetType
 
+from kvorum.asgi import (
+    CLOSE,
+    LARGE_BYTES,
+    NO_STORE,
+    UNREAD,
+    Headers,
+    UnreadResponses,
+    encode_json,
+)
 from kvorum.errors import FutureRevision, InvalidRequest, WatchEnded
 from kvorum.mvcc.types import Event
 from kvorum.node.service import KvService
@@ -29,15 +38,6 @@ from kvorum.node.watches.feed import (
 )
 from kvorum.node.watches.watch import Watch
 from kvorum.rest import schemas
-from kvorum.rest.asgi import (
-    CLOSE,
-    LARGE_BYTES,
-    NO_STORE,
-    UNREAD,
-    Headers,
-    UnreadResponses,
-    encode_json,
-)
 from kvorum.rest.errors import COMPACTED, TOO_LARGE
 from kvorum.rest.framework import (
     Kv,

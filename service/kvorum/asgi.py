@@ -1,7 +1,7 @@
-"""ASGI types, encoded responses, and the memory limits on request and response bodies.
+"""What the REST API and the etcd gateway share: ASGI types, encoded responses and memory limits.
 
-The types are Litestar's, imported for the type checker only: importing any part of Litestar loads
-all of it, which would take a third of a node's start-up time.
+The types are Litestar's, imported for the type checker only, because importing any part of Litestar
+loads all of it.
 """
 
 import asyncio
@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import msgspec
 from msgspec import Struct
+from prometheus_client import CollectorRegistry
+from prometheus_client.exposition import choose_encoder
 
 from kvorum.errors import InvalidRequest, Overloaded, TooLarge
 
@@ -70,6 +72,15 @@ class EncodedResponse(Struct, frozen=True, gc=False):
         headers = self.all_headers()
         await send({"type": "http.response.start", "status": self.status, "headers": headers})
         await send({"type": "http.response.body", "body": self.body, "more_body": False})
+
+
+def metrics_response(registry: CollectorRegistry, accept: bytes) -> EncodedResponse:
+    """Return all metrics in the Prometheus format, or as OpenMetrics if ``accept`` asks for it."""
+    try:
+        encoder, content_type = choose_encoder(accept.decode("latin-1"))
+    except (TypeError, ValueError):  # The requested version cannot be parsed.
+        encoder, content_type = choose_encoder("")
+    return EncodedResponse(200, encoder(registry), content_type.encode("latin-1"))
 
 
 @asynccontextmanager
