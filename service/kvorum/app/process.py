@@ -54,6 +54,7 @@ from kvorum.node.audit import Audit
 from kvorum.node.ports import HostSample, Origin, origin_of
 from kvorum.node.snapshots import load_state
 from kvorum.node.status import Assignment
+from kvorum.rest.api import create_api
 from kvorum.rest.app import RestApp, create_app
 from kvorum.rest.fastpath import FastPath
 from kvorum.rest.types import RestOptions
@@ -175,7 +176,7 @@ _GRACE_S = 1.0
 """The total time that a server waits for requests during shutdown."""
 
 _SETTLED_S = 5.0
-"""How long after becoming ready the node starts optional background work."""
+"""How long after becoming ready the node releases the memory that recovery used."""
 
 _UID_BYTES = 8
 
@@ -196,6 +197,8 @@ def run(settings: Settings) -> int:
     sys.setswitchinterval(_SWITCH_INTERVAL_S)
     # Otherwise every counter gets a second series with its creation time.
     disable_created_metrics()  # type: ignore[no-untyped-call]  # untyped upstream
+    # Built before the ports open: later, this would compete with requests and heartbeats.
+    create_api()
     while True:
         code, assignment = _run_once(settings)
         if assignment is None:
@@ -447,7 +450,7 @@ class _Process:
                 others = self._background(node, tasks)
                 others += self._auth_tasks(node, web, tasks)
                 others.append(tasks.create_task(etcd.run(), name="etcd"))
-                others.append(tasks.create_task(_prepare(rest, node), name="rare routes"))
+                others.append(tasks.create_task(_trim_when_settled(node), name="trim memory"))
                 await self._stop.wait()
                 _log.info("stopping")
                 await _stop(web, serving, etcd, node, others)
@@ -537,15 +540,10 @@ def _causes(failures: ExceptionGroup[Exception]) -> Iterator[Exception]:
             yield failure
 
 
-async def _prepare(rest: RestApp, node: Node) -> None:
-    """Import the REST framework (Litestar) in the background, shortly after the node is ready.
-
-    A request that needs it earlier loads it on demand.
-    """
+async def _trim_when_settled(node: Node) -> None:
+    """Release the memory of recovery once the node has caught up and clients have reconnected."""
     await node.has_been_ready.wait()
     await asyncio.sleep(_SETTLED_S)
-    await rest.load()
-    gc.freeze()
     await asyncio.to_thread(trim_memory)
 
 

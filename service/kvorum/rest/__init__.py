@@ -6,6 +6,5 @@ A request enters in one of two ways:
 - Everything else passes through ``middleware`` into the Litestar application (``api``), whose
   routes are declared in ``controllers``. ``app.create_app`` assembles this stack.
 
-Both ways share ``keys``, ``ranges`` and ``txn``, so they return the same responses. Only ``api``,
-``framework``, ``openapi`` and ``controllers`` import Litestar, which a node loads after start-up.
+Both ways share ``keys``, ``ranges`` and ``txn``, so they return the same responses.
 """

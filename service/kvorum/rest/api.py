@@ -15,6 +15,7 @@ from litestar.exceptions import (
     MethodNotAllowedException,
     NotFoundException,
 )
+from litestar.plugins import PluginProtocol
 from litestar.routes import HTTPRoute
 from msgspec.structs import replace
 
@@ -59,6 +60,14 @@ _DISCARDED_BYTES_MAX = 16 << 20
 """After a 413, the server reads and discards a body of up to this size to keep the connection."""
 
 
+class _Application(Litestar):
+    """Litestar without its Pydantic and attrs plugins, which are unused and slow to import."""
+
+    @staticmethod
+    def _get_default_plugins(plugins: list[PluginProtocol]) -> list[PluginProtocol]:
+        return plugins
+
+
 @cache
 def create_api() -> Litestar:
     """Build the Litestar application of the REST API. All nodes of a process can share it."""
@@ -70,7 +79,7 @@ def create_api() -> Litestar:
         ClientException: _bad_request,
         Exception: _problem,
     }
-    return Litestar(
+    return _Application(
         route_handlers=[
             KeyController,
             RangeController,

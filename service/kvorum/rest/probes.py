@@ -1,4 +1,4 @@
-"""``/livez``, ``/readyz`` and ``/metrics``, which must also work before Litestar is loaded."""
+"""The state behind ``/readyz`` and ``/metrics``."""
 
 import asyncio
 from typing import Final

@@ -164,11 +164,20 @@ def test_variables_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
     assert "OTHER_NODES=" in capsys.readouterr().out
 
 
-def test_a_node_listens_before_it_imports_the_web_framework() -> None:
-    """The Litestar import takes a third of the start-up time."""
-    code = "import sys, kvorum.app.process; print('litestar' in sys.modules)"
+def test_a_node_builds_its_routes_before_it_opens_its_ports() -> None:
+    """Otherwise the first requests would wait, for seconds if CPU time is scarce."""
+    code = """
+import sys
+from kvorum.app import process
+def open_ports(settings):
+    built = sys.modules["kvorum.rest.api"].create_api.cache_info().currsize
+    print(built, "litestar.plugins.pydantic" in sys.modules)
+    return 0, None
+process._run_once = open_ports
+process.run(None)
+"""
     done = subprocess.run([sys.executable, "-c", code], check=True, capture_output=True, text=True)
-    assert done.stdout == "False\n"
+    assert done.stdout == "1 False\n"
 
 
 def test_ctrl_c_is_expected_while_modules_are_imported() -> None:

@@ -1,7 +1,6 @@
 """All routes but ``/key/…``."""
 
 import asyncio
-import threading
 
 import pytest
 from litestar.types import ASGIApp
@@ -10,8 +9,7 @@ from prometheus_client import CollectorRegistry, Counter
 from kvorum.errors import NoLeader
 from kvorum.mvcc.commands import CompareAndSet, Delete, Introduce, Put
 from kvorum.raft.membership import AddLearner, Promote
-from kvorum.rest.app import RestApp, create_app
-from tests.support.wait import soon
+from kvorum.rest.app import create_app
 from tests.unit.rest.asgi import call
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled
@@ -240,34 +238,9 @@ async def test_liveness_and_readiness(app: ASGIApp, service: FakeService) -> Non
     assert reply.headers[b"retry-after"] == b"1"
 
 
-async def test_probes_are_served_while_litestar_is_loaded_once(
-    app: RestApp, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    probes = [b"/livez", b"/readyz", b"/readyz?verbose&x=%", b"/readyz?startWaitMs=x", b"/metrics"]
-    await app.load()
-    expected = [await call(app, "GET", probe) for probe in probes]
-    loaded, proceed, loads = RestApp._loaded, threading.Event(), list[None]()
-
-    def load() -> object:
-        loads.append(None)
-        assert proceed.wait(60)
-        return loaded
-
-    monkeypatch.setattr(RestApp, "_loaded", None)
-    monkeypatch.setattr("kvorum.rest.app._load", load)
-    monkeypatch.setattr(app, "_loading", None)
-    try:
-        assert (await call(app, "GET", b"/livez")).status == 200
-        assert not loads
-        asking = [asyncio.create_task(call(app, "GET", b"/cluster/info")) for _ in range(2)]
-        await soon(lambda: loads)
-        asking[0].cancel()
-        assert [await call(app, "GET", probe) for probe in probes] == expected
-        assert not asking[1].done()
-    finally:
-        proceed.set()
-    assert (await asking[1]).status == 200
-    assert len(loads) == 1
+async def test_probes_ignore_unknown_parameters(app: ASGIApp) -> None:
+    assert (await call(app, "GET", b"/readyz?verbose&x=%")).status == 200
+    assert (await call(app, "GET", b"/livez?x=%")).status == 200
 
 
 async def test_a_probe_may_wait_for_the_end_of_the_start(
