@@ -4,6 +4,7 @@ Permissions are not checked here. The ``kv`` dependency is a service that enforc
 caller, so they apply to the fast path and to the etcd API in the same way.
 """
 
+import re
 from collections.abc import Callable
 from functools import cache
 from typing import Any
@@ -53,7 +54,7 @@ from kvorum.rest.openapi import (
     build_document,
     openapi_config,
 )
-from kvorum.rest.urls import KEY_ROUTE
+from kvorum.rest.urls import KEY_ROUTE, check_length, percent_decode
 
 _METHOD_ORDER = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS")
 _DISCARDED_BYTES_MAX = 16 << 20
@@ -116,14 +117,23 @@ def openapi_document() -> dict[str, Any]:
 
 
 def route_finder(app: Litestar) -> Callable[[str], str]:
-    """Return a function that maps a path to its route template, for metrics and spans."""
+    """Return a function that maps a path to its route template.
+
+    A path with slashes inside a parameter, such as ``/leases/a/b``, names nothing that can exist,
+    but still belongs to that route and has its methods.
+    """
+    templates = {route.path_format for route in app.routes if route.path_parameters}
+    patterns = [
+        (re.compile(re.sub(r"\{\w+\}", ".+", template), re.DOTALL), template)
+        for template in sorted(templates, key=lambda each: (-len(each), each))
+    ]
 
     def find(path: str) -> str:
+        normalized = "/" + "/".join(filter(None, path.split("/")))
         try:
-            normalized = "/" + "/".join(filter(None, path.split("/")))
             return app.asgi_router.handle_routing(normalized, "OPTIONS")[-1]
         except NotFoundException:
-            return OTHER
+            return next((name for each, name in patterns if each.fullmatch(normalized)), OTHER)
 
     return find
 
@@ -134,6 +144,9 @@ async def _before_request(request: Request) -> Response[None] | None:
     This is a hook rather than a guard, because Litestar copies the handler for each guard.
     """
     if request.method == "OPTIONS":
+        if request.context.route == KEY_ROUTE:
+            key = percent_decode(request.path_params["key"].encode(), "the key in the path")
+            check_length(key, "the key", request.options.key_bytes_max)
         return _options(request, request.context.route)
     validate_request(request)
     return None
@@ -168,6 +181,12 @@ def _not_found(request: Request, _: Exception) -> Response[None]:
     path = request.scope["path"].rstrip("/")
     if path == "*" and request.method == "OPTIONS":
         return _options(request, KEY_ROUTE)  # That route supports every method.
+    template = "/command/{id}" if path == "/command" else request.context.route
+    if template != OTHER:
+        if request.method == "OPTIONS":
+            return _options(request, template)
+        if request.method not in _allowed_methods(request, template).split(", "):
+            return _reject_method(request, template)
     error: Exception = RequestFailed(UNKNOWN_ROUTE, "no route matches this path; see /swagger")
     if path == "/key":
         error = InvalidRequest("the key is empty; add it to the path, as in /key/colour")
@@ -177,9 +196,12 @@ def _not_found(request: Request, _: Exception) -> Response[None]:
 
 
 def _method_not_allowed(request: Request, _: Exception) -> Response[None]:
-    context = request.context
-    allow = _allowed_methods(request, context.route)
-    detail = f"{context.method} is not allowed here; use {allow}"
+    return _reject_method(request, request.context.route)
+
+
+def _reject_method(request: Request, template: str) -> Response[None]:
+    allow = _allowed_methods(request, template)
+    detail = f"{request.context.method} is not allowed here; use {allow}"
     return _problem(
         request, RequestFailed(METHOD_NOT_ALLOWED, detail, ((b"allow", allow.encode()),))
     )

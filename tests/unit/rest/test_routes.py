@@ -298,6 +298,33 @@ async def test_wrong_methods_are_problems(app: ASGIApp, target: bytes) -> None:
     assert reply.json["type"] == "urn:kvorum:problem:method-not-allowed"
 
 
+@pytest.mark.parametrize(
+    ("target", "allow", "status"),
+    [
+        (b"/leases/a%2Fb", b"GET, HEAD, DELETE, OPTIONS", 404),
+        (b"/leases/a/b/keepalive", b"POST, OPTIONS", 404),
+        (b"/locks/a/observe", b"GET, HEAD, POST, DELETE, OPTIONS", 404),
+        (b"/cluster/members/a/b", b"DELETE, OPTIONS", 404),
+        (b"/console/a/b.js", b"GET, HEAD, OPTIONS", 404),
+        (b"/command/", b"GET, HEAD, OPTIONS", 400),
+    ],
+)
+async def test_a_path_with_an_impossible_parameter_has_the_methods_of_its_route(
+    app: ASGIApp, target: bytes, allow: bytes, status: int
+) -> None:
+    options, wrong = await call(app, "OPTIONS", target), await call(app, "PUT", target)
+    assert (options.status, options.headers[b"allow"]) == (204, allow)
+    assert (wrong.status, wrong.headers[b"allow"]) == (405, allow)
+    assert (await call(app, allow.decode().partition(",")[0], target)).status == status
+
+
+@pytest.mark.parametrize(
+    ("key", "status"), [(b"%25", 204), (b"%", 400), (b"%ff", 400), (b"k" * 65, 413)]
+)
+async def test_options_validates_the_key(app: ASGIApp, key: bytes, status: int) -> None:
+    assert (await call(app, "OPTIONS", b"/key/" + key)).status == status
+
+
 async def test_head_is_get_everywhere(app: ASGIApp) -> None:
     assert (await call(app, "HEAD", b"/livez")).status == 200
 
@@ -338,6 +365,7 @@ async def test_every_request_is_observed_under_bounded_labels(service: FakeServi
         ("POST", b"/cluster/members/x%2F/promote"),
         ("POST", b"/cluster/members/x%2F/drain"),
         ("POST", b"/cluster/transfer"),
+        ("GET", b"/leases/a/b"),
         ("GET", b"/random/path"),
         ("BREW", b"/random"),
     ]:
@@ -353,6 +381,7 @@ async def test_every_request_is_observed_under_bounded_labels(service: FakeServi
         ("/cluster/members/{id}/promote", "POST", 404),
         ("/cluster/members/{id}/drain", "POST", 400),
         ("/cluster/transfer", "POST", 200),
+        ("/leases/{id}", "GET", 404),
         ("other", "GET", 404),
         ("other", "other", 404),
     ]
