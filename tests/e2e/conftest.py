@@ -1,4 +1,4 @@
-"""One five-node cluster for all tests, healed for each; its logs are shown when a test fails."""
+"""A five-node cluster shared by all tests. Its logs are shown when a test fails."""
 
 from collections.abc import Iterator
 
@@ -20,7 +20,7 @@ def processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShippedClust
 
 @pytest.fixture
 def cluster(processes: ShippedCluster) -> Iterator[ShippedCluster]:
-    """All of them run and agree on a leader, whatever the test before did to them."""
+    """Heal the cluster, so that all nodes run and agree on a leader."""
     try:
         processes.heal()
         yield processes

@@ -1,6 +1,6 @@
-"""Five processes by the shipped scripts: what they acknowledge, they keep.
+"""Five processes started by the shipped scripts keep every acknowledged write.
 
-The data are a real configuration, written entry by entry through random nodes.
+The data is a real configuration, written key by key through random nodes.
 """
 
 import random
@@ -23,9 +23,9 @@ def configuration() -> dict[str, object]:
 
 
 def put_until_acknowledged(cluster: ShippedCluster, key: str, value: object) -> None:
-    """Write through random nodes under one request id until one says that it is applied.
+    """Retry a write through random nodes with one request ID until it is acknowledged.
 
-    Only the answers that promise "not applied" or "unknown" may be repeated.
+    Only responses that mean "not applied" or "unknown" may be retried.
     """
     request_id = f"put-{key}"
 
@@ -41,7 +41,7 @@ def put_until_acknowledged(cluster: ShippedCluster, key: str, value: object) -> 
 
 
 def assert_all_present(cluster: ShippedCluster, entries: Mapping[str, object]) -> None:
-    """On every running node."""
+    """Assert that every running node has all the entries."""
     for node in cluster.running:
         found = cluster.values(node)
         assert {key: found.get(key) for key in entries} == dict(entries), node

@@ -1,10 +1,10 @@
-"""``make explore``: all states of three nodes within bounds given as NAME=number.
+"""``make explore``: visit all states of three nodes within bounds given as NAME=number.
 
-Ends with 1 if a property was violated, after the shortest story of how.
+If a property is violated, it prints the shortest path to the violation and exits with 1.
 
-The largest bounds that were visited completely within ten minutes, on one of two busy cores:
-CRASHES=2 with the others as they are (7,497,838 states, 29,504,733 transitions, depth 52); for
-changes of the membership, LED=1 ENTRIES=0 TICKS=1 CHANGES=2 (3,423,696 states, depth 51).
+The largest bounds that were fully explored within ten minutes, on one of two busy cores, are
+CRASHES=2 with the other defaults (7,497,838 states, 29,504,733 transitions, depth 52) and, for
+membership changes, LED=1 ENTRIES=0 TICKS=1 CHANGES=2 (3,423,696 states, depth 51).
 """
 
 import sys
@@ -20,7 +20,7 @@ LIMIT_S = 600.0
 
 
 def bounds_from(words: list[str]) -> tuple[Bounds, float]:
-    """``TERMS=2 MESSAGES=3 SECONDS=60``: bounds, and how long to search for at most."""
+    """Parse arguments such as ``TERMS=2 SECONDS=60`` into bounds and a time limit."""
     given = {name.lower(): number for name, _, number in (word.partition("=") for word in words)}
     try:
         seconds = float(given.pop("seconds", LIMIT_S))

@@ -1,4 +1,4 @@
-"""How much may happen in a run that is explored, and what has happened in one so far."""
+"""The bounds of an exploration, and the history that counts events against them."""
 
 from collections.abc import Sequence
 
@@ -17,25 +17,25 @@ from tests.exploration.local import (
 
 
 class Bounds(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """How much may happen in one run."""
+    """The maximum number of each kind of event in one run."""
 
     terms: int = 2
     entries: int = 1  # proposals
-    messages: int = 2  # under way at a time
+    messages: int = 2  # in flight at a time
     ticks: int = 2  # of all nodes together: a follower campaigns, a leader sends heartbeats
     crashes: int = 1
     duplicates: int = 0
     changes: int = 0  # of the membership: any voter removed, any learner promoted
     transfers: int = 0  # of leadership, to any node
-    learners: int = 0  # how many of the nodes begin as such
-    led: int = 0  # 1: begin when node 1 has just been elected and all have its no-op
+    learners: int = 0  # nodes that start as learners
+    led: int = 0  # 1: start with node 1 elected and its no-op on all nodes
 
 
 class History(Struct, frozen=True):
     """The leaders and commits observed so far, and counts of the bounded events."""
 
-    leaders: tuple[int, ...]  # who won each term, -1: nobody
-    decided: int = 0  # the number of that log
+    leaders: tuple[int, ...]  # The winner of each term, or -1.
+    decided: int = 0  # The number of the committed log.
     entries: int = 0
     ticks: int = 0
     crashes: int = 0
@@ -44,7 +44,7 @@ class History(Struct, frozen=True):
     transfers: int = 0
 
     def after(self, given: int, *, again: bool) -> "History":
-        """One more input was given."""
+        """Return the history with one more input counted."""
         return replace(
             self,
             entries=self.entries + (PROPOSE <= given < REMOVE),
@@ -65,5 +65,5 @@ class History(Struct, frozen=True):
 
     @property
     def last_won(self) -> int:
-        """The latest term that anyone ever led."""
+        """The latest term that has had a leader."""
         return max((term for term, who in enumerate(self.leaders) if who >= 0), default=0)

@@ -1,8 +1,8 @@
-"""A value that says everything about an object, whatever its fields are called.
+"""Canonical forms of objects, which capture all of their state.
 
-Two objects with equal forms behave alike, because the forms hold all that they hold. Only
-what order a mapping or a set of members is walked in is left out: it decides in which order
-messages are sent, and the explored network has no order.
+Two objects with equal forms behave identically. Only the iteration order of mappings and sets of
+members is omitted. It determines the order in which messages are sent, and the explored network is
+unordered.
 """
 
 from collections import deque
@@ -24,7 +24,7 @@ _ATOMS = (int, float, bytes, type(None))
 
 
 def canonical(value: object, names: Names) -> Form:
-    """Nested tuples of atoms; members are renamed on the way."""
+    """Convert a value to nested tuples of atoms, renaming members according to ``names``."""
     if isinstance(value, Enum):
         value = value.name
     if isinstance(value, str):
@@ -69,5 +69,5 @@ def _parts(value: object) -> Iterator[object]:
 
 
 def digest(form: Form) -> bytes:
-    """16 bytes that stand for a form: among 10⁹ of them a collision has probability 10⁻²¹."""
+    """Hash a form to 16 bytes. Among 10⁹ forms, a collision has probability 10⁻²¹."""
     return blake2b(repr(form).encode(), digest_size=16).digest()

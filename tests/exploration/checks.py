@@ -1,7 +1,7 @@
-"""What must hold in every state of the cluster (Raft paper, Figure 3).
+"""Invariants that must hold in every state of the cluster (Raft paper, Figure 3).
 
-Durable before said, one step at a time and no way back are checked where a node takes the
-step; here is what only somebody can see who sees all nodes at once.
+Properties of a single node, such as durability before sending and monotonicity, are checked when
+the node takes a step. The checks here need a view of all nodes.
 """
 
 from collections.abc import Sequence
@@ -16,13 +16,13 @@ Log = tuple[Entry, ...]
 
 
 def wins_alone(leaders: Sequence[int], term: Term, node: int) -> None:
-    """Election safety: a term is won once, by one node."""
+    """Check election safety: a term is won at most once."""
     earlier = leaders[term]
     require(earlier < 0, "election safety: two winners", f"term {term}", node + 1, earlier + 1)
 
 
 def same_decision(decided: Log, handed_out: Log) -> Log:
-    """State-machine safety; returns all that is decided now."""
+    """Check state machine safety and return the updated committed log."""
     for entry in handed_out:
         if entry.index <= len(decided):
             known = decided[entry.index - 1]
@@ -33,7 +33,7 @@ def same_decision(decided: Log, handed_out: Log) -> Log:
 
 
 class Checks:
-    """Checks of several logs, each done once."""
+    """Checks that span several logs. Each combination is checked only once."""
 
     def __init__(self, logs: Numbers[Log], ids: Sequence[NodeId], base: Membership) -> None:
         """Create the checks. ``base`` is the membership in effect at the start of all logs."""
@@ -43,7 +43,7 @@ class Checks:
         self._done: set[tuple[object, ...]] = set()
 
     def cluster(self, nodes: Sequence[Facts], decided_number: int, last_won: int) -> None:
-        """``last_won``: the latest term that anyone ever led."""
+        """Check all logs against each other. ``last_won`` is the latest term with a leader."""
         leads = [facts.log for facts in nodes if facts.leads and facts.term == last_won]
         logs = tuple(facts.log for facts in nodes)
         disks = tuple(facts.disk for facts in nodes)
@@ -83,7 +83,7 @@ class Checks:
                 log_matching(self._logs[one], self._logs[other])
 
     def _complete(self, log: Log, decided: Log) -> None:
-        """Leader completeness: the leader of the last term has all that is decided."""
+        """Check leader completeness: the latest leader has every committed entry."""
         require(log[: len(decided)] == decided, "leader completeness", log, decided)
 
     def _electable(self, logs: Sequence[Log], decided: Log) -> None:
@@ -122,7 +122,7 @@ def membership_of(log: Log, base: Membership) -> Membership:
 
 
 def log_matching(one: Log, other: Log) -> None:
-    """Two logs with the same term at an index are the same up to it."""
+    """Check that logs with the same term at an index are identical up to that index."""
     agreed = [at for at, (a, b) in enumerate(zip(one, other, strict=False)) if a.term == b.term]
     if agreed:
         end = agreed[-1] + 1

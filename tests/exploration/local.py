@@ -1,8 +1,7 @@
-"""Every state that a node was ever in, numbered, and what each input makes of it.
+"""Numbered states of single nodes, and a cache of their transitions.
 
-A core is deterministic: what it does depends on its state and its input alone. So a step that
-was taken once is looked up ever after, however many states of the cluster it occurs in;
-that is what makes exploring a core written in Python feasible.
+A core is deterministic, so each transition is computed once and then looked up, however many
+cluster states it occurs in. This makes it feasible to explore a core written in Python.
 """
 
 import pickle
@@ -43,19 +42,19 @@ class Step(Struct, frozen=True):
     elected: Term = Term(0)
     decided: tuple[Entry, ...] = ()
     acknowledged: tuple[AppendResponse, ...] = ()
-    notable: bool = False  # it concerns more than the node itself
+    notable: bool = False  # The step matters beyond this node.
     violation: str = ""
 
 
 class Locals:
-    """The states of all nodes in one numbering; a state knows which node it is of."""
+    """The states of all nodes in one numbering. Each state includes its node's ID."""
 
     def __init__(self, ids: Sequence[NodeId], symmetries: Sequence[Names]) -> None:
         self.messages: Numbers[Message] = Numbers()
         self.logs: Numbers[tuple[Entry, ...]] = Numbers()
         self.facts: list[Facts] = []
-        self.forms: list[tuple[int, ...]] = []  # what each state is called when nodes are renamed
-        self.kinds: list[int] = []  # the same for states that differ only in names
+        self.forms: list[tuple[int, ...]] = []  # Each state's form under every renaming.
+        self.kinds: list[int] = []  # Equal for states that differ only in node IDs.
         self._ids = ids
         self._identity: Names = {node: node for node in ids}
         self._symmetries = symmetries
@@ -69,7 +68,7 @@ class Locals:
 
     @property
     def steps(self) -> int:
-        """How many different steps of a single node were taken."""
+        """The number of distinct single-node transitions computed so far."""
         return len(self._steps)
 
     def keep(self, node: Node) -> int:
@@ -94,10 +93,10 @@ class Locals:
             step = self._steps[key] = self._take(state, given)
         return step
 
-    # --- a step for the first time ---------------------------------------------------
+    # --- computing a new transition --------------------------------------------------
 
     def act(self, node: Node, given: int) -> list[Ready]:
-        """Let the node itself take the step."""
+        """Apply the input to the real node and return its output."""
         if given >= DELIVER:
             return node.deliver(self.messages[given - DELIVER])
         if given >= PROPOSE:

@@ -1,4 +1,4 @@
-"""One name for all states that differ only in which node is called what."""
+"""Canonical names for cluster states that differ only in node IDs."""
 
 from collections.abc import Sequence
 
@@ -44,7 +44,7 @@ class Naming:
             for way in ways
         )
 
-    # --- for the first time ----------------------------------------------------------
+    # --- cache misses ----------------------------------------------------------------
 
     def _net(self, net: int) -> Forms:
         messages = [self._message(number) for number in self._nets[net]]

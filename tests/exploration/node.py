@@ -1,7 +1,7 @@
-"""One node of the explored cluster: a real core, its disk, and one step of either.
+"""One node of the explored cluster: a real core and its disk.
 
-Ticks are coarse, so that a core has few states that differ in nothing but time: with one tick
-a follower loses its patience and campaigns; a leader sends heartbeats and counts its quorum.
+Ticks are coarse, so that few states differ only in time. A single tick makes a follower campaign,
+and makes a leader send heartbeats and check its quorum.
 """
 
 from collections.abc import Sequence
@@ -34,7 +34,7 @@ def options(node: NodeId) -> CoreOptions:
         heartbeat_ticks=1,
         election_ticks_min=1,
         election_ticks_max=1,
-        append_bytes_max=1,  # one entry in a message: more can happen between two
+        append_bytes_max=1,  # One entry per message allows more interleavings.
         inflight_appends_max=2,
     )
 
@@ -76,7 +76,7 @@ class Node:
         log = self.core.state.log
         return tuple(log.page(Index(1), log.last_index))
 
-    # --- what may happen -------------------------------------------------------------
+    # --- inputs ----------------------------------------------------------------------
 
     def deliver(self, message: Message) -> list[Ready]:
         self.core.step(message)
@@ -87,7 +87,7 @@ class Node:
         return self._pump()
 
     def propose(self, number: int) -> list[Ready]:
-        """Each proposal is told from all others by its content."""
+        """Propose an entry whose content is its unique number."""
         self.core.propose(Ticket(number), b"%d" % number)
         return self._pump()
 
@@ -115,7 +115,7 @@ class Node:
         self.core, self.applied = self._started(), Index(0)
         return self._pump()
 
-    # --- the driver's part -----------------------------------------------------------
+    # --- driver ----------------------------------------------------------------------
 
     def _pump(self) -> list[Ready]:
         done: list[Ready] = []
@@ -136,7 +136,7 @@ class Node:
             self.applied = entry.index
 
     def _check_promise(self, message: Message) -> None:
-        """Durable before said (§3.8): a crash now could not make the message untrue."""
+        """Check that a crash now could not make the message untrue (§3.8)."""
         if not isinstance(message, RequestVote | VoteResponse | AppendResponse):
             return
         if isinstance(message, RequestVote | VoteResponse) and message.pre:
@@ -160,7 +160,7 @@ def elect_first(nodes: Sequence[Node]) -> tuple[Entry, ...]:
     """Elect the first node in term 1 on a perfect network, and return the committed log."""
     under_way: list[Message] = []
     by_id = {node.node: node for node in nodes}
-    for _ in range(2):  # an election, then a heartbeat that tells what is committed
+    for _ in range(2):  # An election, then a heartbeat with the commit index.
         readies = nodes[0].tick()
         while readies or under_way:
             under_way += [message for ready in readies for message in ready.messages]

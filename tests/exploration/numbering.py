@@ -1,4 +1,4 @@
-"""Values and their numbers, in the order of their first appearance."""
+"""Assign numbers to values in order of first appearance."""
 
 from collections.abc import Hashable
 from typing import Generic, TypeVar

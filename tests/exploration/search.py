@@ -1,4 +1,4 @@
-"""Breadth first through all states: the first violation found is one of the shortest."""
+"""Breadth-first search of all states, so that the first violation found has a shortest path."""
 
 from array import array
 from collections.abc import Callable
@@ -12,7 +12,11 @@ PROGRESS_S = 10.0
 
 
 class Result(Struct):
-    """``complete``: nothing within the bounds was left out. A path ends with the violation."""
+    """The result of a search.
+
+    ``complete`` means that every state within the bounds was visited. ``path`` leads to the
+    violation.
+    """
 
     states: int = 1
     transitions: int = 0
@@ -39,11 +43,11 @@ class Search:
         self._started = self._said = monotonic()
         self._seen: set[int] = set()
         self._states = [world.initial()]
-        self._origins = array("I", [0])  # from which state each was reached first
+        self._origins = array("I", [0])  # Each state's parent in the search.
         self._result = Result()
 
     def run(self) -> Result:
-        """Until all is visited, something is wrong, or the time is up."""
+        """Search until all states are visited, a property is violated, or the time is up."""
         result, begin = self._result, 0
         self._seen.add(self._world.name(self._states[0]))
         while begin < len(self._states) and not result.violation:
@@ -58,7 +62,7 @@ class Search:
         return result
 
     def _expand(self, begin: int, end: int) -> bool:
-        """Visit whatever is one step further; false if that was not all."""
+        """Visit the successors of one level. Return False if the search stopped early."""
         for at in range(begin, end):
             try:
                 successors = self._world.successors(self._states[at])
@@ -83,7 +87,7 @@ class Search:
                 self._origins.append(origin)
 
     def _path(self, at: int) -> list[Action]:
-        """How the state was reached."""
+        """Return the actions that lead to the state."""
         actions: list[Action] = []
         while at:
             origin, state = self._origins[at], self._states[at]

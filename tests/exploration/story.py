@@ -1,4 +1,4 @@
-"""A path through the states, told as what happened, line by line."""
+"""Format a path through the states as a readable trace."""
 
 from collections.abc import Iterator, Sequence
 

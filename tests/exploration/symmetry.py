@@ -1,10 +1,9 @@
-"""States that differ only in which node is called what are explored once.
+"""Symmetry reduction: states that differ only in node IDs are explored once.
 
-This is sound where nothing but names tells the nodes apart: all begin alike, a core compares
-members only for equality, and what the explored cluster may do is bounded for all together.
-(Where a core walks through its members in their order, the order decides only in which order
-messages are sent, and they may arrive in any.) A model whose nodes begin in different
-roles must do without.
+This is sound if only IDs distinguish the nodes: all start in the same state, a core compares
+members only for equality, and the bounds apply to the cluster as a whole. The order in which a core
+iterates over members affects only the order of messages, which may arrive in any order. A model
+whose nodes start in different roles cannot use it.
 """
 
 from collections.abc import Sequence
@@ -15,7 +14,7 @@ from tests.exploration.canonical import Names
 
 
 class Symmetry:
-    """All ways to rename the nodes; way 0 leaves the names as they are."""
+    """All permutations of the node IDs. Permutation 0 is the identity."""
 
     def __init__(self, ids: Sequence[NodeId], *, renames: bool = True) -> None:
         numbers = tuple(range(len(ids)))
@@ -23,7 +22,7 @@ class Symmetry:
         self.names: tuple[Names, ...] = tuple(
             {node: ids[way[at]] for at, node in enumerate(ids)} for way in self.ways
         )
-        # Which node gets the place, for each place: what a renamed state is put together from.
+        # The inverse permutations: for each position, the node that moves there.
         self.sources = tuple(tuple(way.index(place) for place in numbers) for way in self.ways)
         self._sorting: dict[tuple[int, ...], tuple[int, ...]] = {}
 
@@ -37,7 +36,7 @@ class Symmetry:
         ways = self._sorting.get(pattern)
         if ways is None:
             found = [n for n, s in enumerate(self.sources) if _ascends([kinds[at] for at in s])]
-            # Without renaming, the one way there is serves for everything.
+            # Without renaming, the identity is the only permutation.
             ways = self._sorting[pattern] = tuple(found) if len(self.ways) > 1 else (0,)
         return ways
 

@@ -1,6 +1,6 @@
-"""Every interleaving within small bounds is safe; and a core with a bug is not.
+"""Every interleaving within small bounds is safe, and injected bugs are found.
 
-`make explore` goes further.
+| `make explore` uses larger bounds.
 """
 
 import pytest
@@ -23,7 +23,7 @@ def explore(bounds: Bounds) -> tuple[World, Result]:
 
 
 def _unheard(_line: str) -> None:
-    """Short searches have no progress worth telling."""
+    """Discard a progress message."""
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,7 @@ def test_a_vote_that_is_told_before_it_is_durable_is_found(
 
 
 def test_a_change_that_one_majority_decides_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    """§4.3; the missing majority of the incoming voters shows before anything is lost."""
+    """§4.3: the missing majority of the new voters is detected before any data is lost."""
 
     def outgoing(membership: Membership, node: NodeId) -> tuple[Quorum, ...]:
         return quorums_of(membership, node)[-1:]
@@ -78,7 +78,7 @@ def test_a_change_that_one_majority_decides_is_found(monkeypatch: pytest.MonkeyP
 
 
 def test_renaming_the_nodes_makes_no_difference() -> None:
-    """The same search without symmetry finds the same, only more often."""
+    """Without symmetry reduction, the search reaches the same depth with more states."""
     bounds = Bounds(terms=1, ticks=1, entries=1, messages=2, crashes=0)
     _, reduced = explore(bounds)
     world = World(bounds, renames=False)

@@ -1,15 +1,15 @@
-"""The states of a whole cluster, what may happen in each, and what must hold.
+"""The states of a whole cluster, their transitions and their invariants.
 
-A state is one whole number, so that millions of them fit into memory: the numbers of each
-node's state, of the set of messages under way, and of what an outside observer knows.
+A state is a single integer, so that millions fit into memory. It packs the numbers of each node's
+state, of the set of messages in flight, and of the observed history.
 
-What is left out, because something else does the same already:
+The model omits behaviour that other behaviour already covers:
 
-- a message is lost only when others need its place: until then it may simply be late;
-- equal messages under way count once; a bounded number of deliveries leaves the message under
-  way, to come again;
-- a node that is down is one that nothing reaches, so that a crash includes the restart;
-- a delivery that changes nothing is a loss.
+- A message is lost only when the bound on messages displaces it. Until then it may just be late.
+- Equal messages in flight count once. A bounded number of deliveries leave the message in flight
+  as a duplicate.
+- A node that is down is like one that no message reaches, so a crash includes the restart.
+- A delivery that changes nothing is the same as a loss.
 """
 
 from collections.abc import Iterator, Sequence
@@ -49,7 +49,7 @@ NODE_MASK, NET_MASK = (1 << NODE_BITS) - 1, (1 << NET_BITS) - 1
 
 
 class Action(Struct, frozen=True, gc=False):
-    """An input for one node; ``again``: the message that it gets stays under way as well."""
+    """An input for one node. With ``again``, the delivered message also stays in flight."""
 
     node: int
     given: int
@@ -57,7 +57,7 @@ class Action(Struct, frozen=True, gc=False):
 
 
 class Violation(AssertionError):
-    """After this action a property does not hold."""
+    """A property that is violated after ``action``."""
 
     def __init__(self, action: Action, what: str) -> None:
         super().__init__(what)
@@ -111,7 +111,7 @@ class World:
         history, net, *nodes = self._naming.name(*self.unpack(state))
         return self._pack(nodes, net, history)
 
-    # --- what may happen -------------------------------------------------------------
+    # --- transitions -----------------------------------------------------------------
 
     def successors(self, state: State) -> list[tuple[Action, State]]:
         """Return each possible action with the state it leads to. Raises :class:`Violation`."""
@@ -161,7 +161,7 @@ class World:
         history: int,
         action: Action,
     ) -> None:
-        """Add what comes of an action, unless it leads nowhere or out of the bounds."""
+        """Append the action's successors, unless it changes nothing or exceeds the bounds."""
         place, given = action.node, action.given
         before = nodes[place]
         step = self.locals.step(before, given)
@@ -199,10 +199,10 @@ class World:
         return nets
 
     def _is_in_bounds(self, message: int) -> bool:
-        """Pre-votes for a term beyond the bound lead nowhere."""
+        """Return whether the message's term is within the bound. Pre-votes can exceed it."""
         return self.locals.messages[message].term <= self.bounds.terms
 
-    # --- what must hold --------------------------------------------------------------
+    # --- invariants ------------------------------------------------------------------
 
     def _remember(self, number: int, action: Action, step: Step) -> int:
         history = self.histories[number]
@@ -226,8 +226,8 @@ class World:
         for message in step.acknowledged:
             leader = facts[self.ids.index(message.to)]
             sender = facts[self.ids.index(message.sender)]
-            # One that has moved on to a later term by now may have replaced what it speaks of:
-            # its former leader can have no majority for that any more.
+            # A sender that has moved to a later term may have replaced the entries that it acked.
+            # Its former leader can no longer commit them.
             has_moved_on = sender.durable_term > message.term
             if leader.leads and leader.term == message.term and not has_moved_on:
                 self._checks.acknowledged(sender.disk, leader.log, message.match)

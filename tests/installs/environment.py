@@ -1,4 +1,4 @@
-"""An environment that pip or uv fills, and the `kvorum` in it."""
+"""Virtual environments populated by pip or uv, and the `kvorum` command in them."""
 
 import os
 import subprocess
@@ -28,10 +28,10 @@ def run(*command: str | Path, cwd: Path, environ: Mapping[str, str] | None = Non
 
 
 class Environment:
-    """A virtual environment, and a directory to work in that is no checkout."""
+    """A virtual environment, and a working directory outside the checkout."""
 
     def __init__(self, directory: Path, root: Path) -> None:
-        """``root``: of the environment."""
+        """Use the virtual environment at ``root``."""
         self.directory = directory
         self.python = root / "bin" / "python"
 
@@ -45,7 +45,7 @@ class Environment:
         return run(self.python, "-m", "pip", *words, cwd=self.directory)
 
     def uv(self, *words: str | Path) -> str:
-        """Quicker, and it can take the lowest versions that are allowed."""
+        """Run `uv pip`, which is faster than pip and can resolve to the lowest versions."""
         return run(
             BIN / "uv", "pip", *words, "--quiet", "--python", self.python, cwd=self.directory
         )
@@ -72,7 +72,7 @@ class Environment:
 
 
 class DevCluster:
-    """`kvorum dev 5` of an environment, on ports that were free."""
+    """A `kvorum dev 5` cluster from an environment, on free ports."""
 
     def __init__(self, environment: Environment) -> None:
         self._log = environment.directory / "dev.log"
@@ -86,7 +86,7 @@ class DevCluster:
             )
 
     def __enter__(self) -> str:
-        """Its KVORUM_ENDPOINT."""
+        """Wait for a leader and return the cluster's KVORUM_ENDPOINT."""
         return eventually("five nodes with a leader", self._endpoint)
 
     def _endpoint(self) -> str:

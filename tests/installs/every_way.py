@@ -1,7 +1,7 @@
 """Install kvorum in every documented way and use it: `make installs`.
 
-It needs minutes and a package index, whose packages are those of today. So the name of this file
-keeps it out of `make test`.
+This takes minutes and depends on the current content of a package index, so the file's name keeps
+it out of `make test`.
 """
 
 import os
@@ -82,7 +82,7 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="session")
 def dist(checkout: Path) -> Path:
-    """Both distributions, as sdist and as wheel made of that."""
+    """Build both distributions, each as an sdist and as a wheel built from that sdist."""
     for project in (".", "client"):
         how = ("--quiet", "--no-build-isolation", "--python", sys.executable)
         run(BIN / "uv", "build", *how, "--out-dir", "dist", project, cwd=checkout)
@@ -91,7 +91,7 @@ def dist(checkout: Path) -> Path:
 
 @pytest.fixture(scope="session")
 def newest(dist: Path, tmp_path_factory: pytest.TempPathFactory) -> Environment:
-    """kvorum with the newest packages that it allows."""
+    """Install kvorum with the newest dependencies that it allows."""
     environment = Environment.new(tmp_path_factory.mktemp("newest"))
     environment.uv("install", one(dist, "kvorum-*.whl"))
     return environment

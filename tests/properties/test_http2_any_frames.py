@@ -1,4 +1,4 @@
-"""Whatever a client sends, the server answers, or ends the connection for a reason."""
+"""For any client frames, the server responds or closes the connection with an error."""
 
 from hypothesis import example, given
 from hypothesis import strategies as st

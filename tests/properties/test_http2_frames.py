@@ -1,4 +1,4 @@
-"""Frames: another implementation writes and reads them alike. Answers arrive whole."""
+"""Frames interoperate with a reference library, and responses arrive intact."""
 
 from itertools import pairwise
 
@@ -17,7 +17,7 @@ PAYLOADS = st.binary(max_size=200)
 
 
 class Recorder(FrameReader):
-    """Keeps what comes; header blocks as one frame."""
+    """A reader that records frames, merging each header block into one frame."""
 
     def __init__(self) -> None:
         super().__init__(1000, lambda: 0.0)
@@ -104,7 +104,7 @@ def test_header_blocks_of_any_length(stream_id: int, size: int, end_stream: bool
     assert ["END_HEADERS" in part.flags for part in parts] == [False] * (len(parts) - 1) + [True]
     assert ("END_STREAM" in parts[0].flags) == end_stream
     if size > HEADER_BLOCK_BYTES:
-        return  # the other side would not take it
+        return  # The peer would reject it.
     recorder = Recorder()
     recorder.receive(sent)
     assert recorder.seen == [Frame(frames.HEADERS, int(end_stream), stream_id, block)]
@@ -131,7 +131,7 @@ def _bounds(found: list[Frame]) -> list[tuple[int, int]]:
 def test_answers_keep_to_the_windows_and_arrive_whole(
     messages: list[bytes], changes: list[tuple[str, int, int]]
 ) -> None:
-    """Windows open and close in any order; in the end they are wide."""
+    """Flow control windows grow and shrink in any order, and are finally opened wide."""
     wire = Wire()
     first = allowed_all = frames.WINDOW_BYTES
     allowed = dict.fromkeys(range(1, 2 * len(messages), 2), 0)

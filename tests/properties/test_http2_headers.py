@@ -1,4 +1,4 @@
-"""HPACK: what another implementation writes is read alike, and the other way round."""
+"""HPACK encoding and decoding interoperate with a reference library."""
 
 import hpack as other
 import pytest
@@ -69,7 +69,7 @@ def test_huffman_texts(text: bytes) -> None:
 
 @given(st.binary(max_size=8))
 def test_any_bytes_as_huffman_texts(data: bytes) -> None:
-    """Each text has one code: what can be read is what would be written."""
+    """The code is canonical, so whatever decodes must encode to the same bytes."""
     try:
         text = hpack.huffman_decode(data)
     except ValueError:

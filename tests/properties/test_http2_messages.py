@@ -1,4 +1,4 @@
-"""Messages come out of a stream as they went in, however it was cut."""
+"""Messages survive a round trip through a stream that is split at arbitrary points."""
 
 from hypothesis import given
 from hypothesis import strategies as st

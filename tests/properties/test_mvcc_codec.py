@@ -1,4 +1,4 @@
-"""Whatever is put into a batch comes out of it."""
+"""Batches of commands survive a round trip through the codec."""
 
 from hypothesis import given
 from hypothesis import strategies as st

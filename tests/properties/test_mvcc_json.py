@@ -1,4 +1,4 @@
-"""Comparison of JSON texts against a model: values are drawn, then written in any way."""
+"""JSON comparison agrees with a model, for random values in any textual representation."""
 
 import json
 from fractions import Fraction
@@ -37,7 +37,7 @@ def same(a: Any, b: Any) -> bool:
 
 
 class Writer:
-    """Writes a value as JSON text, choosing among all its spellings."""
+    """A JSON writer that chooses randomly among equivalent representations."""
 
     def __init__(self, random: Random) -> None:
         self._random = random
@@ -113,7 +113,7 @@ def test_equality_is_the_models(x: Any, y: Any, random: Random) -> None:
 
 @given(FRACTIONS, FRACTIONS, st.randoms(use_true_random=False))
 def test_numbers_are_compared_exactly(x: Fraction, y: Fraction, random: Random) -> None:
-    """Numbers that differ only in digits that a double cannot hold."""
+    """The numbers differ only in digits that a double cannot represent."""
     writer = Writer(random)
     x, y = x + Fraction(10) ** 20, y + Fraction(10) ** 20
     a, b = writer.write(x), writer.write(y)

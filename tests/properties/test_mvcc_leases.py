@@ -1,4 +1,4 @@
-"""A lease never ends while it is renewed in time, and always ends once it is not."""
+"""A lease never expires while it is renewed in time, and always expires otherwise."""
 
 from unittest.mock import patch
 

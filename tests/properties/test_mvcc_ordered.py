@@ -1,4 +1,4 @@
-"""Keys in order against a sorted list; chunks are so short that they split and join often."""
+"""OrderedKeys agrees with a sorted list. Short chunks force frequent splits and merges."""
 
 from collections.abc import Iterator
 from unittest.mock import patch
@@ -23,7 +23,7 @@ def _short_chunks() -> Iterator[None]:
 
 
 def toggled(keys: list[str]) -> tuple[OrderedKeys[str], list[str]]:
-    """Each key comes and goes and comes; what is left, twice."""
+    """Toggle each key's presence, and return the result as OrderedKeys and as a list."""
     ours: OrderedKeys[str] = OrderedKeys()
     model: set[str] = set()
     for key in keys:
@@ -66,7 +66,7 @@ def test_agrees_with_a_sorted_list(keys: list[str], start: str, end: str, limit:
 
 @given(SEQUENCES, st.lists(st.integers(0, 10), max_size=20), SEQUENCES)
 def test_made_of_parts_in_order(keys: list[str], sizes: list[int], later: list[str]) -> None:
-    """And as good as any other afterwards."""
+    """The result also supports later additions and removals."""
     model, ours, rest = set(keys), OrderedKeys[str](), sorted(set(keys))
     for size in [*sizes, len(rest)]:
         ours.extend(rest[:size])

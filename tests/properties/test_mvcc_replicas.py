@@ -1,4 +1,4 @@
-"""Replicas that are fed the same entries hold the same, whichever way they came there."""
+"""Replicas that apply the same entries reach the same state, with or without snapshots."""
 
 from collections.abc import Iterator
 from unittest.mock import patch
@@ -17,13 +17,13 @@ from tests.support.mvcc_commands import LOGS, Batch, entry, small_limits
 
 @pytest.fixture(autouse=True, scope="module")
 def _small_limits() -> Iterator[None]:
-    """And small blocks, so that a few items fill several of them."""
+    """Use small limits, and small blocks so that a few items span several."""
     with small_limits(), patch.object(snapshot, "BLOCK_ITEMS", 3):
         yield
 
 
 class Replica:
-    """Applies the log; now and then it takes a snapshot, or starts anew from one."""
+    """A replica that applies the log, and sometimes takes a snapshot or restarts from one."""
 
     def __init__(self) -> None:
         self.machine = StateMachine()

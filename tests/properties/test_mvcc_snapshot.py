@@ -1,4 +1,4 @@
-"""Freezing, restoring and hashing against a state machine that only ever applied the log."""
+"""Freezing, restoring and hashing agree with a state machine that only applied the log."""
 
 from collections.abc import Iterator
 from unittest.mock import patch
@@ -174,7 +174,7 @@ def leases_of(machine: StateMachine) -> list[object]:
 
 
 def answers(machine: StateMachine) -> list[object]:
-    """About the whole past."""
+    """Return the results of queries over the machine's whole history."""
     everything, revisions = KeyRange(b"", None), range(machine.compacted_revision, machine.revision)
     pages = [
         machine.range(everything, revision=revision, limit=9, bytes_max=1000, reverse=reverse)
@@ -189,7 +189,7 @@ def answers(machine: StateMachine) -> list[object]:
 
 
 def assert_shared(machine: StateMachine) -> None:
-    """No value is kept twice: an event holds the record that the one before it made."""
+    """Assert that consecutive events of a key share their record instead of copying it."""
     newest: dict[bytes, object] = {}
     for event, _ in machine._store._history.read(machine.compacted_revision, machine.revision):
         if event.key in newest:
@@ -244,7 +244,7 @@ def test_hashes_are_equal_exactly_for_equal_states(one: list[Step], other: list[
 
 @given(LOGS, st.data())
 def test_damage_is_noticed(log: list[Step], data: st.DataObject) -> None:
-    """Unless it means the same."""
+    """Damage may go unnoticed only if it decodes to the same state."""
     blocks = blocks_of(after(log))
     number = data.draw(st.integers(0, len(blocks) - 1), "block")
     block = blocks[number]

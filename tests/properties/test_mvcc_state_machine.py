@@ -1,4 +1,4 @@
-"""The state machine against a model that is too simple to be wrong."""
+"""The state machine agrees with a naive reference model."""
 
 from collections.abc import Iterator
 
@@ -97,7 +97,7 @@ def knows_no_lease(command: Command) -> bool:
 def test_a_retry_of_a_whole_entry_changes_only_retention(
     log: list[Batch], twice: list[bool]
 ) -> None:
-    """A proposal that was appended twice, under limits that forget nothing."""
+    """The proposal is appended twice, with limits high enough that nothing is evicted."""
     once, repeated, index = StateMachine(), StateMachine(), 0
     for number, (stamp, commands) in enumerate(log, start=1):
         data = entry(

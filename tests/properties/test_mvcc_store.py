@@ -1,4 +1,4 @@
-"""The store with its past against dicts: one copy of all keys for each revision."""
+"""The store and its history agree with a model that copies all keys at each revision."""
 
 from collections.abc import Iterator
 from unittest.mock import patch
@@ -35,13 +35,13 @@ def _small_parts() -> Iterator[None]:
 
 
 class Model:
-    """Nothing is optimised, everything is kept and recomputed."""
+    """A naive model that keeps every state and recomputes every result."""
 
     def __init__(self) -> None:
         self.states: dict[int, dict[bytes, Record]] = {0: {}}
         self.events: list[tuple[Event, int]] = []  # with their times
         self.revision = self.compacted_revision = self.time_ms = 0
-        self.batch_revision = ALL  # of the state in which the batch began
+        self.batch_revision = ALL  # The revision at the start of the batch.
 
     @property
     def present(self) -> dict[bytes, Record]:
@@ -136,7 +136,7 @@ def test_the_present_agrees_with_the_model(log: list[Step]) -> None:
 
 
 def readable(model: Model) -> dict[int, dict[bytes, Record]]:
-    """States that can be read; 0 stands for the present one where a range is asked for."""
+    """Return the readable states by revision, with 0 for the current one."""
     oldest = model.compacted_revision
     past = {revision: state for revision, state in model.states.items() if revision >= oldest}
     return {**past, 0: model.present}

@@ -1,7 +1,7 @@
-"""A leader against a model: whatever is answered, in whatever order, it counts right.
+"""A leader computes the same commit index as a model, for any responses in any order.
 
-Followers may claim anything here; the model keeps the best claim of each and commits
-what a majority stores, if it is of the leader's own term (§3.6.2).
+Followers may claim anything here. The model keeps each follower's highest claim, and commits what a
+majority stores if it is from the leader's term (§3.6.2).
 """
 
 from hypothesis import given, settings
@@ -55,7 +55,7 @@ class Model:
 
 
 class Run:
-    """Plays steps on a leader of five and on the model, and compares them."""
+    """A five-node leader and the model, which take the same steps and are compared."""
 
     def __init__(self, terms: list[int]) -> None:
         self.core: Core = make_leader(

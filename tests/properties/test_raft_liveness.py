@@ -1,7 +1,7 @@
-"""A cluster that can make progress does: with lossy links, and with links that work one way.
+"""A cluster makes progress whenever it can, despite lossy and one-way links.
 
-Raft promises progress only while some node reaches a majority and is reached by it;
-within that, pre-vote (§9.6) and CheckQuorum (§6.2) must not get in each other's way.
+Raft guarantees progress only while some node can exchange messages with a majority. Under that
+condition, pre-vote (§9.6) and CheckQuorum (§6.2) must not block each other.
 """
 
 from itertools import permutations, product
@@ -29,7 +29,7 @@ CUTS = [
 
 
 def decides(cluster: Cluster, ticks: int) -> bool:
-    """Whether new work is decided within so many ticks, offered to each leader in turn."""
+    """Propose to every leader on each tick, and return whether a proposal commits in time."""
     before = len(cluster.invariants.decided)
     for _ in range(ticks):
         for leader in cluster.leaders:
@@ -44,12 +44,12 @@ def decides(cluster: Cluster, ticks: int) -> bool:
 
 @pytest.mark.parametrize("cut", CUTS, ids=lambda cut: " ".join(f"{a}-{b}" for a, b in sorted(cut)))
 def test_one_connected_pair_of_three_is_enough(cut: set[tuple[int, int]]) -> None:
-    """Every way in which links between three nodes can be cut while two hear each other."""
+    """This covers every set of cut links that leaves two of three nodes connected."""
     cluster = Cluster(3, random_ticks=seeded_ticks(1))
     cluster.elect(1)
     for sender, receiver in cut:
         cluster.net.cut(sender, receiver)
-    for _ in range(PATIENCE_TICKS):  # whoever led has noticed by now
+    for _ in range(PATIENCE_TICKS):  # Long enough for a cut-off leader to notice.
         cluster.tick()
         cluster.settle()
     assert decides(cluster, ELECTION_TICKS_MAX), "and it stays so: no leader is deposed for nothing"

@@ -1,4 +1,4 @@
-"""RaftLog and the counting rules against models that are too simple to be wrong."""
+"""RaftLog and the quorum rules agree with naive reference models."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -80,7 +80,7 @@ def same_cursors(log: RaftLog) -> tuple[object, ...]:
 
 @given(TERMS, st.data())
 def test_splice_agrees_with_a_list(terms: list[int], data: st.DataObject) -> None:
-    """The result begins with prev and the entries; what agreed already is kept (§3.5)."""
+    """The log then has the prefix and the new entries. Matching entries are kept (§3.5)."""
     log = RaftLog(log_of(*terms), Index(0))
     prev = data.draw(st.integers(0, len(terms)))
     floor = terms[prev - 1] if prev else 1
@@ -141,7 +141,7 @@ def test_committed_entries_are_taken_once_each_in_order(
 
 @given(TERMS, TERMS)
 def test_conflict_back_up_finds_the_common_prefix(leader: list[int], follower: list[int]) -> None:
-    """Each refusal skips a whole term of either log, and never the last agreed entry (§3.5)."""
+    """Each rejection skips a whole term of either log, but never the last match (§3.5)."""
     ours, theirs = RaftLog(log_of(*leader), Index(0)), RaftLog(log_of(*follower), Index(0))
     # Log matching holds for what real leaders write: equal terms imply equal prefixes.
     agreed = 0
@@ -194,7 +194,7 @@ MEMBERSHIPS = st.builds(
 
 @given(MEMBERSHIPS, st.sets(st.integers(2, 9)))
 def test_majorities_agree_with_counting_heads(membership: Membership, agreeing: set[int]) -> None:
-    """A leader agrees with itself, but counts only where it is a voter (§4.2.2, §4.3)."""
+    """A leader counts itself only in the sets in which it is a voter (§4.2.2, §4.3)."""
     nodes = {node_id(number) for number in (1, *agreeing)}
     expected = agree(membership, nodes)
     counted = is_majority(quorums_of(membership, node_id(1)), nodes.__contains__)

@@ -1,8 +1,8 @@
-"""Every message type, with any well-formed content, to a core in any role.
+"""Deliver every message type, with any well-formed content, to a core in any role.
 
-Well-formed means: what a decoder lets through and what the protocol's own history
-allows (no leader of a term contradicts a committed entry). Nothing may raise, no
-cursor may go back, no promise may be made.
+A message is well-formed if the decoder accepts it and Raft could have produced it, so no leader
+contradicts a committed entry. The core must not raise, move a cursor backwards, or promise what is
+not durable.
 """
 
 from collections.abc import Sequence
@@ -46,7 +46,7 @@ from tests.support.raft_cores import (
 from tests.support.raft_disk import Recovered
 from tests.support.raft_invariants import durable_before_said
 
-COMMITTED = (1, 1, 2)  # terms of the entries that every run has decided
+COMMITTED = (1, 1, 2)  # The terms of the entries that are committed in every run.
 STRANGER = 9
 
 SENDERS = st.sampled_from([2, 3, STRANGER]).map(node_id)
@@ -61,7 +61,7 @@ TO = st.just(node_id(1))
 
 @st.composite
 def logs(draw: st.DrawFn) -> tuple[int, ...]:
-    """Terms never fall along a log, and every log begins with what is decided."""
+    """Draw non-decreasing terms for a log that starts with the committed entries."""
     rest = draw(st.lists(st.integers(2, 6), max_size=6).map(sorted))
     return (*COMMITTED, *rest)
 
@@ -193,7 +193,7 @@ def core_in(role: Role, terms: Sequence[int], compacted: int) -> Core:
 
 
 class Watcher:
-    """A driver whose disk obeys when told, and who compares before with after."""
+    """A driver with a manually synced disk, which compares the state before and after a step."""
 
     def __init__(self, core: Core) -> None:
         self.core = core
@@ -262,7 +262,7 @@ def test_any_message_in_any_role(
 
 @given(MESSAGES)
 def test_a_message_for_someone_else_is_a_fault_of_the_transport(message: Message) -> None:
-    """The assertion stops a node whose peers are mixed up, before any harm is done."""
+    """The assertion stops a node with misrouted messages before it can do harm."""
     core = make_core(2)
     with pytest.raises(AssertionError):
         core.step(message)

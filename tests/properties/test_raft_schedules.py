@@ -1,8 +1,8 @@
-"""Any schedule of ticks, deliveries, losses, crashes and slow disks keeps what Raft promises.
+"""Raft is safe under any schedule of ticks, deliveries, losses, crashes and slow disks.
 
-The checks are those of ``tests.support.raft_invariants``: election safety, log
-matching, leader completeness, state-machine safety (Raft paper, Figure 3), durable
-before said (§3.8), linearizable reads (§6.4).
+``tests.support.raft_invariants`` checks election safety, log matching, leader completeness and
+state machine safety (Raft paper, Figure 3), durability before sending (§3.8), and linearizable
+reads (§6.4).
 """
 
 import pytest
@@ -52,7 +52,7 @@ def test_long_runs_are_safe_and_recover(size: int, seed: int) -> None:
 
 
 def test_chaos_reaches_what_it_should() -> None:
-    """The schedules above are worth something only if terms, truncations and reads happen."""
+    """The schedules are useful only if they cause elections, truncations and reads."""
     kinds, reads = set(), 0
     for seed in range(6):
         chaos = Chaos(5, seed)

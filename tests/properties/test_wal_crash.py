@@ -1,4 +1,4 @@
-"""Power cuts: whatever was acknowledged is there, in order, and nothing else is."""
+"""After a power cut, the log has every acknowledged batch in order, and nothing spurious."""
 
 import errno
 from collections.abc import Sequence
@@ -25,7 +25,7 @@ from tests.unit.storage.logs import (
 
 
 def acknowledged(fs: MemoryFileSystem, recovered: Recovered, batches: Sequence[Batch]) -> int:
-    """Write until the power goes; how many batches were made durable."""
+    """Write until a power cut or an I/O error, and return the number of durable batches."""
     done = 0
     try:
         writer = continue_log(fs, recovered, segment_bytes=SEGMENT_BYTES)
@@ -46,7 +46,7 @@ def acknowledged(fs: MemoryFileSystem, recovered: Recovered, batches: Sequence[B
 def test_acknowledged_batches_survive_power_cuts(
     history: list[Batch], operations: list[int], seed: int
 ) -> None:
-    """The result is the acknowledged batches, or those and the one that was being written."""
+    """Recovery finds the acknowledged batches, and possibly the one that was being written."""
     random = Random(seed)
     likely = random.choice((0.0, 0.1, 0.5, 0.9, 1.0))
     expected = contents(history)

@@ -1,7 +1,7 @@
-"""A log that is cut or flipped at every byte reads as a prefix, or is refused.
+"""A log that is truncated or corrupted at any byte is recovered as a prefix or rejected.
 
-Cut means that the end of the newest segment is gone, or reads as zeros. Flipped means one
-bit anywhere in any segment. Neither may ever give other data, or another error.
+Truncation removes or zeroes the end of the newest segment. Corruption flips one bit in any segment.
+Neither may produce different data or an unexpected error.
 """
 
 from collections.abc import Iterator
@@ -85,7 +85,7 @@ def batches_of(recovered: Recovered) -> int:
 @every_byte
 @given(histories())
 def test_the_newest_segment_cut_at_every_byte_is_refused(history: list[Batch]) -> None:
-    """Acknowledged records may be gone with its end."""
+    """The missing end may have contained acknowledged records."""
     fs = new_log(history)
     newest = segments(fs)[-1]
     data = fs.read(newest)
@@ -96,7 +96,7 @@ def test_the_newest_segment_cut_at_every_byte_is_refused(history: list[Batch]) -
 @every_byte
 @given(histories())
 def test_a_last_copy_cut_at_every_byte(history: list[Batch]) -> None:
-    """A prefix, with every record that lies before the cut; a warning; or a refusal."""
+    """Recovery returns every record before the cut with a warning, or rejects the log."""
     fs = new_log(history)
     newest = segments(fs)[-1]
     data = fs.read(newest)
@@ -131,7 +131,7 @@ def test_the_newest_segment_zeroed_from_every_byte(history: list[Batch]) -> None
 @settings(every_byte, max_examples=5)
 @given(histories(max_batches=6))
 def test_one_bit_flipped_at_every_byte(history: list[Batch]) -> None:
-    """Acknowledged data are there in full, or the log is refused: never a shorter log."""
+    """Recovery returns all acknowledged data or rejects the log, and never shortens it."""
     fs = new_log(history)
     whole = contents(history)[-1]
     for path in segments(fs):
@@ -145,7 +145,7 @@ def test_one_bit_flipped_at_every_byte(history: list[Batch]) -> None:
 @settings(every_byte, max_examples=4)
 @given(histories(max_batches=8))
 def test_a_released_log_flipped_at_every_byte(history: list[Batch]) -> None:
-    """Behind its snapshot, a log without its first segments is as safe as a whole one."""
+    """After its snapshot, a log with released segments is as safe as a complete one."""
     whole = contents(history)[-1]
     base = snapshot_of(whole)
     assume(base != ORIGIN)
@@ -159,7 +159,7 @@ def test_a_released_log_flipped_at_every_byte(history: list[Batch]) -> None:
             if isinstance(outcome, Recovered):
                 assert outcome.entries == whole.entries[base.index :]
                 assert outcome.hard_state == whole.hard_state
-                # With nothing left behind the snapshot there is no telling, and nothing to lose.
+                # With no entries after the snapshot, the damage is undetectable and harmless.
                 assert not (outcome.void and outcome.entries)
 
 
@@ -186,7 +186,7 @@ def test_a_released_log_cut_at_every_byte(history: list[Batch]) -> None:
 
 
 def is_small(fs: MemoryFileSystem) -> bool:
-    """Every byte of a large log would take minutes, and show nothing more."""
+    """Return whether the log is small enough to test at every byte in reasonable time."""
     return sum(len(fs.read(path)) for path in segments(fs)) <= BYTES_MAX
 
 
@@ -197,7 +197,7 @@ def snapshot_of(content: Content) -> EntryId:
 
 
 def record_ends(history: list[Batch], first: int) -> list[int]:
-    """Where the records of the segment that begins with record ``first`` end."""
+    """Return the end offsets of the records in the segment that starts with record ``first``."""
     ends = [RECORDS_OFFSET]
     for frame in frames(history)[first - 1 :]:
         ends.append(ends[-1] + frame.size_bytes)

@@ -1,4 +1,4 @@
-"""`kvorum wal-dump` on damaged directories: it always ends, and says what a start would do."""
+"""`kvorum wal-dump` terminates on damaged directories and predicts whether a node would start."""
 
 import asyncio
 import functools
@@ -22,7 +22,7 @@ IDENTITY = (
 
 
 class Files(dict[Path, bytes]):
-    """Their contents would be too much to print."""
+    """File contents by path, with a short repr for failure reports."""
 
     def __repr__(self) -> str:
         return f"{len(self)} files of {sum(map(len, self.values()))} bytes"
@@ -49,7 +49,7 @@ def written(files: Files) -> MemoryFileSystem:
 
 @st.composite
 def damaged(draw: st.DrawFn) -> Files:
-    """One to three files changed, cut or gone."""
+    """Draw a data directory with one to three corrupted, truncated or missing files."""
     files = Files(sound())
     for path in draw(st.lists(st.sampled_from(sorted(files)), min_size=1, max_size=3, unique=True)):
         content = files[path]

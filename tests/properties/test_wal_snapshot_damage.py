@@ -1,6 +1,6 @@
-"""A snapshot that is damaged at any byte is never used: the older one is, or none.
+"""A snapshot that is damaged at any byte is never used. Recovery uses the older one or fails.
 
-Damaged means: one bit flipped, the end gone, the end reading as zeros, something behind it.
+The damage is a flipped bit, a missing or zeroed end, or trailing bytes.
 """
 
 from collections.abc import Iterator

@@ -1,8 +1,8 @@
-"""Snapshots, log and crashes together: what was acknowledged comes back.
+"""Acknowledged data survives crashes in any mix of log and snapshot operations.
 
-A node's life on a disk: batches, snapshots taken and received, segments released. The
-power goes at any operation of the disk. Whatever is then found must be the whole history up
-to the last thing that was done, or with the one that was being done.
+Each test appends batches, takes and receives snapshots, and releases segments, with a power cut at
+any disk operation. Recovery must find the whole history up to the last completed step, or up to the
+interrupted one.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ Terms = tuple[int, ...]
 
 
 class Append(Struct, frozen=True):
-    """Entries from ``first`` on; all before ``commit`` are committed."""
+    """A step that appends entries from index ``first`` and sets the commit index."""
 
     first: int
     terms: Terms
@@ -39,11 +39,11 @@ class Append(Struct, frozen=True):
 
 
 class Take(Struct, frozen=True):
-    """A snapshot of everything committed, then segments that are not needed any more go."""
+    """A step that snapshots everything committed and releases the obsolete segments."""
 
 
 class Install(Struct, frozen=True):
-    """A snapshot of a leader, ``terms`` behind what is committed here."""
+    """A step that installs a leader's snapshot with ``terms`` after the committed entries."""
 
     terms: Terms
 
@@ -134,7 +134,7 @@ def blocks_of(terms: Terms) -> list[bytes]:
 
 
 async def do(storage: Storage[Terms], model: Model, step: Step) -> None:
-    """One step, to its end; ``model`` is what was before it."""
+    """Perform one step. ``model`` is the state before it."""
     after = model.after(step)
     match step:
         case Append(first, terms, _):
@@ -185,7 +185,7 @@ def is_as_told(storage: Storage[Terms], model: Model) -> bool:
 
 
 async def live(fs: MemoryFileSystem, model: Model, steps: list[Step]) -> tuple[Model, list[Step]]:
-    """Until the power goes; what is certain then, and what was not done to the end."""
+    """Run steps until the power is cut. Return the durable model and the unfinished steps."""
     left = list(steps)
     try:
         storage = await start(fs)

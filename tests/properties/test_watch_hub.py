@@ -1,8 +1,8 @@
-"""Watches against the full list of events: ordered, unique, complete, resumable.
+"""Watches deliver events in order, exactly once and resumably, compared with a full event list.
 
-Whatever is written, compacted and replaced by snapshots, and however slowly anyone reads: what
-a watch has told, up to its progress, is exactly what happened to its keys; it ends only with a
-reason, and going on from the revision that it names leaves no gap but what was compacted.
+This holds for any writes, compactions and snapshot installations, and for any reading speed. Up to
+its progress, a watch delivers exactly the events of its keys. It ends only with a reason, and
+resuming from the revision that it names skips only compacted events.
 """
 
 import asyncio
@@ -48,13 +48,13 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class Reader:
-    """Watches some keys, on and on: whenever a watch ends it opens the next one."""
+    """A reader that watches some keys and reopens its watch whenever it ends."""
 
     def __init__(self, kit: HubKit, selector: Selector, from_revision: int | None) -> None:
         self._kit = kit
         self._selector = selector
         self._told: list[Event] = []
-        self._begin = 0  # nothing at or below it was asked for, or it was compacted
+        self._begin = 0  # Revisions up to this one were not requested or were compacted.
         self.ends: list[str] = []
         self._open(from_revision)
 
@@ -79,7 +79,7 @@ class Reader:
         return self._watch.progress
 
     async def read(self) -> bool:
-        """Once; whether there was anything."""
+        """Read once and return whether anything happened."""
         try:
             changes = await self._watch.next(0)
         except WatchEnded as end:
@@ -94,7 +94,7 @@ class Reader:
         return bool(changes)
 
     def close(self) -> None:
-        """And go on later from where it was."""
+        """Close the watch and resume from its progress."""
         progress = self._watch.progress
         self._watch.close()
         self._go_on(progress + 1)
@@ -135,7 +135,7 @@ class Reader:
 
 
 class World:
-    """A random sequence of everything that may happen."""
+    """A generator of random operations on the history and its watches."""
 
     def __init__(self, random: Random) -> None:
         self._random = random
@@ -160,7 +160,7 @@ class World:
         await self._finish()
 
     async def _finish(self) -> None:
-        """Everybody reads to the end, and nobody's watch ends any more but for good reason."""
+        """Let every reader catch up, and check what it has received."""
         for reader in self.readers:
             patience = 10_000
             while await reader.read() or reader.progress < self.kit.history.revision:
@@ -193,7 +193,7 @@ class World:
         self.kit.history.compact(revision - self._random.choice((0, 1, 3, 10, 30)))
 
     def _busy_entry(self) -> None:
-        """One entry makes many revisions, and the history may forget some of these at once."""
+        """Apply one entry that creates many revisions and may compact some of them at once."""
         for _ in range(self._random.randrange(20)):
             self._put()
         self._forget()
@@ -232,7 +232,7 @@ def test_every_watch_tells_exactly_what_happened(seed: int, steps: int) -> None:
 
 
 def test_the_worlds_contain_every_end() -> None:
-    """Else the property above would say little."""
+    """Otherwise the property above would prove little."""
     ends = set[str]()
     for seed in range(20):
         world = asyncio.run(run(seed, 200))

@@ -1,4 +1,4 @@
-"""``make upgrade``: one cluster after the other goes from a released program to today's."""
+"""``make upgrade``: upgrade one cluster after another from a release to the current code."""
 
 import argparse
 import asyncio

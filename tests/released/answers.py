@@ -1,4 +1,4 @@
-"""What a node answers about all that it stores."""
+"""Query everything that a node stores."""
 
 from typing import Any
 
@@ -24,7 +24,7 @@ def ask(node: NodeProcess, path: str) -> Any:
 
 
 def all_keys(node: NodeProcess) -> dict[str, Any]:
-    """Key → item."""
+    """Return all items by key."""
     page = ask(node, "/keys?limit=100")
     items = page["items"]
     while page["more"]:

@@ -1,6 +1,6 @@
-"""Who uses the cluster beside the workload: a watch of everything, and two who want one lock.
+"""Clients that run beside the workload: a watch on all keys, and two contenders for a lock.
 
-They are users of ``kvorum.client``, so what they see is what a program sees.
+They use ``kvorum.client``, so they see what an application would see.
 """
 
 import asyncio
@@ -16,7 +16,7 @@ LOCK_KEYS = f"_locks/{LOCK}/"
 
 
 class Watcher:
-    """Told of every revision once and in order, whichever nodes it has to go to."""
+    """A watcher that must receive every revision once and in order, across failovers."""
 
     def __init__(self, client: AsyncClient, first: int, beside: set[int]) -> None:
         self.seen = first - 1
@@ -61,13 +61,13 @@ class Contenders:
             return
 
     def stop(self) -> None:
-        """Whoever is inside leaves, and nobody enters again."""
+        """Make the holder release the lock, and stop all further attempts."""
         self._is_over.set()
 
 
 @asynccontextmanager
 async def bystanders(arena: Arena) -> AsyncIterator[None]:
-    """Within the block. Whatever goes wrong, there or for them, ends it as one AssertionError."""
+    """Run the clients during the block, and combine all failures into one AssertionError."""
     try:
         async with _bystanders(arena):
             yield

@@ -1,4 +1,4 @@
-"""The programs of released commits, for all tests that run them."""
+"""Fixtures that unpack the programs of released commits."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What released commits left here, unpacked for a test."""
+"""Unpack the archived programs, documents and data of released commits."""
 
 import json
 import lzma
@@ -17,7 +17,10 @@ COMMITS = (V_0_1, V_0_3, V_0_4, V_0_5)
 
 
 class Released(NamedTuple):
-    """A program of then; ``path`` is for ``PYTHONPATH``, ``level`` the newest that it knows."""
+    """A released program.
+
+    ``path`` is its ``PYTHONPATH`` and ``level`` its newest format version.
+    """
 
     path: Path
     level: int
@@ -32,7 +35,7 @@ LEVELS = {
 
 
 def unpack(archive: Path, directory: Path) -> Path:
-    """Its files, in ``directory``."""
+    """Extract the archive into ``directory`` and return that directory."""
     with tarfile.open(archive) as files:
         if hasattr(tarfile, "data_filter"):  # older patch releases of Python 3.11 have none
             files.extraction_filter = tarfile.data_filter

@@ -1,6 +1,6 @@
-"""Applies logs and tells the hash of the state behind each entry; run by any release's program.
+"""Apply logs and print the state hash after each entry. This script runs under any release.
 
-Logs come as JSON, each entry as hexadecimal digits; the first one of a log raises the level.
+The logs are JSON with hex-encoded entries. The first entry of each log raises the format version.
 """
 
 import json

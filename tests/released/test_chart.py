@@ -1,4 +1,4 @@
-"""A release of the chart is upgraded with the values it was installed with."""
+"""A released chart can be upgraded with the values that it was installed with."""
 
 from pathlib import Path
 from typing import Any

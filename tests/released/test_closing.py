@@ -1,6 +1,6 @@
-"""A cluster of the first release is closed in use, and opened again.
+"""Secure a running cluster of the first release, and then remove the security again.
 
-TLS on all ports comes and goes by two rolling restarts each, users without any.
+Enabling or disabling TLS on all ports takes two rolling restarts. Authentication takes none.
 """
 
 import ssl
@@ -23,7 +23,7 @@ NODES = range(3)
 
 
 class Writer:
-    """Writes and reads as long as the body lasts, and fails with the first request that does."""
+    """A client that writes and reads during a block, and fails if any request fails."""
 
     def __init__(
         self, endpoints: str, authority: Authority, *, password: str = "", key: str = "count"
@@ -59,7 +59,7 @@ class Writer:
 
 
 def restart(nodes: PodCluster, settings: Mapping[str, str]) -> None:
-    """One after the other."""
+    """Restart the nodes one at a time with these settings."""
     for number in NODES:
         assert nodes[number].stop() == 0
         nodes.start(number, **settings)
@@ -110,7 +110,7 @@ def test_nobody_notices(nodes: PodCluster, tmp_path: Path) -> None:
 
 
 def _come_and_go_by_users(nodes: PodCluster, authority: Authority) -> None:
-    """Whoever signs in is served all the time; others until users count."""
+    """Enable and disable authentication, checking that authenticated clients never fail."""
     endpoints, password = nodes.endpoints(NODES), "correct horse battery"
     with Client(endpoints, ca_file=authority.ca) as anybody:
         anybody.users.add("root", password, roles=["root"])
@@ -133,7 +133,7 @@ def _come_and_go_by_users(nodes: PodCluster, authority: Authority) -> None:
 
 
 def _refuse_strangers(nodes: PodCluster, authority: Authority, files: dict[str, str]) -> None:
-    """Another certificate of the same authority is not enough to be a member."""
+    """Check that a certificate from the same CA for another host does not admit a member."""
     other = authority.node("other", hosts=["elsewhere.example"])
     paths = {
         "PEER_TLS_CERT_FILE": str(other.certificate),

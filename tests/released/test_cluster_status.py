@@ -1,4 +1,4 @@
-"""A node of today tells of members that run the released program, and disturbs none of them."""
+"""A current node reports on members that run a released program, without disturbing them."""
 
 import json
 import subprocess
@@ -38,7 +38,7 @@ def test_members_of_the_released_program_are_named(first_release: Released, tmp_
             assert [finding["kind"] for finding in told["findings"]] == ["versions-differ"]
             for node in cluster.nodes:
                 assert node.request("PUT", "/key/a", json={"value": 1}).status_code == 200
-        for malformed in ("broke off", "malformed stream"):  # as released, and as of today
+        for malformed in ("broke off", "malformed stream"):  # The released and the current message.
             assert all(malformed not in node.log for node in cluster.nodes)
         assert set(told_by_command(today).values()) == {"ok"}
         for node in cluster.nodes:

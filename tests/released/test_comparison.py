@@ -1,4 +1,4 @@
-"""The comparison with a released surface lets additions pass, and finds each kind of loss."""
+"""The comparison with a released surface allows additions and detects each kind of loss."""
 
 from typing import Any
 
@@ -69,7 +69,7 @@ def test_lost_options_are_found() -> None:
     [(None, "?", False), ("+", "*", False), ("?", None, True), ("*", "+", True), (0, None, True)],
 )
 def test_arguments_may_take_more_or_fewer_values(then: object, now: object, is_lost: bool) -> None:
-    """Than they had to: what was typed is still understood."""
+    """A change is compatible if every command line that was valid is still accepted."""
     argument = {"nargs": then, "default": "None", "required": False, "choices": None}
     today = {"kvorum get": {"argument 1": {**argument, "nargs": now}}}
     assert bool(list(lost_commands({"kvorum get": {"argument 1": argument}}, today))) is is_lost
@@ -124,7 +124,7 @@ def test_what_is_refused_by_a_pattern_may_become_less() -> None:
 
 
 def api(answer: dict[str, Any], **operation: Any) -> dict[str, Any]:
-    """One route whose answer refers to itself."""
+    """Return an OpenAPI document with one route whose response schema is ``answer``."""
     content = {"application/json": {"schema": {"$ref": "#/components/Answer"}}}
     get = {"responses": {"200": {"content": content}}, **operation}
     return {"paths": {"/key": {"get": get}}, "components": {"Answer": answer}}

@@ -1,4 +1,4 @@
-"""Whatever a released commit stored is there, whole, under today's program."""
+"""The current program reads all data that released commits have stored."""
 
 import itertools
 import json
@@ -28,7 +28,7 @@ MEMBERS = {"b8f27a7": 4, "level-4": 1, "ca64036": 1, "6bec421e": 1, "c0d5370": 1
 
 
 class Kept:
-    """One of the sets, and what the cluster that wrote it answered last."""
+    """A recorded data set, with the last responses of the cluster that wrote it."""
 
     def __init__(self, name: str) -> None:
         self.directory = HERE / name
@@ -38,7 +38,7 @@ class Kept:
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Each member in turn: what it says comes from its own disk, or was sent to it."""
+    """Parametrize the tests over each data set and, where they use a node, over each member."""
     if "node" in metafunc.fixturenames:
         places = [(name, number) for name, size in MEMBERS.items() for number in range(size)]
         names = [f"{name}-Node-{number + 1}" for name, number in places]
@@ -101,7 +101,7 @@ def test_every_key_is_there_with_its_revisions_version_and_lease(
 ) -> None:
     found = all_keys(node)
     for key, item in kept.keys.items():
-        assert found[key] | item == found[key], key  # newer programs may tell more
+        assert found[key] | item == found[key], key  # Newer programs may add fields.
     assert found.keys() == kept.keys.keys()
 
 
@@ -117,7 +117,7 @@ def test_every_member_has_its_id_name_and_role(kept: Kept, node: NodeProcess) ->
 
 
 def test_every_lease_goes_on_where_the_log_had_it(kept: Kept, node: NodeProcess) -> None:
-    """Time stands still while nobody leads: a lease of a day lasts, however old this is."""
+    """Log time stops without a leader, so a one-day lease survives however old the data is."""
     then = {lease["id"]: lease for lease in kept.expected["leases"]["leases"]}
     now = {lease["id"]: lease for lease in ask(node, "/leases")["leases"]}
     assert now.keys() == then.keys()
@@ -180,7 +180,7 @@ def test_it_comes_to_todays_format_level(kept: Kept, node: NodeProcess) -> None:
 
 
 def test_the_logs_and_the_snapshots_can_be_looked_into(kept: Kept, tmp_path: Path) -> None:
-    """Some members have all of the log's end. Equal snapshots have equal names."""
+    """Only some members have the end of the log. Identical snapshots have the same name."""
     data = unpack(kept.directory / "data.tar.xz", tmp_path) / "data"
     dumped = [kvorum("wal-dump", str(member)) for member in data.iterdir()]
     assert any("after/0" in each for each in dumped), dumped[0][-2000:]
@@ -226,7 +226,7 @@ def test_users_roles_and_tokens_are_in_the_backup(tmp_path: Path) -> None:
 
 
 def test_the_export_can_be_imported(kept: Kept, tmp_path: Path) -> None:
-    """It has all keys but those on leases."""
+    """The export contains all keys except those attached to leases."""
     exported = decompress(kept.directory / "export.jsonl.xz", tmp_path)
     node = NodeProcess(tmp_path)
     try:

@@ -1,7 +1,6 @@
-"""Programs that were written for a released commit run as they did.
+"""Programs written for a released commit still run.
 
-With today's package; and, as programs that were not upgraded yet, with the one of then against a
-node of today.
+They run with the current package, and also with their release's package against a current node.
 """
 
 import os

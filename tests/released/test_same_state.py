@@ -1,7 +1,7 @@
-"""One log leads to the same states under today's program and under released ones.
+"""The same log produces the same states in the current and in released programs.
 
-During an upgrade members apply the same entries with different programs. One that came to another
-state would be fenced off by the state comparison.
+During an upgrade, members apply the same entries with different programs. A member that reached a
+different state would be fenced off by the hash comparison.
 """
 
 import json

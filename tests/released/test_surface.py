@@ -1,4 +1,4 @@
-"""Nothing that programs of a released commit can name, pass or read was taken away or narrowed."""
+"""No name, parameter or field of a released commit has been removed or narrowed."""
 
 import json
 from collections.abc import Mapping
@@ -79,7 +79,7 @@ NEVER_WORKED = ("values.image.repository: pattern",)
 
 
 def _given() -> set[str]:
-    """Helm fills in the chart's defaults before it looks at the schema."""
+    """Return the "must be given" messages to ignore, because Helm fills in those defaults."""
     defaults = _flat(yaml.safe_load((CHART / "values.yaml").read_text()))
     there = [name.split(".") for name, value in defaults.items() if value is not None]
     paths = {".".join(names[:depth]) for names in there for depth in range(1, len(names) + 1)}
@@ -95,7 +95,7 @@ def test_every_value_of_the_chart_has_its_default(documents: Path) -> None:
 
 
 def _flat(values: Any, path: str = "") -> dict[str, Any]:
-    """Dotted path → value; of lists and empty objects the whole."""
+    """Flatten values to dotted paths. Lists and empty objects are leaves."""
     if not isinstance(values, dict) or not values:
         return {path: values}
     return {

@@ -24,7 +24,7 @@ def released(tmp_path_factory: pytest.TempPathFactory) -> Released:
 
 
 def test_the_archive_is_what_runs(released: Released) -> None:
-    """And not the installed package."""
+    """The archive takes precedence over the installed package."""
     found = subprocess.run(
         [sys.executable, "-c", "import kvorum.cli.main as main; print(main.__file__)"],
         env={"PYTHONPATH": str(released.path)},

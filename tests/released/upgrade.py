@@ -1,4 +1,4 @@
-"""A cluster of a released program becomes one of today's, node by node, while it is used."""
+"""Upgrade a cluster under load from a released program to the current one, node by node."""
 
 import asyncio
 import os
@@ -51,7 +51,7 @@ async def change_program(arena: Arena, node: int, program: Path) -> None:
     await start(arena, node, program)
 
 
-# --- the format level ----------------------------------------------------------------------
+# --- the format version --------------------------------------------------------------------
 
 
 async def levels(arena: Arena) -> set[int]:
@@ -92,7 +92,7 @@ async def reaches_todays_level(arena: Arena) -> None:
 
 
 async def go_back(processes: Processes, released: Released) -> None:
-    """After the upgrade one more node runs the old program again, if the level allows that."""
+    """Downgrade one node after the upgrade, which must work only if the format allows it."""
     if released.level < NEWEST_LEVEL:
         await refuse(processes, released)
         return
@@ -155,7 +155,7 @@ def one_by_one(released: Released) -> Step:
 
 
 def in_any_order(released: Released) -> Step:
-    """Nodes are killed as well as stopped, and half of the changes of new ones go back."""
+    """Return a step that upgrades random nodes, with kills and occasional downgrades."""
 
     async def step(arena: Arena) -> None:
         processes = arena.processes
@@ -180,7 +180,7 @@ def in_any_order(released: Released) -> Step:
 
 
 def upgrade_at_random(released: Released) -> Scenario:
-    """Clients repeat until they know."""
+    """Return the random upgrade scenario, in which clients retry until they know the outcome."""
     habits = Habits(clients=4, think_s=0.03)
     return Scenario("upgrade with kills", (in_any_order(released),), habits=habits)
 

@@ -1,6 +1,6 @@
-"""Changes of users in the log of a node that does not run.
+"""Append user changes to the log of a stopped node.
 
-They are optional, so that the node goes on answering everybody.
+Authentication stays optional, so that the node keeps serving all clients.
 """
 
 from pathlib import Path

@@ -1,7 +1,7 @@
-"""Write a set of data with the program of this checkout, for ``test_data.py``.
+"""Write a data set for ``test_data.py`` with the program of this checkout.
 
-``python -m tests.released.write_data tests/released/NAME``: what a cluster of one member stored at
-the newest format level, and what it answered last.
+``python -m tests.released.write_data tests/released/NAME`` records the data of a single-node
+cluster at the newest format version, and the node's last responses.
 """
 
 import io
@@ -34,7 +34,7 @@ SMALL = {"WAL_SEGMENT_BYTES": "65536", "SNAPSHOT_ENTRIES": "30", "SNAPSHOT_KEEP_
 
 
 def use(client: Client) -> None:
-    """Something of everything that is stored. Whoever adds a kind adds it here."""
+    """Store some of every kind of data. Add new kinds here."""
     for number in range(40):
         client.put(f"plain/{number % 20:02}", {"i": number, "t": "ключ" * (number % 5)})
     client.put("raw/logo", b"GIF89a\x00\xff\n", content_type="image/gif")
@@ -46,12 +46,12 @@ def use(client: Client) -> None:
     client.txn(when=key("t/a").is_missing, then=[put("t/a", 1), put("t/b", 2)])
     client.batch([put("t/c", 3), delete("t/b")])
     client.put("idem", 1, request_id="release-1")
-    with suppress(PreconditionFailed):  # its outcome is what is wanted
+    with suppress(PreconditionFailed):  # Only the stored outcome matters.
         client.put("idem", 2, if_absent=True, request_id="refused-1")
 
 
 def raise_alarm(address: str) -> None:
-    """And take it back: nothing can be put meanwhile."""
+    """Raise the NOSPACE alarm and clear it again, because it blocks puts."""
     for action in ("ACTIVATE", "DEACTIVATE"):
         alarm = {"action": action, "memberID": "7", "alarm": "NOSPACE"}
         answer = httpx.post(f"http://{address}/v3/maintenance/alarm", json=alarm, timeout=10)

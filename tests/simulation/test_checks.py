@@ -1,4 +1,4 @@
-"""Every check of the simulator can fail: a healthy cluster is tampered with, and it notices."""
+"""Every simulator check can fail: each test tampers with a healthy cluster and expects an error."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -32,7 +32,7 @@ async def cluster_of(size: int) -> AsyncIterator[SimulatedCluster]:
         cluster.start_clients()
         await asyncio.sleep(5)
         await cluster.stop_clients()
-        await asyncio.sleep(1)  # virtual: until everybody knows what is committed
+        await asyncio.sleep(1)  # Virtual time, for all nodes to learn the commit index.
         cluster.check()
         try:
             yield cluster

@@ -1,4 +1,4 @@
-"""The simulated disk: what a crash leaves, and what it does to work that is under way."""
+"""The simulated disk: what survives a crash, and what happens to work in progress."""
 
 import asyncio
 import errno
@@ -24,7 +24,7 @@ def new_disk(seed: int = 1) -> tuple[SimulatedDisk, Gate, Trace]:
 
 
 def write_two(disk: SimulatedDisk) -> None:
-    """Two durable writes; a power cut may come between them, or within."""
+    """Make two durable writes. A power cut may come between or during them."""
     file = disk.fs.create(FILE)
     disk.fs.sync_directory(FILE.parent)
     file.write_durably([b"one"], 0)
@@ -55,7 +55,7 @@ async def test_a_stalled_disk_answers_when_it_is_over() -> None:
 
 @in_virtual_time
 async def test_a_crash_stops_work_anywhere() -> None:
-    """Over many seeds: nothing done, the first write, both; but never the second alone."""
+    """Across seeds, none, the first or both writes survive, but never only the second."""
     found = set()
     for seed in range(100):
         disk, gate, _ = new_disk(seed)

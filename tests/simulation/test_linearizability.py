@@ -1,4 +1,4 @@
-"""The checker of histories: what it accepts and refuses, and a brute-force twin."""
+"""The linearizability checker, tested on examples and against a brute-force implementation."""
 
 import itertools
 from collections.abc import Hashable, Iterator, Sequence
@@ -140,7 +140,7 @@ def test_explains_the_answer_that_does_not_fit() -> None:
 
 
 def test_agrees_with_brute_force() -> None:
-    """Random small histories, many of them impossible ones."""
+    """The histories are small and random, and many are not linearizable."""
     random = Random(7)
     verdicts = []
     for _ in range(3000):
@@ -192,7 +192,7 @@ def _random_history(random: Random) -> Iterator[Operation]:
 
 
 def _brute_force(history: Sequence[Operation]) -> bool:
-    """Try every order of every choice of the answerless operations."""
+    """Try every order, with every subset of the operations that have no response."""
     answered = [o for o in history if not o.is_open]
     unanswered = [o for o in history if o.is_open]
     for size in range(len(unanswered) + 1):

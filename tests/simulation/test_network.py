@@ -1,4 +1,4 @@
-"""The simulated network: shapes of partitions, order, loss, and connections that die."""
+"""The simulated network: partitions, ordering, loss and broken connections."""
 
 import asyncio
 from collections.abc import Sequence
@@ -27,7 +27,7 @@ def new_faults(size: int = 5) -> Faults:
 
 
 def reach(faults: Faults) -> dict[str, set[str]]:
-    """Whom each node's messages reach."""
+    """Return the nodes that each node's messages can reach."""
     names, cut = faults.names(), faults.cluster.network._cut
     return {a: {b for b in names if a != b and (a, b) not in cut} for a in names}
 
@@ -72,7 +72,7 @@ async def test_a_one_way_partition_is_one_way() -> None:
 
 
 class Ear:
-    """A place that notes what it hears."""
+    """A network endpoint that records the messages that it receives."""
 
     def __init__(self, address: str) -> None:
         loop = asyncio.get_running_loop()

@@ -1,4 +1,4 @@
-"""The plain twin of the state machine, and what is compared with it."""
+"""The oracle, a reference model of the state machine, and the checks that use it."""
 
 import pytest
 
@@ -58,7 +58,7 @@ def test_notices_a_gap_in_what_was_seen() -> None:
 
 
 def test_notices_a_second_execution() -> None:
-    """The first outcome was forgotten, and nothing said that there may have been one."""
+    """The first outcome was evicted, and the retry did not indicate that it might have run."""
     forgetting = Stamp(time_ms=2, outcomes_count_max=1, outcomes_age_s_max=100)
     log = [entry(1, put("a", b"1")), entry(2, put("b", b"2"), stamp=forgetting)]
     assert Oracle([*log, entry(3, put("a", b"1", after=0))]).revision == 2

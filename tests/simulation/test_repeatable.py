@@ -1,4 +1,4 @@
-"""The same seed tells the same story, byte by byte, whatever the interpreter chooses by itself."""
+"""A seed produces a byte-identical trace in every process."""
 
 import os
 import subprocess

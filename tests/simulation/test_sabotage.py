@@ -1,6 +1,6 @@
-"""The simulator finds a node that breaks its word, and says which word it was.
+"""The simulator detects a node that breaks a guarantee, and names the guarantee.
 
-Many more planted bugs are in ``tests/mutants``; these show that each kind of verdict works.
+``tests/mutants`` has many more injected bugs. These tests show that each kind of check works.
 """
 
 import pickle
@@ -19,17 +19,17 @@ from kvorum.testing import simulate
 from kvorum.testing.memory_fs import MemoryFile
 from kvorum.testing.simulation import Failed, run_seed
 
-SEEDS = range(3, 18)  # the first two take long, and other tests have them
+SEEDS = range(3, 18)  # The first two are slow and covered by other tests.
 SECONDS = 30.0
 
 
 def answers_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Votes and acknowledgements do not wait for the disk."""
+    """Send votes and acknowledgements without waiting for the disk."""
     monkeypatch.setattr(State, "send_after_sync", State.send)
 
 
 def disk_lies(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Durable writes are not."""
+    """Make durable writes skip the sync."""
 
     def write(file: MemoryFile, buffers: list[bytes], offset: int) -> None:
         file.write(buffers, offset)
@@ -63,7 +63,7 @@ def believes_old_rights(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def lets_everybody_read(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Whoever has signed in."""
+    """Let any authenticated user read any key."""
     monkeypatch.setattr(UserPermissions, "check_key", lambda _permissions, _key: None)
 
 

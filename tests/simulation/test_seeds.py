@@ -1,6 +1,6 @@
-"""Simulated clusters: always the same seeds, and others each time.
+"""Run simulated clusters with fixed seeds and with fresh random ones.
 
-A seed that fails is named in the message; ``make sim SEED=…`` tells its story.
+A failure names its seed, and ``make sim SEED=…`` prints the trace.
 """
 
 import multiprocessing
@@ -19,7 +19,7 @@ FRESH_BATCHES = 1
 
 
 class Played:
-    """Batches of seeds: one is played ahead, so that no core waits for the last seed of another."""
+    """Batches of seeds. The next batch is started early to keep all cores busy."""
 
     def __init__(self, executor: Executor) -> None:
         self.batches = [*FIXED]

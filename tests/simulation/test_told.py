@@ -1,4 +1,4 @@
-"""Each check of what clients were told fails on an answer that is wrong."""
+"""Each check of client responses fails on a wrong response."""
 
 from collections.abc import Sequence
 

@@ -1,6 +1,6 @@
-"""The plain store says what the real one says, whatever clients send; and where it is documented.
+"""The reference store agrees with the real one for any commands, and with the documentation.
 
-``tests/mutants/twin_kit.py`` draws the commands.
+``tests/mutants/twin_kit.py`` generates the commands.
 """
 
 import pytest

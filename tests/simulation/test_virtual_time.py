@@ -1,4 +1,4 @@
-"""The clock that jumps, and the gates through which a process is paused and killed."""
+"""The virtual clock, and the gates that pause and kill simulated processes."""
 
 import asyncio
 

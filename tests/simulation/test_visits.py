@@ -1,4 +1,4 @@
-"""Rights by the log, and what is compared with them."""
+"""The oracle's model of permissions, and the checks that use it."""
 
 import pytest
 
@@ -93,7 +93,7 @@ def test_notices_a_success_under_a_ban() -> None:
 
 
 def test_notices_an_event_of_a_time_without_the_right() -> None:
-    """Told by a watch that should have ended before."""
+    """The watch should have been cancelled before it delivered the event."""
     root = Put("root-1", b"a/1", b"1", after_index=0)
     entries = log((5, "a/1"), RevokePermission("r", KEYS))
     data = encode_batch([encode_command(root)], KEEP, 7)

@@ -24,7 +24,7 @@ class ApplyListener(Protocol):
     def applied(self, index: Index, size_bytes: int, /) -> None: ...
 
     def restored(self) -> None:
-        """Called after a snapshot from the leader has replaced the state machine's contents."""
+        """Handle the replacement of the state machine's contents by a leader's snapshot."""
         ...
 
 

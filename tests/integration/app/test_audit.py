@@ -1,4 +1,4 @@
-"""Who did what is in the audit log of a node; values and secrets are nowhere."""
+"""The audit log records who did what, and never contains values or secrets."""
 
 import json
 from base64 import b64encode
@@ -87,7 +87,7 @@ def read_in_every_way(node: NodeProcess, etcd: str) -> None:
 
 
 def test_secrets_are_told_nowhere(node: NodeProcess, tmp_path: Path) -> None:
-    """Answers, logs, traces, metrics, the disk and the list of processes have none."""
+    """Secrets appear in no response, log, trace, metric, file or process listing."""
     users, audit = tmp_path / "users", tmp_path / "audit.jsonl"
     users.mkdir()
     for name, password in (("root", ROOT), ("ann", ANN)):

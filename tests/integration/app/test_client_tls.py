@@ -1,4 +1,4 @@
-"""TLS for clients of a whole process, at both of its ports."""
+"""Client TLS of a real process, on the REST and etcd ports."""
 
 import signal
 import socket
@@ -32,7 +32,7 @@ def authority(tmp_path: Path) -> Authority:
 
 
 def start(node: NodeProcess, authority: Authority, **changes: str) -> str:
-    """Where etcd's API is."""
+    """Start the node with TLS and return the address of its etcd API."""
     pair = authority.node()
     address = f"localhost:{free_port()}"
     node.tls = ssl.create_default_context(cafile=authority.ca)
@@ -95,7 +95,7 @@ def test_changes_are_watched_over_grpc(node: NodeProcess, authority: Authority) 
         assert node.put("colour", "green").status_code == 200
         assert next(call).change.events[0].record.value == b'"green"'
         call.cancel()
-        refused = kvorum_pb2.WatchRequest()  # of no keys
+        refused = kvorum_pb2.WatchRequest()  # selects no keys
         with pytest.raises(grpc.RpcError) as caught:
             next(kvorum_pb2_grpc.WatchStub(channel).Watch(refused, timeout=60))
         assert caught.value.code() == grpc.StatusCode.INVALID_ARGUMENT
@@ -192,7 +192,7 @@ def test_anonymous_access_is_reported_while_authentication_is_disabled(
 
 
 def _watch_code(address: str, authority: Authority, pair: PairFiles) -> grpc.StatusCode | None:
-    """None if the watch begins."""
+    """Open a watch with a client certificate and return its error code, or None on success."""
     files = (authority.ca, pair.key, pair.certificate)
     credentials = grpc.ssl_channel_credentials(*(file.read_bytes() for file in files))
     with grpc.secure_channel(address, credentials) as channel:
@@ -236,7 +236,7 @@ def test_a_new_certificate_is_taken_up_on_sighup(node: NodeProcess, authority: A
 def test_files_change_while_clients_come_and_go(
     node: NodeProcess, authority: Authority, tmp_path: Path
 ) -> None:
-    """Half a key, the key of another one, then a pair of another authority: all are served."""
+    """Clients are served through a partial key, a mismatched key, and a pair from a new CA."""
     start(node, authority)
     other = Authority(tmp_path, "other")
     both = tmp_path / "both.crt"
@@ -248,7 +248,7 @@ def test_files_change_while_clients_come_and_go(
     def come_and_go() -> None:
         context = ssl.create_default_context(cafile=both)
         while not ends.is_set():
-            seen[httpx.get(url, verify=context).status_code] += 1  # by a connection of its own
+            seen[httpx.get(url, verify=context).status_code] += 1  # on a new connection
 
     def swapped(file: Path, content: bytes, told: str) -> None:
         before, complaints = seen.total(), node.log.count(told)
@@ -271,7 +271,7 @@ def test_files_change_while_clients_come_and_go(
             ends.set()
         coming.result()
     assert seen.keys() == {200}
-    with pytest.raises(httpx.ConnectError):  # it trusts the former authority alone
+    with pytest.raises(httpx.ConnectError):  # It trusts only the old CA.
         httpx.get(url, verify=node.tls or False)
 
 
@@ -284,7 +284,7 @@ def test_files_that_do_not_fit_are_named(node: NodeProcess, authority: Authority
 def test_a_certificate_for_another_use_is_refused_by_name(
     node: NodeProcess, authority: Authority
 ) -> None:
-    """One for servers alone is no client's, and the other way round."""
+    """A server-only certificate is not valid for a client, and vice versa."""
     start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
     assert refusal(node, authority, authority.user("alice")) == ""
     told = refusal(node, authority, authority.server("server"))

@@ -1,4 +1,4 @@
-"""A whole node judges who comes with an empty data directory, from its first moment on."""
+"""A node validates peers with an empty data directory from the moment it starts."""
 
 import asyncio
 from contextlib import suppress
@@ -18,11 +18,11 @@ from tests.unit.transport.parties import FIRST, ONE, THREE, TWO, Party, options_
 
 HEIR = NodeId(f"{THREE}#4")
 STAMP = Stamp(1, 100_000, 3600)
-WRITES = 3000  # some turns of the driver
+WRITES = 3000  # Enough for several driver iterations.
 
 
 def a_log() -> list[Entry]:
-    """Node 3 lost its disk, was replaced by entry 4, introduced itself and votes again."""
+    """Return a log in which node 3 lost its disk, was replaced by entry 4, and votes again."""
     entries: list[Entry] = []
 
     def add(kind: EntryKind, data: bytes) -> None:
@@ -58,7 +58,7 @@ def a_node(disk: Disk) -> Node:
 async def test_an_empty_directory_is_not_given_the_id_of_a_voter_while_the_log_is_replayed() -> (
     None
 ):
-    """Whose introduction is in the log, but was not applied yet."""
+    """The voter's introduction is in the log but has not been applied yet."""
     disk = Disk(Random(0))
     disk.entries = a_log()
     disk.hard_state = HardState(Term(1), ONE, Index(len(disk.entries)))

@@ -1,4 +1,4 @@
-"""The port for programs that speak etcd's API, as a part of the process."""
+"""The etcd API port of a real process."""
 
 import random
 import signal
@@ -35,7 +35,7 @@ def test_it_is_served_where_the_setting_says(node: NodeProcess) -> None:
 
 
 def test_calls_count_where_the_node_is_scraped(node: NodeProcess) -> None:
-    """REST shows them also by the names that etcd's dashboards and alerts know."""
+    """``/metrics`` also exports them under the names that etcd's dashboards and alerts use."""
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
     members(address)
@@ -50,7 +50,7 @@ def test_calls_count_where_the_node_is_scraped(node: NodeProcess) -> None:
 
 
 def test_members_know_where_the_others_serve_it(tmp_path: Path) -> None:
-    """Clients that ask for the members go on at any of them."""
+    """Clients use the member list to fail over to any member."""
     with PodCluster(tmp_path, founders=2) as nodes:
         port = free_port()
         for number in (0, 1):
@@ -66,7 +66,7 @@ def test_members_know_where_the_others_serve_it(tmp_path: Path) -> None:
 
 
 def test_a_snapshot_outlasts_the_loss_of_the_leader(tmp_path: Path) -> None:
-    """Clients take it from the member that they want to save; watches are sent elsewhere."""
+    """A snapshot is meant to come from one member, whereas watches are moved elsewhere."""
     with PodCluster(tmp_path, founders=2) as nodes:
         port = free_port()
         for number in (0, 1):

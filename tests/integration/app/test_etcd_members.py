@@ -1,4 +1,4 @@
-"""Members of a real cluster, changed by etcd's clients."""
+"""Membership changes in a real cluster through the etcd API."""
 
 import asyncio
 from collections import Counter
@@ -18,7 +18,7 @@ from tests.support.wait import eventually, soon
 
 
 class EtcdCluster:
-    """Nodes that serve etcd's API, all on one port of their own hosts."""
+    """Nodes that serve the etcd API on the same port of their own addresses."""
 
     def __init__(self, nodes: PodCluster) -> None:
         self.nodes = nodes
@@ -94,7 +94,7 @@ def test_leadership_moves_and_a_new_member_comes_to_vote(cluster: EtcdCluster) -
 
 
 class Writer:
-    """Connects as a load balancer leads it: to the node ``target``."""
+    """A client that connects to the node ``target``, as if through a load balancer."""
 
     def __init__(self, cluster: EtcdCluster, target: int) -> None:
         self.target = target
@@ -102,7 +102,7 @@ class Writer:
         self._cluster = cluster
 
     async def run(self) -> None:
-        """Until cancelled, or until a write fails."""
+        """Write until cancelled or until a write fails."""
         put = pb.PutRequest(key=b"a", value=b"1").SerializeToString()
         while True:
             number = self.target

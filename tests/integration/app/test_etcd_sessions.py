@@ -1,4 +1,4 @@
-"""What etcd's clients keep over a restart of the node: their place in a watch, leases and locks."""
+"""The watches, leases and locks of etcd clients survive a restart of the node."""
 
 import signal
 from collections.abc import Iterator
@@ -42,7 +42,7 @@ def ask(channel: grpc.Channel, name: str, request: Any) -> Any:
 
 
 class Watching:
-    """One watch on a stream of its own, whose client sends nothing else."""
+    """A single watch on its own stream."""
 
     def __init__(self, channel: grpc.Channel, from_revision: int) -> None:
         method = METHODS["Watch"]
@@ -55,7 +55,7 @@ class Watching:
         assert next(self._answers).created
 
     def next_events(self) -> list[tuple[int, bytes]]:
-        """Revisions and values."""
+        """Return the revision and value of each event in the next response."""
         return [(event.kv.mod_revision, event.kv.value) for event in next(self._answers).events]
 
     def close(self) -> None:

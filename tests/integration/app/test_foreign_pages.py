@@ -1,4 +1,4 @@
-"""Pages of other sites can do nothing to a node, in a real browser of somebody who reaches it."""
+"""In a real browser, pages from other origins can neither read nor write a node's keys."""
 
 import threading
 from collections.abc import Iterator
@@ -90,7 +90,7 @@ def test_a_name_that_was_pointed_here_is_no_way_in(browser: Chrome, node: NodePr
 
 
 def test_its_own_pages_may(browser: Chrome, node: NodeProcess) -> None:
-    """The same script, so that the others can fail."""
+    """The same script succeeds here, which shows that the other tests can fail."""
     node.start()
     origin = f"http://{node.environ['REST_ADDRESS']}"
     browser.get(f"{origin}/swagger/index.html")

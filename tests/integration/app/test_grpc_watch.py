@@ -1,4 +1,4 @@
-"""A watch over gRPC of a real process, and where it begins on a node that is behind."""
+"""gRPC watches on a real process, including their start on a node that is behind."""
 
 import asyncio
 import signal
@@ -63,7 +63,7 @@ def test_the_limit_is_a_setting(node: NodeProcess, stub: Any) -> None:
 
 
 async def test_a_new_watch_waits_for_what_was_acknowledged() -> None:
-    """Here that is still in the log of a node that starts again."""
+    """The acknowledged write is still unapplied in the log of a restarting node."""
     disk = Disk(Random(0))
     put = encode_batch([encode_command(Put("p", b"k", b"1"))], Stamp(1, 100_000, 3600))
     disk.entries = [Entry(Term(1), Index(1), EntryKind.COMMANDS, put)]

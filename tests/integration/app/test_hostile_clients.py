@@ -1,4 +1,4 @@
-"""What clients must not be able to do to a node, over real connections."""
+"""A node withstands misbehaving clients on real connections."""
 
 import socket
 
@@ -45,7 +45,7 @@ def test_an_endless_request_head_is_cut_off(node: NodeProcess, beginning: bytes)
 def test_a_large_body_is_no_large_head(node: NodeProcess) -> None:
     node.start()
     assert node.put("large", "x" * 1_000_000).status_code == 200
-    for _ in range(3):  # and so are several on one connection
+    for _ in range(3):  # Several on one connection work too.
         assert node.put("large", "x" * 300_000).status_code == 200
 
 
@@ -58,7 +58,7 @@ def test_a_large_body_is_no_large_head(node: NodeProcess) -> None:
     ],
 )
 def test_an_offer_of_another_protocol_is_ignored(node: NodeProcess, offer: bytes) -> None:
-    """Some clients make it with every request on plain HTTP."""
+    """Some clients offer an upgrade with every plain HTTP request."""
     node.start()
     body = b'{"value":"Upgrade: h2c"}'
     head = (
@@ -74,8 +74,8 @@ def test_an_offer_of_another_protocol_is_ignored(node: NodeProcess, offer: bytes
 
 
 def test_a_write_that_waits_when_the_node_stops_is_told_what_is_known(node: NodeProcess) -> None:
-    """Not cut off with a 500: the outcome is unknown or it was certainly not applied."""
-    silent = socket.create_server(("localhost", 0))  # a member that accepts and says nothing
+    """The response is "unknown" or "not applied", and never a 500."""
+    silent = socket.create_server(("localhost", 0))  # A member that accepts and never responds.
     node.launch(OTHER_NODES=f"localhost:{silent.getsockname()[1]}", **SLOW)
     with silent, eventually("it listens", lambda: _try_to_connect(node)) as client:
         body = b'{"value":1}'

@@ -70,14 +70,14 @@ def _work(cluster: LocalCluster) -> None:
 
 
 def _bystander(cluster: LocalCluster, former: NodeProcess) -> NodeProcess:
-    """Neither the leader nor the one before."""
+    """Return a node that is neither the current nor the former leader."""
     present = cluster.leader()
     return next(node for node in cluster.nodes if node not in (present, former))
 
 
 @contextmanager
 def _rest_watch(node: NodeProcess) -> Iterator[None]:
-    """Open until the end of the block."""
+    """Keep a REST watch open for the duration of the block."""
     url = f"http://{node.environ['REST_ADDRESS']}/watch?prefix=a"
     with httpx.stream("GET", url, timeout=_WAIT_S) as answer:
         assert answer.status_code == 200
@@ -94,7 +94,7 @@ def _grpc_watch(node: NodeProcess) -> Iterator[None]:
 
 
 def _call_over_grpc(node: NodeProcess) -> None:
-    """One call that is answered, and one that is refused: it names no cluster."""
+    """Make one call that succeeds, and one that is rejected for lacking a cluster ID."""
     with grpc.insecure_channel(node.environ["SELF_ADDRESS"]) as channel:
         health: Any = health_pb2_grpc.HealthStub(channel)
         assert health.Check(health_pb2.HealthCheckRequest(), timeout=_WAIT_S).status
@@ -113,7 +113,7 @@ def _families(text: str) -> list[Metric]:
 
 
 def _with_series(text: str) -> set[str]:
-    """Names as in docs/reference/metrics.md: counters end in ``_total``."""
+    """Return the names of the families that have samples, with ``_total`` on counters."""
     return {
         family.name + ("_total" if family.type == "counter" else "")
         for family in _families(text)
@@ -214,7 +214,7 @@ def test_figures_of_what_was_done(nodes: LocalCluster) -> None:
         return sum(_value(text, name, **labels) or 0 for text in shown)
 
     assert total("kvorum_elections_total", kind="real", cause="transfer") >= 1
-    assert total("kvorum_proposal_batch_commands_sum") >= 30  # one node counts anew
+    assert total("kvorum_proposal_batch_commands_sum") >= 30  # One node's counter was reset.
     assert total("kvorum_commit_duration_seconds_count") >= 30
     assert total("kvorum_read_index_duration_seconds_count") >= 20
     assert total("kvorum_grpc_requests_total", method="grpc.health.v1.Health/Check", code="OK") == 1

@@ -1,4 +1,4 @@
-"""Whichever way a user comes, the same is allowed: by both paths of REST, etcd's API, watches."""
+"""Both REST paths, the etcd API and watches enforce the same permissions."""
 
 from base64 import b64encode
 from collections.abc import Iterator, Mapping
@@ -24,7 +24,7 @@ FORBIDDEN = {200: False, 404: False, 403: True}
 
 
 class Fronts:
-    """All ways to one node, for one user."""
+    """One user's clients for every API of a node."""
 
     def __init__(self, rest: str, etcd: str, token: str) -> None:
         self._rest = httpx.Client(base_url=f"http://{rest}", timeout=20)
@@ -40,7 +40,7 @@ class Fronts:
         self._channel.close()
 
     def reading(self, keys: KeyRange) -> Iterator[tuple[str, bool]]:
-        """Whether each way refuses it."""
+        """Yield each API's name and whether it denies reading ``keys``."""
         one, chosen = keys == single_key(keys.start), _query(keys)
         path = f"/key/{keys.start.decode()}" if one else f"/keys?{chosen}"
         yield "plain request", FORBIDDEN[self._rest.get(path).status_code]
@@ -92,7 +92,7 @@ def _base64(content: bytes) -> str:
 
 
 def some_keys(chance: Random) -> KeyRange:
-    """One of them, up to another, or all from there on."""
+    """Return a random single key, bounded range or open-ended range."""
     start = chance.choice(EDGES)
     ends = [None, start + b"\0", *(edge for edge in EDGES if edge > start)]
     return KeyRange(start, chance.choice(ends))

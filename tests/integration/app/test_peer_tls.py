@@ -1,4 +1,4 @@
-"""Certificates of nodes among each other."""
+"""TLS certificates between nodes."""
 
 from functools import partial
 from pathlib import Path

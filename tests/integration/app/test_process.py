@@ -1,4 +1,4 @@
-"""A node as a process: what it survives, what it refuses, how it stops."""
+"""A node as a process: crash recovery, start-up errors and shutdown."""
 
 import json
 import os
@@ -77,7 +77,7 @@ def test_a_node_outlives_its_terminal_if_it_is_to(node: NodeProcess) -> None:
 
 
 def _catches(status: str, number: signal.Signals) -> bool:
-    """``status`` is what the kernel tells of a process."""
+    """Return whether ``status``, the text of /proc/PID/status, shows a handler for the signal."""
     (caught,) = [line.split()[1] for line in status.splitlines() if line.startswith("SigCgt")]
     return bool(int(caught, 16) >> (number - 1) & 1)
 
@@ -90,7 +90,7 @@ def _is_alive(node: NodeProcess) -> bool:
 
 
 def test_a_drained_node_serves_and_ends_its_connections(node: NodeProcess) -> None:
-    """Whoever has not heard that it is not ready loses nothing, and comes anew."""
+    """Clients that have not noticed the drain are still served, and then reconnect."""
     node.start()
     url = f"http://{node.environ['REST_ADDRESS']}"
     drain = f"/cluster/members/{node.environ['SELF_ID']}/drain"
@@ -128,7 +128,7 @@ def test_a_node_whose_state_was_wrong_serves_nobody_after_a_restart(node: NodePr
 
 
 def test_a_signal_stops_a_node_whose_clients_wait_for_a_majority(node: NodeProcess) -> None:
-    """A request that waits for a leader is answered, not cut off with a traceback."""
+    """A request that waits for a leader gets a response, and no traceback is logged."""
     node.launch(OTHER_NODES=f"localhost:{free_port()},localhost:{free_port()}", **SLOW)
     eventually("it listens", lambda: _listens(node))
     with socket.create_connection(_rest_address(node)) as client:
@@ -138,7 +138,7 @@ def test_a_signal_stops_a_node_whose_clients_wait_for_a_majority(node: NodeProce
 
 
 def test_a_node_without_a_leader_ends_idle_connections(node: NodeProcess) -> None:
-    """Behind a load balancer their clients would stay with it."""
+    """Otherwise clients behind a load balancer would stay on this node."""
     node.launch(OTHER_NODES=f"localhost:{free_port()},localhost:{free_port()}")
     eventually("it listens", lambda: _listens(node))
     with socket.create_connection(_rest_address(node), timeout=30) as client:
@@ -205,7 +205,7 @@ def test_the_members_are_those_of_the_log_whatever_other_nodes_says(node: NodePr
 
 
 def test_a_correction_of_other_nodes_that_comes_too_late_is_told(node: NodeProcess) -> None:
-    """Its directory keeps those of the first start."""
+    """The data directory keeps the members of the first start."""
     wrong, right = (f"localhost:{free_port()}" for _ in range(2))
     for other in (wrong, right):
         node.launch(OTHER_NODES=other)
@@ -256,7 +256,7 @@ def test_a_torn_tail_is_cut_with_a_warning(node: NodeProcess) -> None:
 
 
 def test_a_log_that_cannot_be_written_ends_the_process(node: NodeProcess) -> None:
-    """EFBIG stands in for a full disk; what was not durable is not acknowledged."""
+    """EFBIG stands in for a full disk. Writes that are not durable are not acknowledged."""
     node.start(WAL_SEGMENT_BYTES=str(64 << 10))
     for number in range(3):
         assert node.put(f"before{number}", number).status_code == 200

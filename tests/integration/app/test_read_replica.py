@@ -1,4 +1,4 @@
-"""Read replicas as real processes: they join by themselves, serve, and never vote."""
+"""Read replicas as real processes: they join automatically, serve, and never vote."""
 
 import json
 import signal
@@ -51,7 +51,7 @@ def test_replicas_join_serve_and_leave(nodes: PodCluster) -> None:
             assert event.item.value == "blue"
         assert replica.get("colour").value == "blue"
         assert replica.get("colour", stale=True).value == "blue"
-        replica.put("colour", "red")  # goes on to the leader
+        replica.put("colour", "red")  # Forwarded to the leader.
         assert voter.get("colour").value == "red"
 
         voter.cluster.remove("kv-5")

@@ -1,4 +1,4 @@
-"""What a node has is older than its process noticed if the machine was suspended."""
+"""The age of a stale read includes time during which the machine was suspended."""
 
 import asyncio
 import time

@@ -55,7 +55,7 @@ class Page:
     def fill(self, css: str, text: str) -> None:
         field = self.find(css)
         field.send_keys(Keys.CONTROL, "a")  # the page undoes WebDriver's own clear()
-        # Pasted: the page renders itself anew at every key.
+        # Paste the text, because the page re-renders on every key press.
         self.browser.execute_cdp_cmd("Input.insertText", {"text": text})
 
     def put(self, key: str, body: str) -> str:
@@ -70,7 +70,7 @@ class Page:
         return self.find(status).text
 
     def shows(self, operations: set[str]) -> None:
-        """Wait until these and no others are there: the page adds them one after the other."""
+        """Wait until the page, which renders gradually, shows exactly these operations."""
         selector = (By.CLASS_NAME, "opblock")
 
         def difference(browser: Chrome) -> set[str | None]:
@@ -106,7 +106,7 @@ def test_try_it_out_writes_a_key(browser: Chrome, node: NodeProcess) -> None:
 
 
 def test_try_it_out_behind_an_ingress(browser: Chrome, node: NodeProcess, tmp_path: Path) -> None:
-    """It ends TLS and has a name of its own, which the settings of the node have to know."""
+    """The ingress terminates TLS under its own host name, which the node must allow."""
     node_port = int(node.environ["REST_ADDRESS"].rpartition(":")[2])
     with tls_proxy(node_port, *make_certificate(tmp_path)) as port:
         origin = f"https://{OUTSIDE}:{port}"

@@ -1,4 +1,4 @@
-"""Limits of each user by the settings of a real process, over REST and gRPC."""
+"""Per-user limits configured on a real process, over REST and gRPC."""
 
 from base64 import b64encode
 from pathlib import Path

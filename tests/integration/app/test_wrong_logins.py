@@ -1,4 +1,4 @@
-"""A thousand wrong passwords at once: the nodes go on, and so do all others."""
+"""A thousand concurrent failed logins disturb neither the cluster nor other clients."""
 
 import asyncio
 import time
@@ -16,7 +16,7 @@ ANSWERS_MIN = 10
 
 
 class Place:
-    """One node, asked by connections of their own."""
+    """A client for one node that uses a separate connection for each call."""
 
     def __init__(self, address: str) -> None:
         host, port = address.rsplit(":", 1)
@@ -31,7 +31,7 @@ class Place:
         return await self.ask("POST", "/auth/login", {"user": user, "password": password})
 
     async def use(self, token: str, ends: asyncio.Event) -> list[float]:
-        """Write and read until then; how long each answer took, in seconds."""
+        """Write and read until ``ends`` is set, and return each request's latency in seconds."""
         took_s = []
         with RestClient(self._addresses, Access(authorization=f"Bearer {token}")) as client:
             while not ends.is_set():
@@ -57,7 +57,7 @@ async def close(leader: Place) -> str:
 
 
 async def storm(places: list[Place]) -> None:
-    """``places`` begin with the leader's, which gets them all."""
+    """Send all failed logins to the leader, ``places[0]``, while clients use every node."""
     leader = places[0]
     token = await close(leader)
     assert (await leader.login("ann", ANNS)).status == 200

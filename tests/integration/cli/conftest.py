@@ -1,4 +1,4 @@
-"""A node to be asked: a served app over a fake service."""
+"""Fixtures that serve the REST application over a fake service."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Somebody copies keys from a server that sends only so much in time, or in one message."""
+"""Copying keys from an etcd server that limits the time or size of a response."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -20,7 +20,7 @@ Refusal = Callable[[], None]
 
 
 def too_slow() -> None:
-    """No answer."""
+    """Simulate a timeout by sending no response."""
 
 
 def too_long() -> None:
@@ -28,7 +28,7 @@ def too_long() -> None:
 
 
 class _Keys:
-    """``limits`` has those of all requests, in order."""
+    """A fake key range. ``limits`` records the limit of each request, in order."""
 
     def __init__(self, values: list[bytes], refuse: Refusal) -> None:
         self._pairs = [

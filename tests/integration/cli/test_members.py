@@ -20,7 +20,7 @@ from tests.unit.rest.fake_service import FakeService
 
 
 def kvorum(line: str, endpoint: str, *, stdin: io.StringIO | None = None) -> Ran:
-    """One command; without ``stdin`` as a script runs it."""
+    """Run one command, non-interactively unless ``stdin`` is given."""
     arguments = parse(line.split(), {"KVORUM_ENDPOINT": endpoint})
     out, err = io.StringIO(), io.StringIO()
     code = load(arguments.run)(arguments, Console(stdin or io.StringIO(), out, err))
@@ -157,7 +157,7 @@ class TestEndpoints:
         with socket.create_server(("127.0.0.1", 0)) as silent, serving() as (follower, port):
             follower.leads, follower.leader_id = False, "Node-1"
             other = f"http://127.0.0.1:{port}"
-            assert kvorum("member list", other).code == 0  # its first answer takes longer
+            assert kvorum("member list", other).code == 0  # The first response takes longer.
             endpoints = f"http://127.0.0.1:{silent.getsockname()[1]},{other}"
             assert kvorum("--timeout 300ms member list", endpoints).code == 0
             silent.setblocking(False)

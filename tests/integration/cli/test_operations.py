@@ -134,7 +134,7 @@ def test_a_backup_becomes_a_new_cluster_and_the_old_one_stays_out(
         assert second.request("GET", "/key/k0").json()["value"] == 0
         assert second.request("GET", "/key/k19").json()["revision"] == revision
         assert second.put("k0", "new").json()["revision"] == revision + 1
-        node.start()  # with its old data, at the place of the third member
+        node.start()  # With its old data, at the third member's address.
         eventually("it is refused", lambda: "belongs to cluster" in first.log)
         members = first.request("GET", "/cluster/members").json()["members"]
         names = {member["address"]: member["name"] for member in members}

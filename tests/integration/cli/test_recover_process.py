@@ -1,4 +1,4 @@
-"""`kvorum recover` on the data of a real node, which then goes on as a cluster of its own."""
+"""`kvorum recover` turns the data of a real node into a new single-node cluster."""
 
 import json
 import os

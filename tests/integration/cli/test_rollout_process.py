@@ -1,4 +1,4 @@
-"""Scaling as Kubernetes does it, by the commands that the chart runs, with real processes."""
+"""Scaling real processes with the commands that the chart runs on Kubernetes."""
 
 import json
 import re
@@ -23,7 +23,7 @@ def nodes(tmp_path: Path) -> Iterator[PodCluster]:
 
 
 class Rollout:
-    """The commands, asking through one endpoint after the other as a Service would."""
+    """A runner of rollout commands that rotates through the endpoints, like a Service."""
 
     def __init__(self, nodes: PodCluster) -> None:
         self._nodes = nodes
@@ -41,7 +41,7 @@ class Rollout:
         return kvorum("rollout", when, *options, "--rest-port", port, *words, code=code)
 
     def members(self, count: int) -> dict[str, str]:
-        """Names, and their ids, once the first node knows of so many voters and of nobody else."""
+        """Wait until the first node lists exactly ``count`` voters. Return their IDs by name."""
         return eventually(f"there are {count} voters", lambda: self._voters(count))
 
     def _voters(self, count: int) -> dict[str, str] | None:
@@ -144,7 +144,7 @@ def test_a_member_that_refuses_requests_holds_an_upgrade_up(nodes: PodCluster) -
 
 
 def test_a_node_that_was_removed_and_not_stopped_comes_back(nodes: PodCluster) -> None:
-    """An upgrade that failed after its hook had run; then the former number is set again."""
+    """A scale-down fails after its hook has run, and the replica count is then restored."""
     rollout = Rollout(nodes)
     put(nodes, 0, 5)
     pid = nodes[2].process.pid

@@ -1,4 +1,4 @@
-"""`kvorum selftest` against a node, and against stores that do not do what they should."""
+"""`kvorum selftest` against a real node and against stores that misbehave."""
 
 import signal
 from collections.abc import AsyncIterator, Iterator
@@ -71,7 +71,7 @@ async def test_a_store_that_lies_is_found_out(
 
 
 def lie(client: AsyncClient, method: str, answer: dict[str, object]) -> None:
-    """``client`` answers so for good, whatever the store says."""
+    """Patch a client method to always return ``answer``, whatever the store contains."""
 
     class Answer:
         def __init__(self) -> None:

@@ -1,4 +1,4 @@
-"""Commands that reach nodes by TLS."""
+"""Commands that connect to nodes over TLS."""
 
 from collections.abc import Iterator
 from pathlib import Path

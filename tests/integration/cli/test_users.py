@@ -1,4 +1,4 @@
-"""Users by command line, on a real node: from the first one to the owner's way back in."""
+"""User management commands on a real node, from the first user to admin socket recovery."""
 
 import shlex
 import ssl

@@ -1,4 +1,4 @@
-"""Real nodes: one for all tests that only need any, three for those that kill them."""
+"""Real nodes: one shared by most tests, and three for tests that kill nodes."""
 
 from collections.abc import Iterator
 
@@ -39,6 +39,6 @@ def three_processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalC
 
 @pytest.fixture
 def three_nodes(three_processes: LocalCluster) -> LocalCluster:
-    """All of them run, whatever the test before did to them."""
+    """Restart any node that an earlier test stopped."""
     three_processes.start_all()
     return three_processes

@@ -1,4 +1,4 @@
-"""The commands and the code of some pages of docs do what these say, in their order."""
+"""The commands and code in some documentation pages work as described, in order."""
 
 import os
 import re
@@ -32,7 +32,7 @@ _COMMAND_S = 60.0
 
 
 def commands(block: str) -> list[tuple[str, str]]:
-    """Each command of a console block, and what it should print."""
+    """Return each command of a console block with its expected output."""
     parts = re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]
     return [(part.partition("\n")[0], part.partition("\n")[2]) for part in parts]
 
@@ -59,13 +59,13 @@ def run_in_shell(command: str, environ: dict[str, str]) -> tuple[str, int]:
 
 
 def fits(expected: str, printed: str) -> bool:
-    """Whether it is what was promised; ``…`` stands for anything."""
+    """Return whether the output matches ``expected``, in which ``…`` is a wildcard."""
     pattern = ".*".join(map(re.escape, expected.strip("\n").split("…")))
     return re.fullmatch(pattern, printed.strip("\n"), re.DOTALL) is not None
 
 
 def is_given(command: str) -> bool:
-    """Whether it shows a file that the reader has, and no command has written."""
+    """Return whether the command shows a file that the reader is expected to provide."""
     return command.startswith("cat ") and not Path(command.removeprefix("cat ")).exists()
 
 
@@ -186,7 +186,7 @@ def test_jobs_that_fail_do_not_stop_the_others(
     eventually("the last job is done", lambda: client.value("done/jobs/4", None) == 42)
     assert [item.key for item in client.range(prefix="jobs/")] == ["jobs/1", "jobs/2", "jobs/3"]
     assert {f"jobs/{number} failed" for number in (1, 2, 3)} <= set(caplog.messages)
-    assert client.get("done/jobs/4").lease  # it does not stay for ever
+    assert client.get("done/jobs/4").lease  # It expires eventually.
 
 
 def test_the_cache_serves_while_the_store_is_full(

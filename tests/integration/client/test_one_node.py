@@ -1,4 +1,4 @@
-"""Both clients against a real node: every operation once, as its users meet it."""
+"""Every operation of both clients against a real node."""
 
 from collections.abc import AsyncIterator, Callable
 from typing import Any
@@ -35,7 +35,7 @@ async def client(kind: str, url: str) -> AsyncIterator[Any]:
 
 @pytest.fixture
 def area() -> str:
-    """Keys of this test alone."""
+    """Return a key prefix that only this test uses."""
     return f"{uuid4().hex}/"
 
 
@@ -184,7 +184,7 @@ async def test_leases(client: Any, area: str) -> None:
         shown = await settled(client.leases.show(lease.id, keys=True))
         assert shown.keys == (area + "k",)
         assert lease.id in [one.id for one in await listed(client.leases.list())]
-        assert not await is_set(lease.lost, 1.5)  # longer than it would last by itself
+        assert not await is_set(lease.lost, 1.5)  # Longer than its TTL.
         assert await settled(client.value(area + "k")) == 1
         await settled(client.leases.revoke(lease.id))
         assert await is_set(lease.lost)

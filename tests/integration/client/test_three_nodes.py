@@ -1,4 +1,4 @@
-"""Both clients while nodes are killed: nothing lost, nothing twice, nobody stuck."""
+"""While nodes are killed, both clients neither lose nor repeat writes, and do not hang."""
 
 import asyncio
 import threading
@@ -21,7 +21,7 @@ def client_of(kind: str, cluster: LocalCluster) -> Any:
 async def test_counting_up_through_the_death_of_the_leader(
     kind: str, three_nodes: LocalCluster
 ) -> None:
-    """Each write adds one to what it read; one that was done twice or not at all would show."""
+    """Each write increments the value that it read, so a lost or repeated one would show."""
     name, enough = f"n-{kind}", threading.Event()
     seen: list[int] = []
     async with (
@@ -44,7 +44,7 @@ async def test_counting_up_through_the_death_of_the_leader(
 
 
 def _found_leader(client: Any, cluster: LocalCluster) -> NodeProcess:
-    """Once the client goes to it."""
+    """Wait until the client routes to the leader, and return the leader."""
 
     def found() -> NodeProcess | None:
         leader = cluster.leader()

@@ -1,4 +1,4 @@
-"""A node in memory whose users count, asked as etcd's clients ask."""
+"""An in-memory node with authentication enabled, called through the etcd API."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -28,7 +28,7 @@ LEASE = 7
 
 
 class ClosedNode:
-    """``tokens`` are those of its users, by name."""
+    """A secured node. ``tokens`` maps user names to their tokens."""
 
     def __init__(self, auth: Authenticator) -> None:
         self.auth = auth
@@ -38,7 +38,7 @@ class ClosedNode:
     async def add_user(
         self, name: str, permissions: Sequence[Permission] = (), role: str = ""
     ) -> None:
-        """One who may just do that."""
+        """Add a user with exactly these permissions and this role."""
         users = self.auth.internal.users
         roles = (role,) if role else ()
         if permissions:

@@ -1,7 +1,7 @@
-"""Clients of etcd's API count together while members crash and are cut off.
+"""Clients of the etcd API increment a counter while members crash and are partitioned.
 
-Each takes the number that is there and puts the next one if it is still there. If a write that was
-acknowledged were lost, or a comparison held that does not, two of them would have put the same.
+Each reads the counter and writes the next value with a compare-and-set. If an acknowledged write
+were lost or a comparison wrongly succeeded, two clients would write the same value.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ UNKNOWN = "etcdserver: request timed out"
 
 
 class Counting:
-    """``put`` has what was acknowledged, ``doubtful`` what may or may not have been done."""
+    """The clients. ``put`` has the acknowledged values, and ``doubtful`` the unknown ones."""
 
     def __init__(self, cluster: NodeCluster, random: Random) -> None:
         self._cluster = cluster
@@ -74,7 +74,7 @@ class Counting:
 
 
 async def change(cluster: NodeCluster, random: Random) -> None:
-    """Something happens to one member, and passes."""
+    """Crash or isolate a random member for a while."""
     node = random.choice(cluster.ids)
     if random.random() < 0.5:
         await cluster.crash(node)

@@ -1,4 +1,4 @@
-"""Requests and roles that chance makes: what is allowed is found out by trying key after key."""
+"""Authorization of random requests and roles agrees with a key-by-key check."""
 
 from collections.abc import Sequence
 from random import Random
@@ -27,7 +27,7 @@ class Need(NamedTuple):
 
 
 def keys_of(key: bytes, range_end: bytes) -> list[bytes]:
-    r"""``\0`` has no end; of a range without keys the first one counts."""
+    r"""List the keys of a range. ``\0`` means unbounded, and an empty range needs its start key."""
     if not range_end:
         return [key]
     found = [each for each in KEYS if each >= key and (range_end == b"\0" or each < range_end)]
@@ -43,7 +43,7 @@ def is_allowed(permissions: Sequence[Permission], needs: Sequence[Need]) -> bool
 
 
 class Chance:
-    """Requests, each with all that it needs."""
+    """A generator of random requests and the permissions that they need."""
 
     def __init__(self, seed: int) -> None:
         self._random = Random(seed)

@@ -1,4 +1,4 @@
-"""Leases of etcd's clients at a node that lags: it does not know yet whose keys they hold."""
+"""Lease authorization on a lagging node that does not yet know which keys are attached."""
 
 import asyncio
 

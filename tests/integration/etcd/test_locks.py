@@ -1,4 +1,4 @@
-"""Clients of etcd's API take turns with a lock while members crash and are cut off."""
+"""Clients of the etcd API contend for a lock while members crash and are partitioned."""
 
 import asyncio
 from collections import Counter
@@ -25,7 +25,7 @@ _Answer = TypeVar("_Answer", bound=Message)
 
 
 class Clients:
-    """``turns`` counts how often each of them had the lock."""
+    """The lock clients. ``turns`` counts how often each has held the lock."""
 
     def __init__(self, cluster: NodeCluster, random: Random) -> None:
         self._cluster = cluster
@@ -60,7 +60,7 @@ class Clients:
                 continue
             except CallFailed as failure:
                 if failure.text.endswith("lease already exists"):
-                    return answer_type()  # an earlier request was carried out
+                    return answer_type()  # An earlier attempt succeeded.
                 if failure.status is not Status.UNAVAILABLE:
                     raise
                 await asyncio.sleep(0.01)

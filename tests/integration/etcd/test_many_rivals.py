@@ -1,4 +1,4 @@
-"""Transactions that a front end works out beforehand, many at once on one key."""
+"""Many concurrent transactions on one key that the front end evaluates before proposing."""
 
 import asyncio
 

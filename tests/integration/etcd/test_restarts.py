@@ -1,6 +1,6 @@
-"""Clients of etcd's API at a node that has just started: what it has may be old.
+"""The etcd API on a node that has just started and may have stale data.
 
-etcd opens its port only when that is over.
+| etcd itself opens its port only after it has caught up.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ MISSED = 5
 
 
 def is_news(node: NodeId, message: PeerMessage) -> bool:
-    """Anything for the log of ``node``; it still hears that there is a leader."""
+    """Return whether the message carries entries to ``node``. Heartbeats do not match."""
     return message.to == node and isinstance(message, AppendEntries) and bool(message.entries)
 
 
@@ -109,7 +109,7 @@ async def test_a_node_that_needs_long_to_catch_up_sends_its_clients_on() -> None
 
 @in_virtual_time
 async def test_a_node_that_finds_no_other_waits_for_them() -> None:
-    """They may have gone on without it."""
+    """The other nodes may have committed writes without it."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await write_twice(cluster, leader)

@@ -1,4 +1,4 @@
-"""Each method of etcd's API, asked by everybody who may and by everybody who may not."""
+"""Every method of the etcd API is allowed with its permissions and denied without them."""
 
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
@@ -170,7 +170,7 @@ def test_every_method_has_a_row() -> None:
 
 
 async def is_refused(node: ClosedNode, name: str, user: str, request: Message) -> bool:
-    """Whatever else becomes of it."""
+    """Return whether the request is denied. Other failures do not count."""
     try:
         answer = await node.ask(name, user, request)
     except CallFailed as failure:
@@ -224,7 +224,7 @@ async def test_row(name: str, row: Row) -> None:
 
 @in_virtual_time
 async def test_each_part_of_a_right_is_needed() -> None:
-    """A request that takes several is refused if one of them is missing."""
+    """A request that needs several permissions is denied if any is missing."""
     rows = [(name, row) for name, rows in ROWS.items() for row in rows if len(row.permissions) > 1]
     async with closed_node() as node:
         for number, (name, row) in enumerate(rows):

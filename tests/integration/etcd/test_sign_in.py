@@ -1,4 +1,4 @@
-"""Clients of etcd that sign in, and what becomes of them when their rights change."""
+"""Authentication of etcd clients, and the effect of permission changes on them."""
 
 import asyncio
 
@@ -98,7 +98,7 @@ async def test_a_refused_watch_is_in_the_audit_log() -> None:
     async with closed_node(Mode.ON, Audit(told.append)) as node:
         await node.add_user("ann", [JOBS])
         told.clear()
-        ADDRESS.set(None)  # as on a connection without a call before
+        ADDRESS.set(None)  # As on a connection with no earlier call.
         request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"secret"))
         answer = await node.ask("Watch", "ann", request)
         assert isinstance(answer, pb.WatchResponse)
@@ -118,7 +118,7 @@ async def test_the_audit_log_has_no_long_names_of_strangers() -> None:
 
 @in_virtual_time
 async def test_the_audit_log_has_the_beginnings_of_long_keys() -> None:
-    """Both ends of a range can be seen."""
+    """Both ends of a range remain visible."""
     told: list[Event] = []
     async with closed_node(Mode.ON, Audit(told.append)) as node:
         told.clear()
@@ -195,7 +195,7 @@ async def test_who_comes_without_a_token_or_with_a_wrong_one_is_told_so() -> Non
 async def test_who_cannot_sign_in_just_now_tries_again(
     error: KvorumError, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Go's client does so at texts that it does not know; at etcd's its watches end for good."""
+    """The Go client retries on unknown errors, but ends its watches on etcd's own messages."""
 
     async def login(*_: object, **__: object) -> NewToken:
         raise error
@@ -210,7 +210,7 @@ async def test_who_cannot_sign_in_just_now_tries_again(
 
 @in_virtual_time
 async def test_a_token_may_come_twice() -> None:
-    """PyPI's etcd3 sends it by two ways, if there is TLS; the server joins them."""
+    """With TLS, PyPI's etcd3 sends the token twice, and the server joins the two headers."""
     async with closed_node() as node:
         node.tokens["twice"] = f"{node.tokens['root']},{node.tokens['root']}"
         await node.ask("Put", "twice", PUT)
@@ -228,9 +228,9 @@ async def test_while_users_do_not_count_anybody_may_do_anything() -> None:
 
 @in_virtual_time
 async def test_while_users_are_optional_a_failed_login_cuts_nobody_off() -> None:
-    """Clients go on without a token if none is needed, and end at any other refusal."""
+    """Clients continue without a token if none is needed, but give up on any other error."""
     async with closed_node(Mode.OPTIONAL) as node:
-        for attempt in range(8):  # after some of them the next one has to wait
+        for attempt in range(8):  # Enough to trigger throttling.
             with pytest.raises(CallFailed, match="authentication is not enabled"):
                 await sign_in(node, "patroni", f"pw{attempt}")
         reasons = [one.client.reason for one in node.auth.unauthenticated.recent()]
@@ -263,7 +263,7 @@ async def test_users_are_told_of_themselves_and_of_their_roles() -> None:
 
 @in_virtual_time
 async def test_all_keys_are_granted_as_by_rest() -> None:
-    r"""etcd's clients ask for them by the key ``\0``."""
+    r"""In etcd, a permission for all keys uses the key ``\0``."""
     all_keys = pb.Permission(permType=pb.Permission.READWRITE, key=b"\0", range_end=b"\0")
     async with closed_node() as node:
         await node.add_user("ann", [JOBS])
@@ -315,7 +315,7 @@ async def test_a_stream_ends_with_its_token_so_that_clients_get_a_new_one() -> N
 
 
 async def lag(node: ClosedNode, call: FakeStreamCall) -> None:
-    """All that comes for jobs/1 is too much for a client that reads nothing."""
+    """Write to jobs/1 until a client that does not read has fallen behind."""
     call.reads.clear()
     for _ in range(40):
         await node.ask("Put", "root", PUT)

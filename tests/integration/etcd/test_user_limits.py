@@ -1,4 +1,4 @@
-"""Clients of etcd whose user asks too much of a node."""
+"""Per-user limits in the etcd API."""
 
 import asyncio
 

@@ -1,6 +1,6 @@
-"""Clients of etcd's API watch while members crash and are cut off: each change comes once.
+"""Watchers of the etcd API get each change once while members crash and are partitioned.
 
-Like etcd's own clients they go on at another member from the revision behind the last one seen.
+Like etcd's own clients, they resume on another member after the last revision that they saw.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ CHANGES = 5
 
 
 class Watcher:
-    """``told`` has a revision and key for each event."""
+    """A watching client. ``told`` has the revision and key of each event received."""
 
     def __init__(self, cluster: NodeCluster, random: Random) -> None:
         self._cluster = cluster
@@ -48,7 +48,7 @@ class Watcher:
                 await asyncio.wait([serving])
 
     async def _read(self, call: FakeStreamCall, serving: "asyncio.Task[None]") -> None:
-        """Until the member ends the stream or says nothing for long."""
+        """Read events until the member ends the stream or the client randomly gives up."""
         following = max(self.progress, self.told[-1][0] if self.told else 0) + 1
         create = pb.WatchCreateRequest(key=b"a", range_end=b"d", start_revision=following)
         call.request(pb.WatchRequest(create_request=create))
@@ -73,7 +73,7 @@ class Watcher:
 
 
 async def put_until(cluster: NodeCluster, random: Random, is_over: asyncio.Event) -> None:
-    """Now and then two keys at once; failures do not matter."""
+    """Write one or two keys at a time until ``is_over``, ignoring unavailability."""
     while not is_over.is_set():
         await asyncio.sleep(random.uniform(0, 0.02))
         keys = random.sample(KEYS, random.randint(1, 2))
@@ -87,7 +87,7 @@ async def put_until(cluster: NodeCluster, random: Random, is_over: asyncio.Event
 
 
 async def disturb(cluster: NodeCluster, random: Random) -> None:
-    """One member crashes, or hears nobody for a while."""
+    """Crash or isolate a random member for a while."""
     node: NodeId = random.choice(cluster.ids)
     if random.random() < 0.5:
         await cluster.crash(node)

@@ -1,4 +1,4 @@
-"""A server on loopback with one method of each kind of behaviour."""
+"""A loopback HTTP/2 server with one method for each kind of behaviour."""
 
 import asyncio
 import ssl
@@ -22,7 +22,7 @@ from kvorum.http2.server import Server
 
 
 class Running(NamedTuple):
-    """``given_up`` has the paths of calls that their clients gave up."""
+    """A running server. ``given_up`` lists the paths of calls that clients cancelled."""
 
     server: Server
     port: int
@@ -98,5 +98,5 @@ async def server() -> AsyncIterator[Running]:
 
 
 def pytest_asyncio_loop_factories() -> Mapping[str, Callable[[], asyncio.AbstractEventLoop]]:
-    """Each test runs on both: their transports differ, and nodes run on uvloop."""
+    """Run each test on asyncio and on uvloop, which nodes use and whose transports differ."""
     return {"asyncio": asyncio.new_event_loop, "uvloop": uvloop.new_event_loop}

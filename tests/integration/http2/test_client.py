@@ -1,4 +1,4 @@
-"""The client against the server, and against gRPC's own."""
+"""The HTTP/2 client against kvorum's server and against grpcio's."""
 
 import asyncio
 import ssl

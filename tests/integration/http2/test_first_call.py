@@ -1,4 +1,4 @@
-"""A connection whose first call nobody knows here is handed on, as if nobody had touched it."""
+"""A connection whose first call is for an unknown method is relayed unchanged."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -17,7 +17,7 @@ from tests.unit.http2.wire import Frame, split
 
 @pytest.fixture
 async def relays() -> AsyncIterator[Relays]:
-    """To a server of grpcio: it ends connections that acknowledge what it did not say."""
+    """Relay to a grpcio server, which closes connections on unexpected acknowledgements."""
 
     async def double(message: bytes, _context: object) -> bytes:
         return message * 2

@@ -1,4 +1,4 @@
-"""gRPC's own client against the server."""
+"""The grpcio client against kvorum's HTTP/2 server."""
 
 import asyncio
 from collections.abc import AsyncIterator

@@ -1,4 +1,4 @@
-"""Connections whose other side has fallen silent."""
+"""Keepalive detects connections whose peer has gone silent."""
 
 import asyncio
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""What the server does with connections, whatever is called on them."""
+"""The server's connection handling, independent of the methods called."""
 
 import asyncio
 import ssl
@@ -30,7 +30,7 @@ async def connected(port: int) -> AsyncIterator[tuple[asyncio.StreamReader, asyn
 
 
 class Http1(asyncio.Protocol):
-    """Answers with what it got."""
+    """A fake HTTP/1 protocol that echoes what it receives."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
@@ -145,7 +145,7 @@ async def test_a_client_that_takes_no_answers_is_known_until_it_does() -> None:
 
 
 async def test_a_client_that_takes_no_answers_is_cut_off_in_the_end() -> None:
-    """New calls are refused much earlier, but these were all taken."""
+    """New calls would be rejected much earlier, but these were all accepted already."""
     async with (
         running(limits=Limits(waiting_bytes_max=100_000, unread_s=0.05)) as started,
         connected(started.port) as (reader, writer),

@@ -1,6 +1,6 @@
-"""Asking a model cluster as a patient client would.
+"""Retrying clients for the model cluster.
 
-Sleeping here, as in all of these tests, passes virtual time: nobody really waits.
+As in all of these tests, sleeping advances virtual time only.
 """
 
 import asyncio

@@ -1,7 +1,4 @@
-"""What the audit log is told: each act once, with its outcome.
-
-Time is virtual: a sleep decides the order of events, and nobody really waits.
-"""
+"""The audit log records each operation once, with its outcome. Time is virtual."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -60,7 +57,7 @@ async def test_what_a_user_may_not_do_is_one_line() -> None:
 
 @in_virtual_time
 async def test_whoever_reads_the_log_is_told() -> None:
-    """It has all values in it."""
+    """The Raft log contains all values."""
     told: list[Event] = []
     async with bench_of(1, Mode.ON, Audit(told.append, has_reads=True)) as bench:
         root = await bench.service(ROOT)

@@ -1,6 +1,6 @@
-"""Locks and elections: one holder at a time, in the order of arrival, with growing tokens.
+"""Locks and elections: one holder at a time, in FIFO order, with increasing tokens.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -182,7 +182,7 @@ async def test_a_queue_goes_on_while_leaders_change() -> None:
 
 @in_virtual_time
 async def test_keys_that_hang_on_no_lease_are_no_claims() -> None:
-    """Otherwise whoever makes one by mistake holds a lock that never ends."""
+    """Otherwise a key created by mistake would hold the lock permanently."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await leases(cluster, leader, "a")

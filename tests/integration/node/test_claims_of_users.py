@@ -1,6 +1,6 @@
-"""Locks for which many users wait: they share the queue, and what each may know of it.
+"""Users who wait for a lock share one read of its queue, subject to their permissions.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ LOCKS = Permission(Access.BOTH, prefix_range(b"_locks/"))
 
 
 async def waiters(bench: Bench, count: int) -> list[KvService]:
-    """Services of so many users who may use locks, each with a lease of the user's name."""
+    """Return services for ``count`` users who may use locks, each with a lease of its name."""
     await bench.change(GrantPermission("jobs", LOCKS))
     services = []
     for number in range(count):
@@ -37,7 +37,7 @@ async def waiters(bench: Bench, count: int) -> list[KvService]:
 
 
 def reads_of(machine: StateMachine, monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """How many keys each range that is read from now on has."""
+    """Return a list that records the number of keys in each further range read."""
     reads, read = list[int](), machine.range
 
     def counted(*keys: Any, **options: Any) -> Any:

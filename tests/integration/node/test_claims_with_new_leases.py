@@ -1,6 +1,6 @@
-"""Claims whose lease the node makes: it lives until the client knows it, and no longer for nobody.
+"""A lease that the node creates for a lock waiter is renewed only while its client waits.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -39,7 +39,7 @@ def ask(
 
 
 async def queue(cluster: NodeCluster, node: NodeId) -> int:
-    """How many wait behind the holder."""
+    """Return the number of waiters behind the holder."""
     return len(await cluster[node].service.locks.queue("n")) - 1
 
 

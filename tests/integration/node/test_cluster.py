@@ -1,6 +1,6 @@
-"""Whole nodes together: what was acknowledged stays, what was rejected never happened.
+"""In a cluster of complete nodes, acknowledged writes persist and rejected ones never apply.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -75,7 +75,7 @@ async def test_a_leaders_crash_loses_no_acknowledged_write_and_doubles_none(seed
 
 
 async def _assert_fates(cluster: NodeCluster, writes: dict[str, Future[Outcome]]) -> dict[str, int]:
-    """Acknowledged: there, once. Rejected: not there. Unknown: at most once."""
+    """Assert that acknowledged writes applied once, rejected never, and unknown at most once."""
     await write(cluster, cluster.ids[0], b"last", b"1", "last")
     await asyncio.gather(*(cluster[node].service.catch_up() for node in cluster.running))
     fates = {"acknowledged": 0, "unknown": 0, "rejected": 0}
@@ -106,7 +106,7 @@ async def _assert_fates(cluster: NodeCluster, writes: dict[str, Future[Outcome]]
 @pytest.mark.parametrize("seed", SEEDS)
 @in_virtual_time
 async def test_nothing_promised_is_broken_whatever_fails(seed: int) -> None:
-    """Loss, crashes, cuts and wrong clocks; then everyone agrees and nothing is left over."""
+    """After loss, crashes, partitions and clock skew, all nodes agree and nothing leaks."""
     async with cluster_of(5, seed=seed, request_timeout_s=0.5) as cluster:
         cluster.network.loss = 0.05
         writes: dict[str, Future[Outcome]] = {}
@@ -130,7 +130,7 @@ async def test_nothing_promised_is_broken_whatever_fails(seed: int) -> None:
 
 
 async def _misfortune(cluster: NodeCluster) -> None:
-    """Rarely something; never more than two of five nodes down at a time."""
+    """Occasionally inject or heal a fault, with at most two of five nodes down."""
     fate = cluster.random.random()
     down = cluster.others(*cluster.running)
     if fate < 0.01 and len(down) < 2:
@@ -168,7 +168,7 @@ async def _assert_nothing_waits(cluster: NodeCluster) -> None:
 @pytest.mark.parametrize("seed", SEEDS)
 @in_virtual_time
 async def test_a_read_never_misses_a_write_acknowledged_before_it(seed: int) -> None:
-    """One writer counts up; whoever reads later, anywhere, sees at least that."""
+    """One writer counts up, and every later read on any node sees at least that value."""
     async with cluster_of(5, seed=seed, request_timeout_s=0.3) as cluster:
         cluster.network.loss = 0.02
         acknowledged = 0
@@ -204,7 +204,7 @@ async def test_a_read_never_misses_a_write_acknowledged_before_it(seed: int) -> 
 
 
 async def _count(cluster: NodeCluster, number: int) -> None:
-    """One write, repeated under its id through changing nodes until it is acknowledged."""
+    """Retry one write with the same ID through random nodes until it is acknowledged."""
     async with asyncio.timeout(30):
         while True:
             node = cluster.random.choice(list(cluster.running))
@@ -237,7 +237,7 @@ async def test_one_request_id_through_two_nodes_applies_once() -> None:
 @pytest.mark.parametrize("seed", SEEDS)
 @in_virtual_time
 async def test_one_request_id_across_a_leader_change_applies_once(seed: int) -> None:
-    """The leader takes a write and is gone before it answers; the client asks elsewhere."""
+    """The leader crashes before responding to a write, and the client retries elsewhere."""
     async with cluster_of(3, seed=seed) as cluster:
         leader = await cluster.leader()
         follower = cluster.others(leader)[0]
@@ -278,7 +278,7 @@ async def test_a_restart_of_all_loses_nothing_and_terms_never_go_back() -> None:
 
 @in_virtual_time
 async def test_a_node_that_lags_takes_new_writes() -> None:
-    """Though outcomes of entries that it has not applied are forgotten already."""
+    """The leader has already evicted the outcomes of entries that this node has not applied."""
     async with cluster_of(3, outcomes_count_max=10, outcomes_age_s_max=1) as cluster:
         leader = await cluster.leader()
         await cluster.level()

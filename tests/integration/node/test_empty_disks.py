@@ -1,6 +1,6 @@
-"""A data directory that was lost does not come back as somebody who votes (§3.8).
+"""A node that has lost its data directory does not come back as a voter (§3.8).
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ NEW = "n9"
 
 
 def _from_newcomer(message: Message) -> bool:
-    """Among them is the entry by which it introduces itself."""
+    """Match the new member's proposals, which include its introduction."""
     return isinstance(message, Propose) and address_of(message.sender) == NEW
 
 
@@ -29,7 +29,7 @@ async def _is_caught_up(cluster: NodeCluster) -> None:
 
 @in_virtual_time
 async def test_a_learner_that_nobody_knows_yet_is_not_promoted() -> None:
-    """Else an empty directory could be given the id of a voter."""
+    """Otherwise an empty directory could be given a voter's ID."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         cluster.network.hold(_from_newcomer)

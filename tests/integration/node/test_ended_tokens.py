@@ -1,6 +1,6 @@
-"""Tokens come and go all the time: that costs next to nothing for those who stay.
+"""Frequent creation and revocation of tokens costs other clients almost nothing.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -27,7 +27,7 @@ PAUSE_S = 0.25
 
 
 async def by_token(bench: Bench, name: str) -> tuple[str, KvService]:
-    """Ann's service for a new token, and the id of that."""
+    """Create a token for ann, and return its ID and a service that uses it."""
     token = await (await bench.service(ANN)).users.create_token("ann", name)
     return token.id, await bench.service(Caller(token.text.encode()))
 
@@ -83,7 +83,7 @@ async def test_the_end_of_a_token_ends_its_own_watches_and_asks_others_once(
 
 @in_virtual_time
 async def test_whoever_ends_tokens_all_the_time_does_not_hold_up_writes() -> None:
-    """Not even those of a distant follower, whichever nodes the tokens end through."""
+    """This holds even on a distant follower, whichever nodes revoke the tokens."""
     async with bench_of(3, **DISTANT) as bench:
         cluster, seconds = bench.cluster, asyncio.get_running_loop().time
         far = await bench.service(ROOT, bench.follower)

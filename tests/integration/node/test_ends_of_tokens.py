@@ -1,6 +1,6 @@
-"""Tokens end in time though nobody writes, whoever leads.
+"""Tokens expire on time without any writes, even across leader changes.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -44,7 +44,7 @@ async def test_leaders_that_change_prolong_a_token_by_a_checkpoint_at_most() -> 
 async def test_a_token_made_at_a_node_that_starts_ends_no_later_than_the_one_that_made_it(
     away_s: int,
 ) -> None:
-    """Such a node takes the time of its last batch for the present."""
+    """A restarting node takes the time of its last batch as the current time."""
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
         ann = await bench.service(ANN)

@@ -1,6 +1,6 @@
-"""Every method of the service has a rule: what it takes, and that it is refused without.
+"""Every service method is allowed with its required permission and denied without it.
 
-Whoever adds a method adds a row here.
+Add a row here for each new method.
 """
 
 import inspect
@@ -152,7 +152,7 @@ async def test_it_takes_just_that_right(name: str) -> None:
 
 
 async def user(bench: Bench, name: str, has: Access | str | None) -> KvService:
-    """One who has this and nothing else."""
+    """Add a user with only this permission or role, and return a service for the user."""
     await bench.change(AddUser(name))
     if isinstance(has, Access):
         permission = Permission(has, single_key(b"k"))

@@ -1,4 +1,4 @@
-"""Where clients of etcd are served, the first write makes revision 2, whoever it comes from."""
+"""With the etcd API enabled, the first write creates revision 2, whichever API it uses."""
 
 import asyncio
 

@@ -1,6 +1,6 @@
-"""AUTH_SETUP_DIR: a new cluster is closed until it has users, one in use goes on serving.
+"""With AUTH_SETUP_DIR, a new cluster waits for its users and an existing one keeps serving.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ USERS = (NewUser("root", "correct horse", ("root",)), NewUser("jobs", "battery s
 
 @pytest.fixture
 def hashed(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Each password that a hash was made of."""
+    """Replace password hashing with a fake, and return the list of passwords hashed."""
     passwords: list[str] = []
 
     async def hash_at_once(_: Passwords, password: str) -> str:
@@ -50,7 +50,7 @@ def hashed(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
 @asynccontextmanager
 async def setting_up(cluster: NodeCluster) -> AsyncIterator[None]:
-    """All nodes that run now try, as they do in a process."""
+    """Run user setup on all running nodes during the block, as their processes would."""
     authenticators = [node.member.auth for node in cluster.running.values()]
     tasks = [asyncio.create_task(set_up_users(auth, lambda: USERS)) for auth in authenticators]
     try:
@@ -89,7 +89,7 @@ async def test_a_store_in_use_that_holds_no_key_goes_on_serving_everybody(
 
 @in_virtual_time
 async def test_a_member_of_an_older_release_keeps_nobody_waiting(hashed: list[str]) -> None:
-    """An upgrade goes on to the next member only once this one is ready."""
+    """A rolling upgrade proceeds to the next member only when this one is ready."""
     async with cluster_of(3, begins_with_users=True) as cluster:
         one, two, old = cluster.ids
         await cluster.crash(old)

@@ -1,7 +1,4 @@
-"""The log tells that the store is full, and that it takes writes again.
-
-Time is virtual: nobody really waits.
-"""
+"""Nodes log when the store becomes full and when it accepts writes again. Time is virtual."""
 
 import asyncio
 import logging

@@ -1,4 +1,4 @@
-"""Users at a node that lags: rights and tokens that it does not know of yet."""
+"""Authorization on a lagging node that has not yet applied changes to permissions and tokens."""
 
 import asyncio
 from collections.abc import Callable, Coroutine
@@ -49,7 +49,7 @@ async def keys_of_lease(service: KvService) -> object:
 
 
 def is_news(node: NodeId, message: Message) -> bool:
-    """Anything for the log of ``node``; it still hears that there is a leader."""
+    """Return whether the message carries entries to ``node``. Heartbeats do not match."""
     return message.to == node and isinstance(message, AppendEntries) and bool(message.entries)
 
 
@@ -228,7 +228,7 @@ async def test_a_stranger_does_nothing_at_a_node_that_does_not_know_of_users_yet
 
 @in_virtual_time
 async def test_a_stranger_reads_nothing_in_the_log_of_a_node_that_starts() -> None:
-    """It has the log at once, and learns from it that users count."""
+    """The node has its log before it has applied the entry that enables authentication."""
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
         for number in range(200):
@@ -328,7 +328,7 @@ async def test_a_node_that_lags_changes_no_token_of_somebody_else(is_rotated: bo
 
 @in_virtual_time
 async def test_a_new_member_that_lags_sends_changes_of_users_to_others() -> None:
-    """It has yet to hear that all members know users, which is no conflict."""
+    """It does not yet know that all members support users, which must not cause a conflict."""
     async with bench_of(3) as bench:
         cluster = bench.cluster
         cluster.network.hold(

@@ -1,6 +1,6 @@
-"""Leases end when the log's time says so: not sooner, and not much later (thesis §6.3 on time).
+"""Leases expire by log time, never early and not much late (thesis §6.3).
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio

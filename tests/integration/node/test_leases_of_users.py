@@ -1,4 +1,4 @@
-"""Leases of a closed cluster: who may bind keys to them, renew and end them."""
+"""The permissions needed to attach keys to a lease, renew it and revoke it."""
 
 from typing import NoReturn
 

@@ -1,6 +1,6 @@
-"""The format level rises once all members know the next one, and not before.
+"""The format version is raised only when all members support the next one.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio

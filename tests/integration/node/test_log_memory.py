@@ -1,6 +1,6 @@
-"""Memory follows the data: large values that are written over leave little behind in the log.
+"""The log's memory stays proportional to the data when large values are overwritten.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -39,7 +39,7 @@ def log_bytes(cluster: NodeCluster, node: NodeId) -> float:
 
 @in_virtual_time
 async def test_a_large_key_that_is_overwritten_leaves_little_of_the_log() -> None:
-    """Without any snapshot; and whoever comes later gets one."""
+    """This needs no snapshot, and a member that joins later gets one."""
     async with cluster_of(3, snapshot_bytes=1 << 40) as cluster:
         leader = await cluster.leader()
         await overwrite(cluster, leader, 60)
@@ -60,7 +60,7 @@ async def test_a_large_key_that_is_overwritten_leaves_little_of_the_log() -> Non
 
 @in_virtual_time
 async def test_a_node_that_was_away_for_a_moment_gets_entries() -> None:
-    """More than is kept while all are there: what it lacks stays until a snapshot covers it."""
+    """The entries that it lacks stay in memory, over the limit, until a snapshot covers them."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         [late, _] = cluster.others(leader)
@@ -97,7 +97,7 @@ async def test_a_node_that_stays_away_costs_no_more_than_a_snapshot_or_two() -> 
 
 @in_virtual_time
 async def test_beside_a_full_store_there_is_room_for_the_log_while_a_node_is_down() -> None:
-    """A memory limit of 2.5 times the quota is enough: the log takes half of the rest."""
+    """A memory limit of 2.5 times the quota is enough, because the log uses half of the rest."""
     limits = {"log_memory_bytes": 1 << 16, "snapshot_bytes": 1 << 20, "history_bytes_max": 1}
     async with cluster_of(3, **limits, snapshot_keep_entries=10_000) as cluster:
         leader = await cluster.leader()
@@ -116,7 +116,7 @@ async def test_beside_a_full_store_there_is_room_for_the_log_while_a_node_is_dow
 
 @in_virtual_time
 async def test_a_node_that_lacks_less_than_the_store_has_gets_entries() -> None:
-    """Though a snapshot covers them: under a steady load that would be followed by the next."""
+    """A snapshot covers them, but under steady load one snapshot would follow another."""
     limits = {"log_memory_bytes": 1 << 16, "snapshot_bytes": 1 << 20, "history_bytes_max": 1}
     async with cluster_of(3, **limits) as cluster:
         leader = await cluster.leader()
@@ -137,7 +137,7 @@ async def test_a_node_that_lacks_less_than_the_store_has_gets_entries() -> None:
 async def test_a_snapshot_that_the_log_has_left_behind_is_followed_by_another(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """It was being written when a new member came: that one does not wait for the next by plan."""
+    """A member that joins while it is being written must not wait for the next scheduled one."""
     written: asyncio.Future[None] = asyncio.get_running_loop().create_future()
     finish = MemorySink.finish
 
@@ -164,7 +164,7 @@ async def test_a_snapshot_that_the_log_has_left_behind_is_followed_by_another(
 
 @in_virtual_time
 async def test_a_node_without_data_makes_no_backup() -> None:
-    """Whoever saves what is left would take it for the store."""
+    """An operator could mistake the empty backup for the store."""
     async with cluster_of(3) as cluster:
         await cluster.leader()
         empty = NodeId("n4")

@@ -1,6 +1,6 @@
-"""Whether a call, an import or a command line of then still means the same today.
+"""Check that a release's Python names, calls, commands and metrics still work unchanged.
 
-Each function yields a sentence for everything that was taken away or narrowed.
+Each function yields a message for everything that was removed or narrowed.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -13,12 +13,12 @@ WIDER: Mapping[object, str] = {None: "?+*", "?": "*", "+": "*"}
 
 
 def lost_names(then: Described, now: Described) -> Iterator[str]:
-    """Names of modules, and what their functions and classes take."""
+    """Yield the incompatible changes to a module's names, signatures and base classes."""
     for name, described in then.items():
         if name not in now:
             yield f"{name} is gone"
             continue
-        is_enum = "Enum" in described.get("bases", ())  # calling it is Python's affair
+        is_enum = "Enum" in described.get("bases", ())  # Python defines an Enum's signature.
         if described.get("parameters") is not None and not is_enum:
             yield from lost_calls(name, described["parameters"], now[name].get("parameters", ()))
         for base in described.get("bases", ()):
@@ -27,7 +27,7 @@ def lost_names(then: Described, now: Described) -> Iterator[str]:
 
 
 def lost_calls(name: str, then: Sequence[Described], now: Sequence[Described]) -> Iterator[str]:
-    """Positional arguments keep their places, all keep their names and defaults."""
+    """Yield each parameter whose name, position, kind or default changed incompatibly."""
     found = {parameter["name"]: parameter for parameter in now}
     for place, parameter in enumerate(then):
         argument = f"{name}({parameter['name']})"
@@ -48,7 +48,7 @@ def lost_calls(name: str, then: Sequence[Described], now: Sequence[Described]) -
 
 
 def lost_commands(then: Described, now: Described) -> Iterator[str]:
-    """Commands with their options and arguments."""
+    """Yield the incompatible changes to commands, options and arguments."""
     for command, arguments in then.items():
         if command not in now:
             yield f"`{command}` is gone"

@@ -1,7 +1,7 @@
-"""What programs can rely on, by name: modules, commands, variables, metrics.
+"""Record the public surface: modules, commands, variables and metrics.
 
-``python -m tests.released.surface.record FILE.xz`` writes it down; with ``PYTHONPATH`` set to a
-released program, that of the release.
+``python -m tests.released.surface.record FILE.xz`` writes it to a file. To record a release, set
+``PYTHONPATH`` to its program.
 """
 
 import ast
@@ -50,7 +50,7 @@ PROTOCOLS = frozenset(
 
 
 def surface() -> Surface:
-    """Topic → name → what it takes."""
+    """Return the description of every public name, grouped by topic."""
     return {
         "python": dict(_names()),
         "commands": dict(_commands(make_parser())),
@@ -109,7 +109,7 @@ def _bases(thing: type) -> list[str]:
 
 
 def _members(thing: type) -> set[str]:
-    """Its methods, properties and fields, and those of its bases among ours."""
+    """Return the public methods, properties and fields of a class and its kvorum bases."""
     names: set[str] = set()
     for base in thing.__mro__:
         if base.__module__.startswith("kvorum."):
@@ -134,7 +134,7 @@ def _parameters(thing: Any) -> list[dict[str, str]]:
     """Describe the parameters in order. Required ones have no ``default``."""
     try:
         signature = inspect.signature(thing)
-    except ValueError:  # some built-in bases tell none
+    except ValueError:  # Some built-in bases have no signature.
         return []
     found = []
     for parameter in signature.parameters.values():
@@ -156,7 +156,7 @@ def _text(value: object) -> str:
 
 
 def _commands(parser: ArgumentParser) -> Iterator[tuple[str, Any]]:
-    """Command → option strings or place → what it takes."""
+    """Yield each command with its arguments, keyed by option string or position."""
     described: dict[str, Any] = {}
     places = 0
     for action in parser._actions:

@@ -1,4 +1,4 @@
-"""Whether requests of then are still taken, and their answers still have what they had."""
+"""Check that a release's requests are still accepted and its response fields still exist."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -9,7 +9,7 @@ METHODS = ("get", "put", "post", "patch", "delete", "head")
 
 
 def lost_routes(then: Any, now: Any) -> Iterator[str]:
-    """``then``, ``now``: OpenAPI documents."""
+    """Yield the incompatible changes between two OpenAPI documents."""
     comparison = Comparison(then, now)
     for path, operations in then["paths"].items():
         for method in set(METHODS).intersection(operations):

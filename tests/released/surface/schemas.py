@@ -1,7 +1,7 @@
-"""Whether a JSON schema of today still takes, or still gives, what the one of then did.
+"""Check that a current JSON schema accepts or provides everything that a released one did.
 
-A schema for what is taken may widen, one for what is given may tell more. Each function yields a
-sentence for everything that was taken away or narrowed.
+An input schema may become wider, and an output schema may gain fields. Each function yields a
+message for everything that was removed or narrowed.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -20,13 +20,13 @@ ALTERNATIVES = ("anyOf", "oneOf")
 
 
 class Document:
-    """A schema, or an OpenAPI document, and what its references lead to."""
+    """A JSON schema or an OpenAPI document in which references can be resolved."""
 
     def __init__(self, root: Mapping[str, Any]) -> None:
         self.root = root
 
     def resolve(self, schema: Schema) -> Mapping[str, Any]:
-        """Without a reference at its top. ``true`` is the schema that takes anything."""
+        """Follow top-level references, and expand the boolean schemas ``true`` and ``false``."""
         if isinstance(schema, bool):
             return ANYTHING if schema else NOTHING
         found: Any = schema
@@ -36,7 +36,7 @@ class Document:
         return cast("Mapping[str, Any]", found)
 
     def alternatives(self, schema: Schema) -> list[Mapping[str, Any]]:
-        """One schema for each way to satisfy this one."""
+        """Expand the schema into one schema per alternative."""
         found = self.resolve(schema)
         for word in ALTERNATIVES:
             if word in found:
@@ -54,17 +54,17 @@ class Comparison:
         self._found: dict[tuple[str, int, int], tuple[str, ...]] = {}
 
     def no_longer_taken(self, then: Schema, now: Schema, at: str) -> tuple[str, ...]:
-        """Values that were accepted and are refused, or mean something else if left out."""
+        """Describe inputs that are no longer accepted or whose default has changed."""
         return self._once("taken", then, now, lambda: self._less_taken(then, now, at))
 
     def no_longer_given(self, then: Schema, now: Schema, at: str) -> tuple[str, ...]:
-        """Fields that a reader relied on."""
+        """Describe output fields that a reader can no longer rely on."""
         return self._once("given", then, now, lambda: self._less_given(then, now, at))
 
     def _once(
         self, side: str, then: Schema, now: Schema, compare: Callable[[], Iterator[str]]
     ) -> tuple[str, ...]:
-        """Schemas refer to themselves: a pair that is being compared has no problems of its own."""
+        """Memoize a comparison. A recursive reference to the same pair counts as compatible."""
         pair = side, id(self.then.resolve(then)), id(self.now.resolve(now))
         if pair not in self._found:
             self._found[pair] = ()
@@ -72,13 +72,13 @@ class Comparison:
         return self._found[pair]
 
     def _less_taken(self, then: Schema, now: Schema, at: str) -> Iterator[str]:
-        """Each alternative of then must fit one of today's."""
+        """Match each released alternative with the closest current one, and yield the losses."""
         candidates = self.now.alternatives(now)
         for one in self.then.alternatives(then):
             yield from min((list(self._narrower(one, each, at)) for each in candidates), key=len)
 
     def _less_given(self, then: Schema, now: Schema, at: str) -> Iterator[str]:
-        """Each alternative of today must read like one of then."""
+        """Match each current alternative with the closest released one, and yield the losses."""
         candidates = self.then.alternatives(then)
         for one in self.now.alternatives(now):
             yield from min((list(self._poorer(each, one, at)) for each in candidates), key=len)

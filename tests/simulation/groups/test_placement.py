@@ -1,4 +1,4 @@
-"""What ought to change, by what the groups' leaders report."""
+"""The placement decisions that follow from the reports of group leaders."""
 
 from kvorum.raft.membership import AddLearner, Membership, Promote, Remove
 from kvorum.raft.types import NodeId

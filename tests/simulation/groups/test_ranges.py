@@ -1,4 +1,4 @@
-"""What a range's log does to it; a late or repeated order changes nothing."""
+"""How log entries change a range. Late or repeated commands have no effect."""
 
 from kvorum.testing.groups.ranges import Absorb, Outcome, Range, Seal, Span, Split, Write
 

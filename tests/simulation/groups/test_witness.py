@@ -1,4 +1,4 @@
-"""Each property can be violated, and then is noticed."""
+"""Each checked property can be violated, and the violation is detected."""
 
 import pytest
 

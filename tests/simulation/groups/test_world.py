@@ -1,4 +1,4 @@
-"""Whole stores of many groups, small and in seconds."""
+"""Short simulations of complete stores with many Raft groups."""
 
 import os
 import re
@@ -30,7 +30,7 @@ def test_faults_by_chance() -> None:
 
 
 def test_the_seed_decides_everything(capsys: pytest.CaptureFixture[str]) -> None:
-    """Whatever order Python gives to strings in sets."""
+    """The output does not depend on PYTHONHASHSEED."""
     arguments = ["--trials", "1", "--seed", "9"]
     assert main(arguments) == 0
     other = subprocess.run(

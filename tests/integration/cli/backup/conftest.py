@@ -1,4 +1,4 @@
-"""A node with something in it, an object store, and a bucket for each test."""
+"""Fixtures for backups: nodes with data, an S3 server, and a bucket per test."""
 
 import socket
 from collections.abc import Iterator
@@ -35,7 +35,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
 
 @pytest.fixture(scope="session")
 def large_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    """Its store fills three parts of an upload."""
+    """Start a node whose backup needs three upload parts."""
     node = NodeProcess(tmp_path_factory.mktemp("large"))
     try:
         node.start(**PATIENT)
@@ -49,7 +49,7 @@ def large_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess
 
 @pytest.fixture
 def large(large_node: NodeProcess) -> CommandLine:
-    """Commands that ask the large one."""
+    """Return a command runner for the large node."""
     return CommandLine(f"http://{large_node.environ['REST_ADDRESS']}")
 
 
@@ -73,7 +73,7 @@ def one_s3_server() -> Iterator[S3Server]:
 
 @pytest.fixture
 def server(one_s3_server: S3Server, monkeypatch: pytest.MonkeyPatch) -> S3Server:
-    """Without faults yet; the environment points to it."""
+    """Reset the S3 server's faults and point the environment at it."""
     one_s3_server.faults = []
     one_s3_server.seen = []
     one_s3_server.during = None
@@ -88,7 +88,7 @@ def server(one_s3_server: S3Server, monkeypatch: pytest.MonkeyPatch) -> S3Server
 
 @pytest.fixture
 def unused_endpoint() -> Iterator[str]:
-    """Bound, but nobody listens: connections are refused, and nobody else gets the port."""
+    """Yield the URL of a port that is reserved but not listening, so connections fail."""
     with socket.socket() as bound:
         bound.bind(("127.0.0.1", 0))
         yield f"http://127.0.0.1:{bound.getsockname()[1]}"

@@ -1,4 +1,4 @@
-"""`kvorum backup DIRECTORY`, of a real node."""
+"""`kvorum backup DIRECTORY` against a real node."""
 
 import json
 import re
@@ -58,7 +58,7 @@ def test_the_record_that_metrics_read(kvorum: CommandLine, place: Path) -> None:
 def test_the_newest_are_kept_and_nothing_else_is_touched(kvorum: CommandLine, place: Path) -> None:
     gone = old(
         place,
-        "kvorum-20300101T000000Z-r0.snapshot",  # of a machine whose clock was wrong
+        "kvorum-20300101T000000Z-r0.snapshot",  # from a host with a wrong clock
         "kvorum-20200101T000000Z-r0.snapshot",
         "kvorum-20200101T000000Z.unfinished",
     )

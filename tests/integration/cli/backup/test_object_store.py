@@ -1,4 +1,4 @@
-"""`kvorum backup s3://…`, of a real node into a real S3 server."""
+"""`kvorum backup s3://…` from a real node to a real S3 server."""
 
 import hashlib
 import json
@@ -54,7 +54,7 @@ def test_without_reading_it_back_the_checksum_is_compared(
 
 
 def test_with_kms_encryption_there_is_no_checksum(kvorum: CommandLine, bucket: TestBucket) -> None:
-    """Credentials that may only add objects may not ask for the size either."""
+    """Write-only credentials cannot query the object's size either."""
     bucket.encrypt_by_kms()
     bucket.server.faults = [Fault("HEAD", bucket.name, 403, "AccessDenied")]
     ran = kvorum("backup", bucket.url, "--no-read-back")

@@ -1,4 +1,4 @@
-"""One real node for all commands; each test has keys of its own."""
+"""One real node shared by all data commands. Each test uses its own keys."""
 
 import socket
 from collections.abc import Iterator
@@ -38,7 +38,7 @@ def nobody(unused_endpoint: str) -> CommandLine:
 
 @pytest.fixture
 def unused_endpoint() -> Iterator[str]:
-    """Bound, but nobody listens: connections are refused, and nobody else gets the port."""
+    """Yield the URL of a port that is reserved but not listening, so connections fail."""
     with socket.socket() as bound:
         bound.bind(("127.0.0.1", 0))
         yield f"http://127.0.0.1:{bound.getsockname()[1]}"

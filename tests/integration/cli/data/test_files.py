@@ -1,4 +1,4 @@
-"""`kvorum import` and `export` against a real node: there and back, failures, interruptions."""
+"""`kvorum import` and `export` against a real node: round trips, failures and interruptions."""
 
 import bz2
 import gzip
@@ -254,7 +254,7 @@ class TestInterruptedImport:
         return path
 
     def interrupted(self, kvorum: CommandLine, own: str, path: Path) -> int:
-        """How many it says it has done."""
+        """Interrupt an import and return the number of keys that it reports as done."""
         words = ("import", str(path), "--prefix", own, "--batch", "1", "--parallel", "1")
         with kvorum.started(*words) as process:
             eventually("it has begun", lambda: int(kvorum("ls", own, "--count").out) > 9)
@@ -351,7 +351,7 @@ class TestExport:
     def test_what_was_printed_comes_back(
         self, kvorum: CommandLine, filled: str, tmp_path: Path, words: str
     ) -> None:
-        """Whatever name the user gave it."""
+        """The import works whatever the file is named."""
         kvorum("put", filled + "A", "-", "--json", stdin=b'{\r\n  "a": 1.50\n}')
         path = tmp_path / "a.json"
         path.write_bytes(kvorum(*words.format(filled).split()).raw)
@@ -404,7 +404,7 @@ class TestExport:
         assert [item["key"] for item in ran.json_lines] == [filled + "B"]
 
     def test_so_are_those_of_etcds_clients(self, kvorum: CommandLine, own: str) -> None:
-        """Nobody would release them where they are imported."""
+        """Nothing would release these locks in the cluster that imports them."""
         lease = "0694d8f1c2a3b4e5"
         kvorum("lease", "grant", "1h", "--id", lease)
         kvorum("put", f"{own}nightly/{lease[1:]}", "1", "--lease", lease)
@@ -427,7 +427,7 @@ class TestExport:
     def test_records_of_the_store_stay_in_its_cluster(
         self, kvorum: CommandLine, tmp_path: Path
     ) -> None:
-        """Whoever got them would report a backup that it never had."""
+        """Otherwise the importing cluster would report a backup that it never had."""
         for key in ("_backups/last", "_moves/a/"):
             kvorum("put", key, "1")
         path = tmp_path / "a.jsonl"

@@ -1,4 +1,4 @@
-"""Commands whose disk is full for real: a file system of a few KB that only they see."""
+"""Commands on a really full disk: a private file system of a few KB."""
 
 import json
 import os
@@ -28,7 +28,7 @@ LARGE_BYTES = 200_000
 
 
 class Left(Struct):
-    """How a line of the shell ended, and the files there with their sizes afterwards."""
+    """The result of a shell command, and the sizes of the files that it left."""
 
     code: int
     out: str
@@ -90,7 +90,7 @@ def test_no_backup_is_left_that_is_none(kvorum: CommandLine, place: Path, large:
 
 
 def test_an_import_needs_no_room(kvorum: CommandLine, place: Path, own: str) -> None:
-    """It only cannot go on where it was stopped, and says so."""
+    """The import only loses its ability to resume, and reports that."""
     lines = (json.dumps({"key": f"{at:05}", "value": at}) for at in range(50_000))
     place.with_name("many").write_text("\n".join(lines))
     line = f"""

@@ -1,4 +1,4 @@
-"""What people type who come from other stores and other tools."""
+"""The CLI handles habits that users bring from other stores and tools."""
 
 import json
 from pathlib import Path
@@ -69,7 +69,7 @@ class TestRequestId:
 
 
 def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path) -> None:
-    """``curl -d @file`` reads it."""
+    """Users of ``curl -d @file`` expect the file to be read."""
     file = tmp_path / "value"
     file.write_text("1")
     said = kvorum("put", own, f"@{file}").err

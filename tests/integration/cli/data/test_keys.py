@@ -16,7 +16,7 @@ from tests.support.nodes import NodeProcess
 
 
 def told(text: str) -> tuple[str, int]:
-    """Kind and exit code of an error with -o json."""
+    """Return the kind and exit code of an error printed with -o json."""
     fields = json.loads(text)
     assert fields["error"]
     return fields["kind"], fields["exitCode"]

@@ -1,4 +1,4 @@
-"""On a terminal: escapes stay escapes, a bar shows progress, Ctrl-C comes once."""
+"""Commands on a terminal: escape sequences, progress bars and Ctrl-C."""
 
 import os
 import pty
@@ -54,7 +54,7 @@ class Terminal:
     def _read(self) -> str:
         try:
             part = os.read(self._master, 65536).decode(errors="replace")
-        except OSError:  # Linux says so that nobody has the other end open
+        except OSError:  # On Linux, this means that the other end is closed.
             return ""
         self.shown += part
         return part
@@ -123,9 +123,9 @@ def test_a_bar_shows_progress(kvorum: CommandLine, own: str, tmp_path: Path) -> 
 
 @pytest.mark.parametrize("stdin", ["/dev/tty", "/dev/null"])
 def test_ctrl_c_reaches_a_command_once(kvorum: CommandLine, own: str, stdin: str) -> None:
-    """The terminal sends it to both; passed on, it would come twice.
+    """The terminal signals both processes, so forwarding the signal would deliver it twice.
 
-    `kvorum` stands still meanwhile: two signals at the same moment would count as one.
+    | `kvorum` is stopped meanwhile, because two simultaneous signals would merge into one.
     """
     command = (sys.executable, "-c", COUNTING)
     with terminal(kvorum, "lock", own, "--", *command, stdin=stdin) as screen:
