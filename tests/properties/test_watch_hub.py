@@ -103,7 +103,7 @@ class Reader:
         self.check()
         self.ends.append(end.reason)
         if end.reason == "compacted":
-            compacted = self._kit.history.compacted_revision  # by now; more than when it ended
+            compacted = self._kit.history.compacted_revision  # It may have advanced since.
             assert self._watch.progress + 1 < end.resume_revision <= compacted + 1
             self._open(end.resume_revision)
         else:

@@ -47,7 +47,7 @@ def secret(folder: Path, name: str, text: str) -> str:
 def test_from_the_first_user_to_the_owners_door(
     node: NodeProcess, tmp_path: Path, home: Path
 ) -> None:
-    peers = secret(tmp_path, "peers", f"{'x' * 16}\n-")  # strangers are still let in as nodes
+    peers = secret(tmp_path, "peers", f"{'x' * 16}\n-")  # Peers need no secret yet.
     node.start(CLUSTER_SECRET_FILE=peers)
     anybody = command_line(node)
     roots = secret(tmp_path, "root", ROOT)

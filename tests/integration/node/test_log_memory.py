@@ -86,7 +86,7 @@ async def test_a_node_that_stays_away_costs_no_more_than_a_snapshot_or_two() -> 
         await cluster.crash(late)
         for part in range(6):
             await overwrite(cluster, leader, 15, tag=f"part{part}-")
-            await asyncio.sleep(1)  # snapshots are written beside the work
+            await asyncio.sleep(1)  # Snapshots are written in the background.
             newest = cluster.disks[leader].snapshots.newest
             assert newest is not None
             due = max(limit, newest.size_bytes)
@@ -107,7 +107,7 @@ async def test_beside_a_full_store_there_is_room_for_the_log_while_a_node_is_dow
         await cluster.crash(late)
         for part in range(5 * KEYS):
             await fill(cluster, leader, 1, tag=f"part{part}-", first=part % KEYS)
-            await asyncio.sleep(0.1)  # snapshots are written beside the work
+            await asyncio.sleep(0.1)  # Snapshots are written in the background.
             store_bytes = cluster[leader].machine.size_bytes
             assert log_bytes(cluster, leader) <= 1.25 * store_bytes + 2 * BATCH_BYTES
         cluster.start(late)
@@ -175,7 +175,7 @@ async def test_a_node_without_data_makes_no_backup() -> None:
 
 @in_virtual_time
 async def test_without_a_leader_there_is_a_backup_of_what_a_node_has() -> None:
-    """It may be all that is left."""
+    """That node's data may be all that is left."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await write(cluster, leader, b"k", b"1", "w")

@@ -1,6 +1,6 @@
-"""Members come and go while clients work.
+"""Members are added and removed under client load.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -55,7 +55,7 @@ async def test_a_learner_is_added_through_any_node_catches_up_and_votes(size: in
 
 @in_virtual_time
 async def test_distant_nodes_have_caught_up_with_a_busy_leader() -> None:
-    """An acknowledgement is older than the last hundred entries."""
+    """Every acknowledgement arrives more than a hundred entries late."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         learner = await add(cluster, leader, "n9")
@@ -174,7 +174,7 @@ async def test_without_a_leader_nothing_changes() -> None:
 
 @in_virtual_time
 async def test_a_change_that_was_lost_is_not_answered_as_made() -> None:
-    """A snapshot took the place of the entry: it tells nothing of what became of the change."""
+    """A snapshot replaced the entry, so the node cannot know the outcome of the change."""
     async with cluster_of(3, snapshot_entries=5, snapshot_keep_entries=0) as cluster:
         old = await cluster.leader()
         await cluster.level()
@@ -183,7 +183,7 @@ async def test_a_change_that_was_lost_is_not_answered_as_made() -> None:
         asked = asyncio.ensure_future(cluster[old].service.change_members(AddLearner("n9")))
         await cluster.until(lambda: cluster.agreed_leader(others))
         new = await cluster.leader(others)
-        await asyncio.sleep(1)  # nobody waits for a node that is away
+        await asyncio.sleep(1)  # Until the absent node no longer pins the log.
         for number in range(40):
             await write(cluster, new, b"k", b"1", f"w{number}")
         assert cluster[new].core.state.log.base.index > cluster[old].core.state.log.last_index

@@ -1,4 +1,4 @@
-"""Whole nodes cut off, left alone, late or away: what their clients see."""
+"""What clients see when nodes are partitioned, isolated, slow or down."""
 
 import asyncio
 from asyncio import Future
@@ -54,7 +54,7 @@ async def test_a_node_that_hears_its_leader_and_cannot_reach_it_is_not_ready() -
 
 @in_virtual_time
 async def test_a_node_that_has_yet_to_reach_its_leader_is_not_ready_for_a_moment_either() -> None:
-    """Else an upgrade would go on to the next node."""
+    """Otherwise a rolling upgrade would proceed to the next node."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         follower, _ = cluster.others(leader)
@@ -84,7 +84,7 @@ def _submitted(cluster: NodeCluster, node: NodeId) -> "Future[ReadResult]":
 
 @in_virtual_time
 async def test_an_isolated_leader_knows_how_old_its_state_is_if_the_others_were_restarted() -> None:
-    """They have forgotten it, and elect another at once instead of after an election timeout."""
+    """Restarted nodes elect a new leader at once, without waiting for an election timeout."""
     async with cluster_of(3) as cluster:
         old, loop = await cluster.leader(), asyncio.get_running_loop()
         await cluster.level()
@@ -124,7 +124,7 @@ async def test_an_isolated_leader_acknowledges_nothing() -> None:
 
 @in_virtual_time
 async def test_an_isolated_leaders_clients_get_their_writes_done_afterwards() -> None:
-    """Each entry loses its place to one of the new leader's; then it is proposed again."""
+    """The new leader overwrites each entry, which is then proposed again."""
     async with cluster_of(3, request_timeout_s=30.0) as cluster:
         old = await cluster.leader()
         rest = cluster.others(old)
@@ -143,7 +143,7 @@ async def test_an_isolated_leaders_clients_get_their_writes_done_afterwards() ->
 
 @in_virtual_time
 async def test_a_forwarded_write_that_died_with_its_leader_is_soon_proposed_again() -> None:
-    """Its place is beyond the new leader's no-op, and in a quiet cluster nobody takes it."""
+    """Its index is after the new leader's no-op, and an idle cluster never overwrites it."""
     async with cluster_of(3, request_timeout_s=30.0) as cluster:
         leader = await cluster.leader()
         follower = cluster.others(leader)[0]
@@ -163,7 +163,7 @@ async def test_a_forwarded_write_that_died_with_its_leader_is_soon_proposed_agai
 
 @in_virtual_time
 async def test_a_forwarded_write_that_was_lost_on_the_way_is_soon_proposed_again() -> None:
-    """A broken connection loses what it carried, though its leader lives on."""
+    """A broken connection loses its messages even though the leader stays the same."""
     async with cluster_of(3, request_timeout_s=30.0) as cluster:
         leader = await cluster.leader()
         follower = cluster.others(leader)[0]
@@ -178,7 +178,7 @@ async def test_a_forwarded_write_that_was_lost_on_the_way_is_soon_proposed_again
 
 @in_virtual_time
 async def test_reads_and_writes_work_on_a_network_slower_than_the_heartbeat() -> None:
-    """An answer takes longer than the wait between two attempts, every time."""
+    """Every response takes longer than the retry interval."""
     async with cluster_of(3) as cluster:
         cluster.network.delay_s = (0.014, 0.016)
         leader = await cluster.leader()

@@ -1,7 +1,4 @@
-"""What the log says of read replicas that ask to be added.
-
-Time is virtual: nobody really waits.
-"""
+"""Log messages about read replicas that request to join. Time is virtual."""
 
 import asyncio
 import logging
@@ -29,7 +26,7 @@ async def test_a_warning_comes_once_it_has_asked_for_a_minute(
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         follower = cluster.others(leader)[0]
-        cluster.network.cut(follower, leader)  # what it passes on does not get there
+        cluster.network.cut(follower, leader)  # The forwarded request is lost.
         changes = cluster[follower].member.membership_changes
         for _ in range(12):
             changes.add_replica("n9")

@@ -1,6 +1,6 @@
-"""A leader's snapshot that is not any more what it was: found before it is sent, and replaced.
+"""A leader detects a corrupt snapshot before sending it, and replaces it.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -27,7 +27,7 @@ async def write_many(cluster: NodeCluster, node: NodeId, value: bytes = b"1") ->
 
 
 def rot(store: MemorySnapshots, snapshot: Snapshot | None = None, place: float = 0.5) -> Snapshot:
-    """One bit of it, or of the newest one, flips."""
+    """Flip one bit in a stored snapshot, by default the newest, and return that snapshot."""
     found = snapshot or store.kept[-1][0]
     data = bytearray(dict(store.kept)[found])
     data[int(len(data) * place)] ^= 1
@@ -83,7 +83,7 @@ async def test_what_rots_while_it_is_sent_is_found_when_it_is_wanted_again() -> 
 
 @in_virtual_time
 async def test_the_same_state_is_written_anew() -> None:
-    """Nothing was applied since: the new snapshot has the name and the bytes of the rotten one."""
+    """Nothing was applied since, so the new snapshot has the same name and intended content."""
     async with cluster_of(3, seed=1, **SMALL, state_check_interval_s=0) as cluster:
         leader = await cluster.leader()
         [slow, _] = cluster.others(leader)
@@ -113,7 +113,7 @@ async def test_the_same_state_is_written_anew() -> None:
 async def test_a_disk_on_which_everything_rots_is_not_busy_with_that(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """No two replacements within the time after which a failed snapshot is tried again."""
+    """Replacements are at least one snapshot retry interval apart."""
     async with cluster_of(3, seed=1, **SMALL) as cluster:
         leader = await cluster.leader()
         [slow, _] = cluster.others(leader)

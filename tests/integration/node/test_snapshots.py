@@ -1,6 +1,6 @@
-"""Snapshots in whole nodes: taken beside work, sent to whoever lacks entries, restarted from.
+"""Complete nodes take snapshots under load, send them to lagging peers, and restart from them.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -21,7 +21,7 @@ SMALL = {"snapshot_entries": 20, "snapshot_keep_entries": 5}
 
 
 async def write_many(cluster: NodeCluster, node: NodeId, count: int, *, tag: str = "w") -> None:
-    """One after the other: every write is an entry of its own."""
+    """Write sequentially, so that every write gets its own entry."""
     for number in range(count):
         key = f"{tag}{number % 50}".encode()
         await write(cluster, node, key, b"%d" % number, f"{tag}-{number}")
@@ -78,7 +78,7 @@ async def test_who_has_little_to_write_takes_a_snapshot_early() -> None:
 
 @in_virtual_time
 async def test_what_was_deleted_leaves_the_disk_soon() -> None:
-    """Not only after as much log as the last snapshot has."""
+    """The node does not wait until the log is as large as the last snapshot."""
     async with cluster_of(1, snapshot_bytes=20_000, history_bytes_max=1) as cluster:
         leader = await cluster.leader()
         for number in range(100):
@@ -90,7 +90,7 @@ async def test_what_was_deleted_leaves_the_disk_soon() -> None:
         assert sum(one.size_bytes for one, _ in snapshots.kept) > 100_000
         for number in range(12):
             await write(cluster, leader, b"k", b'"%s"' % (b"x" * 5000), f"k{number}")
-            await asyncio.sleep(0.1)  # snapshots are written beside the work
+            await asyncio.sleep(0.1)  # Snapshots are written in the background.
         assert sum(one.size_bytes for one, _ in snapshots.kept) < 100_000
 
 
@@ -150,7 +150,7 @@ async def test_a_crash_while_a_snapshot_arrives_is_made_up_for() -> None:
 async def test_a_transfer_that_lasts_longer_than_a_snapshot_interval_ends(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The log behind it stays meanwhile, or every snapshot would be too old when it arrives."""
+    """The log after the snapshot is kept, or every snapshot would be outdated on arrival."""
     monkeypatch.setattr(sender, "CHUNK_BYTES", 64)  # hundreds of round trips
     monkeypatch.setattr(progress, "CHUNK_PARTS_MAX", 1)
     async with cluster_of(3, snapshot_entries=100, snapshot_keep_entries=10) as cluster:
@@ -172,7 +172,7 @@ async def test_a_transfer_that_lasts_longer_than_a_snapshot_interval_ends(
 
 @in_virtual_time
 async def test_a_write_that_a_snapshot_brought_is_answered() -> None:
-    """The follower that took it missed its entry: the outcome comes with the snapshot."""
+    """The follower never sees the write's entry, and finds the outcome in the snapshot."""
     async with cluster_of(3, **SMALL) as cluster:
         leader = await cluster.leader()
         [late, other] = cluster.others(leader)

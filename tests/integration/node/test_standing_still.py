@@ -1,6 +1,6 @@
-"""Nodes that stand still or go astray: they notice, say so, and let others lead.
+"""Nodes that stall or diverge detect it, report it, and give up leadership.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -66,7 +66,7 @@ async def test_a_follower_whose_disk_hangs_is_unready_and_everybody_hears_of_it(
         await cluster.until(lambda: cluster[hangs].service.is_ready() == why)
         assert cluster[hangs].leadership.leader == leader
         assert cluster[hangs].applied == cluster[leader].applied
-        await asyncio.sleep(1)  # the answers to the last questions are old
+        await asyncio.sleep(1)  # The last responses are now stale.
         found = (await cluster[leader].service.overviews.collect()).findings
         assert [each.kind for each in found] == [Kind.NO_MARGIN, Kind.DISK_STALLED]
         assert found[1].text == f"the disk of {hangs} is stalled"

@@ -1,4 +1,4 @@
-"""Spans of whole nodes in virtual time: what is sampled is told to its end, whatever happens."""
+"""Every sampled span of a complete node is ended, whatever fails. Time is virtual."""
 
 import asyncio
 from collections.abc import Callable
@@ -22,13 +22,13 @@ AGE_S = AGE_NS_MAX / 1e9 + 0.1
 
 
 class ClusterSpans:
-    """The spans of every node, with ids of their own and virtual times."""
+    """The spans of all nodes, with distinct IDs and virtual times."""
 
     def __init__(self) -> None:
         self.of: dict[NodeId, NodeSpans] = {}
 
     def make(self, node: NodeId) -> "NodeSpans":
-        """Again for the same node: it was started again, and goes on with the others."""
+        """Create a node's recorder. After a restart, it keeps the node's earlier spans."""
         former = self.of.get(node)
         number = len(self.of) if former is None else former.number
         self.of[node] = NodeSpans(number, former.made if former else [])
@@ -110,7 +110,7 @@ async def test_every_span_of_a_write_has_its_place() -> None:
 
 @in_virtual_time
 async def test_a_write_through_a_follower_outruns_the_leaders_own_disk() -> None:
-    """Two of three have it: it is answered, while ``kvorum.append`` lasts on."""
+    """The two followers commit the write while ``kvorum.append`` is still open."""
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
         leader = await cluster.leader()
@@ -279,7 +279,7 @@ async def test_a_read_without_a_leader_fails_in_its_span_too() -> None:
 @pytest.mark.parametrize("seed", range(6))
 @in_virtual_time
 async def test_nothing_stays_open_whatever_happens(seed: int) -> None:
-    """Crashes, cuts and lost messages; every span that was begun ends, and no table keeps any."""
+    """After crashes, partitions and message loss, every span has ended and none is retained."""
     spans = ClusterSpans()
     async with cluster_of(5, spans.make, seed=seed) as cluster:
         await cluster.leader()
@@ -318,5 +318,5 @@ def attempt(
     name: str,
     keep: Callable[["asyncio.Future[Outcome]"], None],
 ) -> None:
-    with suppress(Rejected, OutcomeUnknown):  # at once: there is nothing to wait for
+    with suppress(Rejected, OutcomeUnknown):  # Rejected at once, with nothing to await.
         keep(put(cluster, spans, node, name))

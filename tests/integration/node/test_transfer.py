@@ -1,6 +1,6 @@
-"""Leadership moves on purpose: no write fails, and nobody waits for an election timeout.
+"""Leadership transfers fail no writes and need no election timeout.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -78,7 +78,7 @@ async def test_a_leader_cut_off_while_it_hands_over_knows_how_old_its_state_is(
 
 @in_virtual_time
 async def test_of_two_transfers_at_once_only_one_succeeds() -> None:
-    """The leader refuses the second one, and whoever asked for it sees another node take over."""
+    """The leader rejects the second request, whose caller sees a different node take over."""
     async with cluster_of(3) as cluster:
         targets = cluster.others(await cluster.leader())
         await cluster.level()

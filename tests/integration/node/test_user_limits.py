@@ -1,4 +1,4 @@
-"""What each user may ask of one node, where that is limited."""
+"""Per-user limits on one node."""
 
 import asyncio
 
@@ -15,7 +15,7 @@ JOBS = prefix_range(b"jobs/")
 
 
 async def _served(bench: Bench, caller: Caller, times: int) -> int:
-    """How many of so many requests at once are."""
+    """Send ``times`` requests at once and return how many are served."""
     served = 0
     for _ in range(times):
         try:

@@ -1,6 +1,6 @@
-"""Users in a cluster: a right that is taken away binds everything that comes after, everywhere.
+"""In a cluster, a revoked permission applies to all later operations on every node.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -144,7 +144,7 @@ async def test_while_users_are_optional_everybody_is_served_and_noted() -> None:
 
 @in_virtual_time
 async def test_whose_password_has_to_wait_is_no_stranger_while_users_are_optional() -> None:
-    """A write that is repeated would be applied again: request ids belong to their user."""
+    """Request IDs are per user, so a retry as an anonymous client would be applied again."""
     caller = Caller(b"Basic " + b64encode(b"ann:secret"), address="10.0.0.9")
     async with bench_of(1, Mode.OPTIONAL) as bench:
         slots = bench.cluster[bench.leader].member.auth._verifier._slots
@@ -175,7 +175,7 @@ async def test_request_ids_belong_to_their_user() -> None:
 async def test_all_keys_are_one_right_by_whichever_range_a_role_has_them(
     starts: tuple[bytes, ...],
 ) -> None:
-    r"""Older releases put ``\0``, by which etcd's clients begin, into the log as it came."""
+    r"""Older releases logged the start key ``\0`` of etcd clients without normalizing it."""
     async with bench_of(1) as bench:
         root, ann = await bench.service(ROOT), await bench.service(ANN)
         for start in starts:
@@ -190,7 +190,7 @@ async def test_all_keys_are_one_right_by_whichever_range_a_role_has_them(
         assert (await ann.range("s", EVERYTHING, limit=9)).page.items == ()
         with pytest.raises(PermissionDenied):
             await ann.put("p", b"other", b"1")
-        for _ in range(2):  # the second time is answered as the first one was
+        for _ in range(2):  # The retry gets the same response.
             await root.users.change(RevokePermission("jobs", EVERYTHING), "revocation")
         assert (await root.users.role("jobs")).permissions == (JOBS,)
         with pytest.raises(UserChangeRefused, match="not granted"):
@@ -261,7 +261,7 @@ async def test_users_see_to_their_own_tokens_and_root_to_everything() -> None:
 async def test_whose_token_is_revoked_at_the_same_moment_is_told_so() -> None:
     async with bench_of(1) as bench:
         users = (await bench.service(ROOT)).users
-        await asyncio.sleep(1)  # after the change of the mode the next one would wait
+        await asyncio.sleep(1)  # The next change would otherwise be delayed.
         making = asyncio.ensure_future(users.create_token("ann", "ci"))
         await asyncio.gather(users.change(RevokeAllTokens("ann")), asyncio.wait([making]))
         with pytest.raises(Conflict, match="revoked since"):
@@ -270,7 +270,7 @@ async def test_whose_token_is_revoked_at_the_same_moment_is_told_so() -> None:
 
 @in_virtual_time
 async def test_a_token_ends_no_later_than_the_one_that_made_it() -> None:
-    """Not by any way: another one, a new secret, one after the other, or a former secret."""
+    """This covers new tokens, rotated secrets, chains of tokens, and previous secrets."""
     async with bench_of(1) as bench:
         ann = await bench.service(ANN)
         first = await ann.users.create_token("ann", "found", lasts_ms=MINUTE_MS)
@@ -424,7 +424,7 @@ async def test_watches_end_before_the_first_change_that_their_reader_may_not_see
 
 @in_virtual_time
 async def test_a_token_is_known_to_nodes_that_begin_later() -> None:
-    """To one that was away when it was made, and to one that is new."""
+    """One node was down when the token was created, and the other is new."""
     async with bench_of(3, snapshot_entries=5) as bench:
         cluster, follower = bench.cluster, bench.follower
         await cluster.crash(follower)

@@ -1,6 +1,6 @@
-"""Watches of whole nodes: on followers, over the death of nodes, over snapshots.
+"""Watches on complete nodes: on followers, across crashes, and across snapshots.
 
-Time is virtual: a sleep decides the order of events, and nobody really waits.
+Time is virtual, so sleeps only order events.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ ALL = prefix_range(b"")
 
 
 class Client:
-    """Watches some keys, at whatever node is up, from where it was."""
+    """A client that watches some keys and resumes on any running node."""
 
     def __init__(self, cluster: NodeCluster, keys: KeyRange, random: Random) -> None:
         self.events: list[Event] = []
@@ -56,7 +56,7 @@ class Client:
 
 
 async def write_on(cluster: NodeCluster, count: int, tag: str) -> None:
-    """Through any node; what becomes of a single write does not matter."""
+    """Write and delete through random nodes, ignoring failures."""
     for number in range(count):
         node = cluster.random.choice(sorted(cluster.running))
         key = b"k%d" % cluster.random.randrange(8)
@@ -73,7 +73,7 @@ async def write_on(cluster: NodeCluster, count: int, tag: str) -> None:
 @pytest.mark.parametrize("seed", range(4))
 @in_virtual_time
 async def test_streams_are_the_log_while_nodes_are_killed(seed: int) -> None:
-    """Ordered, unique and complete, wherever a client goes on."""
+    """Events are ordered, unique and complete, on whichever node a client resumes."""
     async with cluster_of(3, seed=seed, snapshot_entries=60, snapshot_keep_entries=5) as cluster:
         await cluster.leader()
         ranges = (ALL, prefix_range(b"k"), single_key(b"k3"), KeyRange(b"k2", b"k6"))
@@ -178,7 +178,7 @@ async def watched(cluster: NodeCluster) -> tuple[NodeId, list[NodeId], list[Watc
 
 @in_virtual_time
 async def test_a_node_that_cannot_reach_its_leader_sends_its_watches_on() -> None:
-    """The leader sends it heartbeats, and no more entries than it may leave unanswered."""
+    """The leader sends it heartbeats, but no entries beyond the flow control window."""
     async with cluster_of(3) as cluster:
         leader, (cut, _), (lone, well) = await watched(cluster)
         cluster.network.cut(cut, leader)
@@ -192,7 +192,7 @@ async def test_a_node_that_cannot_reach_its_leader_sends_its_watches_on() -> Non
 
 @in_virtual_time
 async def test_no_watch_begins_at_a_node_that_lags_behind_its_leader() -> None:
-    """It would tell what was acknowledged before as new."""
+    """The watch would report previously acknowledged writes as new."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         late = cluster.others(leader)[0]
@@ -212,7 +212,7 @@ async def test_no_watch_begins_at_a_node_that_lags_behind_its_leader() -> None:
 
 @in_virtual_time
 async def test_a_node_whose_disk_hangs_sends_its_watches_on() -> None:
-    """It acknowledges nothing, so the leader soon sends it no more entries."""
+    """It acknowledges nothing, so the leader soon stops sending it entries."""
     async with cluster_of(3) as cluster:
         leader, (hangs, _), (lone, well) = await watched(cluster)
         cluster.disks[hangs].sync_s = (600.0, 600.0)
@@ -229,7 +229,7 @@ async def test_a_node_whose_disk_hangs_sends_its_watches_on() -> None:
 async def test_a_node_that_cannot_take_a_snapshot_sends_its_watches_on(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """It hears its leader, but gets no news as long as its disk is full."""
+    """It hears its leader, but cannot catch up while its disk is full."""
 
     async def refuse(*_: object) -> None:
         raise OSError(errno.ENOSPC, "no space left")
@@ -271,7 +271,7 @@ async def test_a_node_that_is_cut_off_sends_its_watches_on() -> None:
 
 @in_virtual_time
 async def test_a_watch_that_begins_at_a_node_that_is_cut_off_is_soon_sent_on() -> None:
-    """However long that has lasted."""
+    """This holds however long the node has been cut off."""
     async with cluster_of(3) as cluster:
         leader, (cut, other), _ = await watched(cluster)
         cluster.network.isolate([cut], [leader, other])

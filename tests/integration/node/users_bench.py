@@ -1,4 +1,4 @@
-"""A closed cluster on virtual time: root may do everything, Ann has one role."""
+"""A secured cluster in virtual time, with root and a user ann who has one role."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -31,7 +31,7 @@ JOBS = Permission(Access.BOTH, prefix_range(b"jobs/"))
 
 
 class Bench:
-    """Ann may read and write below ``jobs/``."""
+    """The cluster and its users. The user ann may read and write under ``jobs/``."""
 
     def __init__(self, cluster: NodeCluster, leader: NodeId) -> None:
         self.cluster = cluster
@@ -51,11 +51,11 @@ class Bench:
         return (await service.put(service.new_request_id(), key, b"1")).status
 
     async def asked(self) -> None:
-        """Until the leader has said how far it is to a node that gets no messages."""
+        """Wait until the leader has sent a read index to a node whose messages are held."""
         await self._told(ReadIndexResponse)
 
     async def proposed(self) -> None:
-        """Until the leader has taken a write of a node that gets no messages."""
+        """Wait until the leader has accepted a write from a node whose messages are held."""
         await self._told(ProposeResponse)
 
     async def _told(self, kind: type[Message]) -> None:

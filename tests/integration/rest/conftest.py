@@ -1,4 +1,4 @@
-"""A served app over a fake node."""
+"""Fixtures that serve the REST application over a fake service."""
 
 from collections.abc import Iterator
 

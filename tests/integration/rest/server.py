@@ -45,7 +45,7 @@ def serving(options: RestOptions = OPTIONS) -> Iterator[tuple[FakeService, int]]
         thread = threading.Thread(target=runner.run, args=(server.serve([listener]),), daemon=True)
         thread.start()
         try:
-            # The socket listens already: connections wait for the server to take them.
+            # The socket is already listening, so connections queue until the server accepts them.
             yield service, listener.getsockname()[1]
         finally:
             server.should_exit = True

@@ -1,4 +1,4 @@
-"""The REST of several nodes at once, in virtual time: what one does, the others tell."""
+"""The REST API of several nodes in virtual time: changes on one are visible on the others."""
 
 import asyncio
 import json
@@ -30,7 +30,7 @@ async def send(app: ASGIApp, method: str, target: bytes, body: Any = None) -> An
 
 
 async def put_in_the_end(app: ASGIApp, key: str, value: object) -> None:
-    """Under one id, however often it takes."""
+    """Retry a write with the same request ID until it succeeds."""
     headers = [JSON, (b"idempotency-key", key.encode())]
     body = json.dumps({"value": value}).encode()
     for _ in range(1000):
@@ -43,7 +43,7 @@ async def put_in_the_end(app: ASGIApp, key: str, value: object) -> None:
 
 
 async def changes(client: StreamClient, count: int) -> list[tuple[str | None, str]]:
-    """Ids and keys of so many events."""
+    """Read ``count`` events and return their IDs and keys."""
     told = list[tuple[str | None, str]]()
     while len(told) < count:
         event = await client.event()

@@ -1,4 +1,4 @@
-"""``/cluster/status`` of three real processes: who is how, and who leads after a crash."""
+"""``/cluster/status`` of three real processes: member health, and the leader after a crash."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -49,7 +49,7 @@ def test_every_node_tells_of_all(nodes: LocalCluster) -> None:
 
 
 def _well(node: NodeProcess) -> dict[str, Any] | None:
-    """Nobody has anything to catch up with; ``node`` has heard of the write and of all lately."""
+    """Return the status if all members are healthy, caught up and recently heard from."""
     told = status(node)
     stores = [each["store"] and each["store"]["keys"] for each in told["members"]]
     is_well = not told["findings"] and all(

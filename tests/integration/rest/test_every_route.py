@@ -1,8 +1,7 @@
-"""Every route has a rule: what it takes, and that it is refused without.
+"""Every route is allowed with its required permission and denied without it.
 
-Whoever adds a route, or a method to one, adds a row here. Besides the one with just that right,
-each is called by a stranger, by a user without roles, by one with the neighbour's right, and by
-root.
+Add a row here for each new route or method. Each is called by a user with exactly that permission,
+an unauthenticated client, a user without roles, a user with a similar permission, and root.
 """
 
 from collections.abc import AsyncIterator
@@ -39,7 +38,7 @@ Right = str | tuple[Access, KeyRange]
 
 
 class Row(Struct, frozen=True):
-    """``takes`` "": no more than a user; None: not even that."""
+    """A request and the permission it ``takes``: "" for any user, or None if it is public."""
 
     method: str
     target: str
@@ -72,7 +71,7 @@ ROWS = (
     Row("POST", "/cluster/members/{member}/drain", OPERATOR, {"seconds": 0}),
     Row("POST", "/cluster/transfer", OPERATOR),
     Row("POST", "/compact", OPERATOR, {"revision": 1}),
-    Row("POST", "/compact", OPERATOR, {"keepRevisions": 1000}),  # nothing is left to forget
+    Row("POST", "/compact", OPERATOR, {"keepRevisions": 1000}),  # Compacts nothing.
     Row("GET", "/key/k", (READ, KEY)),
     Row("GET", "/key/k?consistency=stale", (READ, KEY)),
     Row("GET", "/key/k?revision=1", (READ, KEY)),
@@ -112,7 +111,7 @@ ROWS = (
     Row("GET", "/command/x"),
     Row("POST", "/auth/login", None, {"user": "ann"}),
     Row("GET", "/auth/me"),
-    Row("PUT", "/auth/me/password", ROOTS, {"password": "too short"}),  # all come by tokens here
+    Row("PUT", "/auth/me/password", ROOTS, {"password": "too short"}),  # All callers use tokens.
     Row("GET", "/auth/mode", ROOTS),
     Row("PUT", "/auth/mode", ROOTS, {"mode": "on", "password": "?"}),
     Row("GET", "/auth/users", ROOTS),
@@ -133,7 +132,7 @@ ROWS = (
     Row("DELETE", "/auth/tokens?user=ann", ROOTS),
     Row("DELETE", "/auth/tokens/{token}", ROOTS),
     Row("POST", "/auth/tokens/{token}/rotate", ROOTS),
-    Row("POST", "/auth/logout"),  # the last one: it ends the token that the others came with
+    Row("POST", "/auth/logout"),  # Last, because it revokes the token that the other rows use.
 )
 
 
@@ -143,7 +142,7 @@ def test_there_is_a_row_for_every_route() -> None:
 
 
 class Front:
-    """A node that serves users only. Each has a token."""
+    """The REST API of a secured node, with a token for each test user."""
 
     def __init__(self, bench: Bench, app: ASGIApp) -> None:
         self._bench = bench
@@ -234,7 +233,7 @@ async def test_it_takes_just_that_right(is_reading: bool) -> None:
 
 @in_virtual_time
 async def test_order_of_answers() -> None:
-    """Broken HTTP, foreign pages, strangers; only then whether there is such a route."""
+    """Checks run in this order: HTTP validity, origin, authentication, and routing."""
     async with fronted() as front:
         nowhere, foreign = Row("POST", "/nowhere"), (b"origin", b"https://other.example")
         two_hosts = ((b"host", b"other"), foreign)
@@ -248,7 +247,7 @@ async def test_order_of_answers() -> None:
 
 @in_virtual_time
 async def test_what_a_browser_is_offered() -> None:
-    """Basic makes it open a dialog: that is for people who open a page, not for a page's script."""
+    """A Basic challenge opens a login dialog, which suits navigation but not a page's script."""
     async with fronted() as front:
         browser = (b"user-agent", b"Mozilla/5.0")
         for headers, has_basic in (

@@ -1,4 +1,4 @@
-"""What only a real server and a real socket can show."""
+"""HTTP behaviour that needs a real server and a real socket."""
 
 import json
 import socket
@@ -14,7 +14,7 @@ def connect(port: int) -> HTTPConnection:
 
 
 def exchange(port: int, request: bytes) -> bytes:
-    """Send raw bytes, read until the server closes."""
+    """Send raw bytes and read until the server closes the connection."""
     with socket.create_connection(("127.0.0.1", port), timeout=10) as connection:
         connection.sendall(request)
         answer = b""
@@ -131,5 +131,5 @@ def test_an_endless_chunked_body_is_cut_off(port: int) -> None:
                 connection.sendall(chunk)
                 sent += len(chunk)
         except ConnectionError:
-            pass  # the server has closed its side: what this test is about
+            pass  # The server has closed the connection, as expected.
     assert sent < 100_000_000

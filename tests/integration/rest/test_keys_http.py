@@ -1,4 +1,4 @@
-"""Bytes, conditions and pages over real connections, by a common client."""
+"""Binary values, conditional requests and paging over real connections."""
 
 import http.client
 from collections.abc import Iterator

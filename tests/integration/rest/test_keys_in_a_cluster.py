@@ -1,6 +1,6 @@
-"""Keys, ranges and transactions on three whole nodes: what one promises holds on the others.
+"""Keys, ranges and transactions are consistent across three complete nodes.
 
-Time is virtual, and every node has the whole front end: a request goes in as ASGI.
+Time is virtual. Requests go through each node's full ASGI application.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ Header = tuple[bytes, bytes]
 
 
 class Front:
-    """The front ends of the nodes that run."""
+    """The REST applications of the running nodes."""
 
     def __init__(self, cluster: NodeCluster) -> None:
         self._cluster = cluster
@@ -60,7 +60,7 @@ class Front:
 
 @asynccontextmanager
 async def three_nodes() -> AsyncIterator[tuple[NodeCluster, Front, NodeId]]:
-    """And who leads them at first."""
+    """Run a cluster, and yield it with its REST client and its first leader."""
     async with cluster_of(3) as cluster:
         yield cluster, Front(cluster), await cluster.leader()
 
@@ -251,7 +251,7 @@ async def test_a_stale_read_cannot_catch_up_without_a_leader() -> None:
 
 @in_virtual_time
 async def test_a_stale_history_needs_no_leader() -> None:
-    """It is told as far as it is known, whichever revision it is to end before."""
+    """The node returns the history that it has, even if ``before`` is a later revision."""
     async with three_nodes() as (cluster, front, leader):
         [lonely, _] = cluster.others(leader)
         await front.put(leader, "a", 1)

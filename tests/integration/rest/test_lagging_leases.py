@@ -1,4 +1,4 @@
-"""Leases at a node that lags: it does not know yet whose keys they hold."""
+"""Lease authorization on a lagging node that does not yet know which keys are attached."""
 
 import asyncio
 
@@ -20,7 +20,7 @@ from tests.unit.rest.asgi import call
 async def test_nobody_ends_or_renews_a_lease_of_keys_that_they_may_not_write(
     method: str, target: bytes, is_known: bool
 ) -> None:
-    """``is_known``: the node has the lease, but not its key."""
+    """With ``is_known``, the node has the lease but not its key."""
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
         root, ann = await bench.service(ROOT), await bench.service(ANN)

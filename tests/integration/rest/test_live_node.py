@@ -1,4 +1,4 @@
-"""Streams, waits and backups of a real node, over real connections."""
+"""Streams, long waits and backups on a real node over real connections."""
 
 import json
 import socket
@@ -32,7 +32,7 @@ def url(node: NodeProcess, path: str) -> str:
 
 
 def told(source: EventSource) -> Iterator[ServerSentEvent]:
-    """Events that carry something: the client library makes an event of a comment, too."""
+    """Yield the events with data, because the client library also makes events of comments."""
     return (event for event in source.iter_sse() if event.data)
 
 

@@ -1,8 +1,8 @@
-"""The document against a real node: whatever it allows or forbids, the node answers as it says.
+"""A real node responds as the OpenAPI document specifies, to valid and invalid requests.
 
-Requests are made from the document, valid and invalid ones, the same in every run; every answer
-must have a status, headers and a body that the document names for it, and none may be a 5xx:
-this node is well. Streams, whose answers do not end, are opened, read and left.
+The requests are generated from the document and are the same in every run. Every response must have
+a documented status, headers and body. None may be a 5xx, because the node is healthy. Endless
+streams are opened, read briefly and closed.
 """
 
 import re
@@ -41,14 +41,14 @@ from tests.support.nodes import NodeProcess
 EXAMPLES = 15
 WAIT_S_MAX = 0.02
 STREAMS = ["watchKeys", "observeElection"]
-REFUSALS = ["4xx"]  # of what is invalid; 404 for a path that has become another one
+REFUSALS = ["4xx"]  # For invalid requests. A mutated path may get a 404.
 _REQUEST_ID = re.compile(r"[!-~]{1,90}")
 
 _generation = GenerationConfig(
     modes=[GenerationMode.POSITIVE, GenerationMode.NEGATIVE],
     max_examples=EXAMPLES,
     deterministic=True,
-    allow_extra_parameters=False,  # the routes of keys ignore what they do not know
+    allow_extra_parameters=False,  # The key routes ignore unknown parameters.
     database="none",
 )
 _project = ProjectConfig(
@@ -80,7 +80,7 @@ CHECKS = [
 
 @schema.hook
 def map_body(_context: Any, body: Any) -> Any:
-    """Nobody has the time to wait for a lock as long as the document allows."""
+    """Cap ``waitSeconds``, because the documented maximum would make the tests too slow."""
     wait = body.get("waitSeconds") if isinstance(body, dict) else None
     if isinstance(wait, int | float) and WAIT_S_MAX < wait <= 60:
         return body | {"waitSeconds": WAIT_S_MAX}
@@ -101,7 +101,7 @@ def map_headers(context: Any, headers: Any) -> Any:
 def base_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     node = NodeProcess(tmp_path_factory.mktemp("node"))
     try:
-        # Those of other tests are shorter than a pause on a busy machine, after which nobody leads.
+        # The timeouts of other tests are so short that a stall on a busy host loses the leader.
         node.start(MIN_ELECTION_TIMEOUT_MS="500", MAX_ELECTION_TIMEOUT_MS="700")
         yield f"http://{node.environ['REST_ADDRESS']}"
         assert node.stop() == 0

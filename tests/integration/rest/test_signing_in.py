@@ -1,4 +1,4 @@
-"""Users over HTTP: from an open cluster to a closed one, with passwords, tokens and cookies."""
+"""Enabling and using authentication over HTTP, with passwords, tokens and cookies."""
 
 import asyncio
 from base64 import b64encode
@@ -33,13 +33,13 @@ Header = tuple[bytes, bytes]
 
 @pytest.fixture(autouse=True)
 def nothing_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Hashing takes real time, in which many minutes of the virtual one pass."""
+    """Disable expiry, because minutes of virtual time pass while a password is hashed."""
     monkeypatch.setattr(authenticator, "PASSWORD_CACHE_S", inf)
     monkeypatch.setattr(failed_logins, "FAILURE_RETENTION_S", inf)
 
 
 class Client:
-    """Sends JSON to one node; ``status`` 0: any."""
+    """A JSON client for one node. An expected ``status`` of 0 accepts any."""
 
     def __init__(self, app: ASGIApp) -> None:
         self._app = app
@@ -75,7 +75,7 @@ def basic(user: str, password: str) -> Header:
 
 
 async def close(ask: Client) -> Header:
-    """Ann may do what she likes below ``jobs/``; root's credentials."""
+    """Enable authentication, give ann access to ``jobs/``, and return root's credentials."""
     await ask("PUT", "/auth/users/root", {"password": PASSWORD, "roles": ["root"]}, status=201)
     await ask("PUT", "/auth/roles/jobs", status=201)
     await ask("POST", "/auth/roles/jobs/permissions", {"access": "both", "prefix": "jobs/"})
@@ -172,7 +172,7 @@ async def test_a_current_password_cannot_be_guessed_by_a_token() -> None:
 
 @in_virtual_time
 async def test_who_guesses_passwords_does_not_profit_from_who_knows_them() -> None:
-    """Ann's password is remembered for her address, so that it is not hashed for each request."""
+    """A verified password is cached per address, so that it is not hashed for each request."""
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         await close(ask)
@@ -190,7 +190,7 @@ async def test_who_guesses_passwords_does_not_profit_from_who_knows_them() -> No
 
 @in_virtual_time
 async def test_names_may_hold_any_printable_character() -> None:
-    """Clients of etcd make such users and roles, and somebody has to be able to delete them."""
+    """Clients of etcd create such users and roles, and operators must be able to delete them."""
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         for name in ("team/ann", "a/roles/b", "/", "50%", "%2F", "..", "a//b", "Zoë"):
@@ -234,7 +234,7 @@ async def test_tokens_of_programs() -> None:
 
 @in_virtual_time
 async def test_a_revocation_tells_how_many_tokens_ended(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(admin, "token_view", None)  # nobody lists tokens to count them
+    monkeypatch.setattr(admin, "token_view", None)  # Counting must not list the tokens.
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         root = await close(ask)
@@ -305,7 +305,7 @@ async def test_clusters_of_one_host_name_do_not_end_each_others_logins() -> None
 
 @in_virtual_time
 async def test_logins_by_https_are_kept_from_http_behind_a_proxy_too() -> None:
-    """The proxy asks the node by HTTP; browsers send what is ``Secure`` to HTTPS alone."""
+    """The proxy reaches the node over HTTP. Browsers send ``Secure`` cookies only over HTTPS."""
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         await close(ask)

@@ -1,4 +1,4 @@
-"""Three real nodes that trace what their clients want traced, and a real receiver of spans."""
+"""Three real nodes that trace the requests that clients sample, and a real span receiver."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""A node serves and stops as ever while nobody takes its spans."""
+"""A node serves and stops normally while its trace collector is unavailable."""
 
 import socket
 from collections.abc import Callable, Iterator
@@ -13,13 +13,13 @@ from tests.support.ports import free_port
 
 @contextmanager
 def refusing() -> Iterator[int]:
-    """Nobody listens."""
+    """Yield a port on which nothing listens."""
     yield free_port()
 
 
 @contextmanager
 def silent() -> Iterator[int]:
-    """Somebody listens and says nothing."""
+    """Yield a port that accepts connections but never responds."""
     with socket.create_server(("localhost", 0)) as listening:
         yield listening.getsockname()[1]
 
@@ -33,7 +33,7 @@ def test_it_serves_and_stops(
         node.environ |= {
             "OTEL_EXPORTER_OTLP_ENDPOINT": f"http://localhost:{port}",
             "OTEL_TRACES_SAMPLER": "always_on",
-            "OTEL_EXPORTER_OTLP_TIMEOUT": str(20 * EXIT_S_MAX),  # what it must not wait for
+            "OTEL_EXPORTER_OTLP_TIMEOUT": str(20 * EXIT_S_MAX),  # The node must not wait this long.
         }
         try:
             node.start()

@@ -1,4 +1,4 @@
-"""What a collector gets of real requests: every span, below the right parent, on the right node."""
+"""The collector receives every span of real requests, with the right parent and node."""
 
 import secrets
 import time
@@ -60,7 +60,7 @@ class Tree:
 
 
 def check_append(tree: Tree, append: Received, names: Sequence[str]) -> None:
-    """Everything below ``kvorum.append``; ``names`` are of the followers."""
+    """Check the spans under ``kvorum.append``. ``names`` are the followers' names."""
     assert tree.below(append) == [
         "kvorum.apply",
         "kvorum.commit",
@@ -108,7 +108,7 @@ def test_a_write_through_the_leader(leader: NodeProcess, receiver: OtlpReceiver)
     assert tree.is_within(propose, server)
     append = tree.one("kvorum.append")
     assert (append.parent_id, append.node) == (propose.span_id, name_of(leader))
-    # The leader's own disk may be the last: its sync, and so this span, can end after the answer.
+    # The leader's own sync may be the slowest, so this span can end after the response.
     assert propose.start_ns <= append.start_ns
     names = {f"Node-{number}" for number in (1, 2, 3)} - {name_of(leader)}
     check_append(tree, append, sorted(names))
@@ -128,7 +128,7 @@ def test_a_write_through_a_follower(
     assert (server.node, propose.node) == (name_of(follower), name_of(follower))
     assert propose.parent_id == server.span_id
     assert (append.parent_id, append.node) == (propose.span_id, name_of(leader))
-    # A majority decides; the leader's own disk, for which the append lasts, may be the slowest.
+    # A majority commits, while the append lasts until the leader's own sync has finished.
     assert tree.is_within(tree.child(append, "kvorum.commit"), propose)
     names = {f"Node-{number}" for number in (1, 2, 3)} - {name_of(leader)}
     check_append(tree, append, sorted(names))
@@ -190,7 +190,7 @@ def test_a_batch_belongs_to_its_first_write_and_links_to_the_others(
 
 
 def concurrent_writes(node: NodeProcess, receiver: OtlpReceiver) -> list[Received]:
-    """All spans of 50 writes at once, each with a trace of its own."""
+    """Make 50 concurrent writes, each in its own trace, and return all their spans."""
     traces = [new_trace() for _ in range(50)]
     url = f"http://{node.environ['REST_ADDRESS']}"
     with httpx.Client(timeout=20) as client, ThreadPoolExecutor(50) as threads:

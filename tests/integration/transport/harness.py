@@ -1,4 +1,4 @@
-"""Transports on loopback, with everything they hear and count at hand."""
+"""A harness of transports on loopback that records their messages and metrics."""
 
 import asyncio
 import logging
@@ -27,12 +27,12 @@ MakeTls = Callable[..., PeerTls]
 
 
 def free_addresses(count: int) -> list[str]:
-    """Distinct loopback addresses that nobody listens on."""
+    """Return distinct loopback addresses with free ports."""
     return [f"localhost:{free_port()}" for _ in range(count)]
 
 
 def node_options(addresses: Sequence[str], number: int, **changes: object) -> TransportOptions:
-    """Options of node ``number`` (from 1) with short waits, changed as asked."""
+    """Return options with short timeouts for node ``number`` (from 1), with ``changes``."""
     options = TransportOptions(
         self_address=addresses[number - 1],
         listen_address=addresses[number - 1],
@@ -76,7 +76,7 @@ def append(sender: str, to: str, data: bytes, index: int = 1) -> AppendEntries:
 
 
 class Recorder:
-    """An observer that keeps what it is told."""
+    """A transport observer that records every callback."""
 
     def __init__(self) -> None:
         self.up: set[str] = set()
@@ -131,7 +131,7 @@ class Recorder:
 
 
 class Node:
-    """One transport that runs, and the inbox a driver would have."""
+    """A running transport and the inbox that a driver would have."""
 
     def __init__(
         self,
@@ -146,8 +146,8 @@ class Node:
         self.own_node = own_node or FakeOwnFacts()
         self.recorder = Recorder()
         self.inbox: list[Message] = []
-        self.callers: list[Caller] = []  # who wanted to watch
-        self.refusal: Exception | None = None  # of all of them from now on
+        self.callers: list[Caller] = []  # The callers that opened a watch.
+        self.refusal: Exception | None = None  # If set, every new watch fails with this error.
         self.watches = HubKit(watchers_max=3, buffer_events_max=100)
         self.on_message: Callable[[Message], None] | None = None
         self.transport = Transport(
@@ -204,7 +204,7 @@ class Node:
 
 
 class Cluster:
-    """Starts nodes and stops whatever still runs at the end of a test."""
+    """A set of nodes that are stopped at the end of a test."""
 
     def __init__(self) -> None:
         self.nodes: list[Node] = []
@@ -224,7 +224,7 @@ class Cluster:
         return await node.start()
 
     async def start_linked(self, size: int, **changes: object) -> list[Node]:
-        """``size`` nodes, each connected to every other one."""
+        """Start ``size`` nodes and wait until each is connected to all others."""
         addresses = free_addresses(size)
         nodes = await self.start(
             *(node_options(addresses, number + 1, **changes) for number in range(size))

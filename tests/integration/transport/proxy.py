@@ -1,4 +1,4 @@
-"""A TCP proxy that can fall silent: what a paused process or a partition looks like."""
+"""A TCP proxy that can go silent, to simulate a paused process or a partition."""
 
 import asyncio
 from types import TracebackType
@@ -6,7 +6,7 @@ from typing import Self
 
 
 class Proxy:
-    """Forwards connections to ``target`` until it is silenced."""
+    """A proxy that forwards connections to ``target`` until it is silenced."""
 
     def __init__(self, target: str) -> None:
         self._host, _, port = target.rpartition(":")

@@ -1,4 +1,4 @@
-"""How the calls that a server answers are counted: by method and code, streams while open."""
+"""The server counts calls by method and status code, and streams while they are open."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -31,7 +31,7 @@ WATCH = "kvorum.v1.Watch/Watch"
 
 @pytest.fixture
 async def node(cluster: Cluster) -> Node:
-    """Node 1 of two; the other one is away."""
+    """Start only the first node of a two-node cluster."""
     (node,) = await cluster.start(node_options(free_addresses(2), 1, unary_timeout_ms=300))
     return node
 

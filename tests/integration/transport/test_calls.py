@@ -1,4 +1,4 @@
-"""The server as foreign clients see it: unary calls, health, reflection, nonsense."""
+"""The peer server as third-party clients see it: unary calls, health, reflection, bad input."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -34,7 +34,7 @@ OURS = (("kvorum-cluster-id", "cluster-a"),)
 
 @pytest.fixture
 async def node(cluster: Cluster) -> Node:
-    """Node 1 of two; the other one is away."""
+    """Start only the first node of a two-node cluster."""
     (node,) = await cluster.start(node_options(free_addresses(2), 1, unary_timeout_ms=300))
     return node
 
@@ -173,7 +173,7 @@ async def test_too_many_unary_calls_are_refused(cluster: Cluster) -> None:
 
 
 async def test_an_answer_for_the_peer_still_travels_on_the_stream(cluster: Cluster) -> None:
-    """Only the kind of answer that a unary call waits for is kept back."""
+    """Only the response type that the unary call is waiting for is diverted from the stream."""
     one, two = await cluster.start_linked(2)
     async with aio.insecure_channel(one.address) as channel:
         stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
@@ -260,7 +260,7 @@ async def test_nonsense_on_a_stream_ends_only_that_stream(
     assert complaint in await call.details()
     assert node.recorder.refusals == {"malformed": 1}
     assert len(node.inbox) == 1
-    # The next stream is welcome.
+    # A new stream is accepted.
     again: Any = channel.stream_stream(STREAM, None, None)(None)
     await again.write(hello_to(node))
     assert pb.StreamReply.FromString(await again.read()).hello.accepted
@@ -269,7 +269,7 @@ async def test_nonsense_on_a_stream_ends_only_that_stream(
 async def test_tools_may_ask_for_several_things_on_one_connection(
     node: Node, channel: aio.Channel
 ) -> None:
-    """grpcurl asks by reflection what a stream's messages look like."""
+    """For example, grpcurl uses reflection to learn a stream's message types."""
     health: Any = health_pb2_grpc.HealthStub(channel)
     asked = health_pb2.HealthCheckRequest()
     for _ in range(2):
@@ -373,7 +373,7 @@ async def test_a_second_server_on_one_port_is_refused(node: Node, cluster: Clust
 
 @pytest.mark.parametrize("listen", ["127.0.0.1", "[::1]"])
 async def test_half_a_port_is_not_enough(cluster: Cluster, listen: str) -> None:
-    """`localhost` is two addresses; a process on either of them is in the way."""
+    """`localhost` has two addresses, and a listener on either is a conflict."""
     addresses = free_addresses(2)
     port = addresses[0].rpartition(":")[2]
     await cluster.start(node_options(addresses, 1, listen_address=f"{listen}:{port}"))

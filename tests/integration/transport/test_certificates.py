@@ -1,4 +1,4 @@
-"""What a certificate of the nodes' authority is good for that is valid for its own host alone."""
+"""What a certificate from the peer CA permits if it is valid only for its own host."""
 
 import pytest
 
@@ -24,7 +24,7 @@ def addresses() -> list[str]:
 
 
 async def pair(cluster: Cluster, tls: MakeTls, places: list[str], *hosts: str) -> tuple[Node, Node]:
-    """Two members, with a certificate for these hosts or each with its own."""
+    """Start two members with a shared certificate for ``hosts``, or else with one each."""
     one, two = [
         await cluster.start_one(
             node_options(places[:2], number), tls=tls(*(hosts or [HOSTS[number - 1]]))
@@ -74,14 +74,14 @@ async def test_a_read_replica_with_the_shared_certificate_adds_itself(
 
 
 def later_member(places: list[str]) -> TransportOptions:
-    """Member 3 by an entry that the others may not have yet."""
+    """Return options for a third member, added by an entry that the others may lack."""
     return node_options(places, 3, member_id=NodeId(f"{places[2]}#ffff"), members=())
 
 
 async def test_nobody_is_believed_to_be_a_member_by_his_own_word(
     cluster: Cluster, tls: MakeTls
 ) -> None:
-    """Whoever is listened to can lead: a member may have yet to hear of its leader."""
+    """Any accepted peer could claim to lead, since a member may not know its leader yet."""
     places = addresses()
     one, two = await pair(cluster, tls, places)
     stranger = await cluster.start_one(later_member(places), tls=tls(HOSTS[2]))
@@ -110,7 +110,7 @@ async def test_a_new_member_is_heard_once_another_one_tells_of_it(
 async def test_members_are_asked_anew_while_nobody_leads(
     cluster: Cluster, tls: MakeTls, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Their connections may be older than the leader's membership."""
+    """Their connections may predate the leader's membership."""
     places = addresses()
     one, two = await pair(cluster, tls, places)
     three = await cluster.start_one(later_member(places), tls=tls(HOSTS[2]))
@@ -126,7 +126,7 @@ async def test_members_are_asked_anew_while_nobody_leads(
 async def test_a_node_that_was_added_believes_other_nodes_and_whom_they_name(
     cluster: Cluster, tls: MakeTls
 ) -> None:
-    """Its log is empty, so that it knows no members."""
+    """Its log is empty, so it knows no members."""
     places = addresses()
     one, two = await pair(cluster, tls, places)
     added = node_options(

@@ -1,4 +1,4 @@
-"""Messages between nodes: order, size, bounds, and what happens when a peer is away."""
+"""Messages between nodes: ordering, sizes, bounds, and unavailable peers."""
 
 import asyncio
 
@@ -129,7 +129,7 @@ async def test_links_come_back_after_a_restart(
 
 
 async def test_a_returning_peer_is_dialled_at_once(cluster: Cluster) -> None:
-    """Its call tells that it is back: no need to sit out the back-off."""
+    """Its incoming call shows that it is back, so the back-off is skipped."""
     addresses = free_addresses(2)
     slow = {"reconnect_min_ms": 60_000, "reconnect_max_ms": 60_000}
     (one,) = await cluster.start(node_options(addresses, 1, **slow))
@@ -160,7 +160,7 @@ async def test_a_silent_peer_is_noticed_and_found_again(cluster: Cluster) -> Non
         message = ack(one.address, two.address, 3)
 
         def arrived() -> bool:
-            one.transport.send([message])  # again and again, as Raft does
+            one.transport.send([message])  # Resend, as Raft does.
             return message in two.inbox
 
         await eventually(arrived)

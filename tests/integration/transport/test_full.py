@@ -1,4 +1,4 @@
-"""Clients on the port of the nodes take no more file descriptors than are theirs."""
+"""Clients on the peer port are limited to their share of the file descriptors."""
 
 from contextlib import AsyncExitStack
 from typing import Any

@@ -1,7 +1,7 @@
-"""The shape of the hot path, in numbers: a thousand puts share syncs, frames, entries and turns.
+"""Count how a thousand puts share syncs, frames, entries and loop iterations.
 
-Three members in this process, with real logs and gRPC between them. Nothing is timed: the members'
-clocks stand still, so there are no heartbeats either, and whatever is counted is caused by puts.
+Three members run in this process, with real logs and real gRPC. Nothing is timed. The members'
+clocks are frozen, so there are no heartbeats and puts cause everything that is counted.
 """
 
 import asyncio
@@ -207,7 +207,7 @@ class Counts:
 async def test_a_thousand_puts_share_what_they_need(
     clients: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Whoever is answered together comes back together, so that batches stay as large as they are.
+    """Clients that get their responses together return together, so batches keep their size.
 
     A batch costs one entry, one sync on each disk, one frame to each follower and one back.
     """

@@ -1,4 +1,4 @@
-"""Members that come, go and are replaced while the others go on talking."""
+"""Members are added, removed and replaced while the others stay connected."""
 
 import asyncio
 
@@ -29,7 +29,7 @@ def options_with_id(addresses: list[str], number: int, member: NodeId) -> Transp
 
 
 async def pair(cluster: Cluster, **changes: object) -> tuple[Node, Node, list[str]]:
-    """Two nodes that are a cluster, and the address of a third one."""
+    """Start a two-node cluster. Return its nodes and three addresses, of which one is spare."""
     addresses = free_addresses(3)
     one, two = await cluster.start(
         *(node_options(addresses[:2], number, **changes) for number in (1, 2))
@@ -42,7 +42,7 @@ async def pair(cluster: Cluster, **changes: object) -> tuple[Node, Node, list[st
 
 
 async def exchange(sender: Node, receiver: Node, index: int) -> None:
-    """One message, sent again and again, as Raft does."""
+    """Resend one message, as Raft does, until it arrives."""
     message = ack(sender.member, receiver.member, index)
 
     def arrived() -> bool:
@@ -53,7 +53,7 @@ async def exchange(sender: Node, receiver: Node, index: int) -> None:
 
 
 async def test_a_member_is_added_at_run_time(cluster: Cluster) -> None:
-    """It listens to those who know it, and answers reach them though it knows nobody."""
+    """It accepts peers that know it, and can respond although it knows no members."""
     one, two, addresses = await pair(cluster)
     member = NodeId(f"{addresses[2]}#17")
     three = await cluster.start_one(
@@ -93,7 +93,7 @@ async def test_a_removed_member_is_told_and_let_go_of(
 
 
 async def test_what_waits_for_a_removed_member_still_leaves(cluster: Cluster) -> None:
-    """The commit index that covers its removal is the last thing it hears (§4.2.2)."""
+    """The last message that it receives has the commit index of its removal (§4.2.2)."""
     one, two, _ = await pair(cluster, leave_grace_ms=0, stop_grace_ms=60_000)
     last = [append(one.member, two.member, bytes(1 << 20), index) for index in range(1, 9)]
     one.transport.send(last)
@@ -104,7 +104,7 @@ async def test_what_waits_for_a_removed_member_still_leaves(cluster: Cluster) ->
 
 
 async def test_a_removal_that_is_not_decided_cuts_nobody_off(cluster: Cluster) -> None:
-    """A leader that removes itself has to be heard until it is (§4.2.2)."""
+    """A leader that removes itself must stay connected until the removal commits (§4.2.2)."""
     one, two, _ = await pair(cluster, leave_grace_ms=0)
     two.set_members(0x20, two.member, commit=0x1F)
     for index in range(1, 6):
@@ -117,7 +117,7 @@ async def test_a_removal_that_is_not_decided_cuts_nobody_off(cluster: Cluster) -
 
 
 async def test_a_newcomer_gets_its_id(cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
-    """Configured like a first member of another cluster, it calls and is told who it is."""
+    """It starts as the initial member of another cluster, connects, and is assigned its ID."""
     one, two, addresses = await pair(cluster)
     newcomer = await cluster.start_one(
         node_options(addresses, 3, cluster_id="cluster-b"), FakeOwnFacts(has_empty_log=True)
@@ -137,7 +137,7 @@ async def test_a_newcomer_gets_its_id(cluster: Cluster, caplog: pytest.LogCaptur
 
 
 async def test_a_newcomer_whose_id_is_out_of_date_learns_the_next_one(cluster: Cluster) -> None:
-    """Added, removed and added again: nobody else calls it, and it knows nobody to call."""
+    """It was added, removed and added again, and knows no member to connect to."""
     one, two, addresses = await pair(cluster)
     old, new = NodeId(f"{addresses[2]}#17"), NodeId(f"{addresses[2]}#2a")
     three = await cluster.start_one(
@@ -170,7 +170,7 @@ async def test_who_is_not_ready_to_judge_is_asked_again_soon(
 async def test_emptied_nodes_stop_talking_once_they_hear_of_another_cluster(
     cluster: Cluster,
 ) -> None:
-    """Before the next look at who may be connected: one vote would be too many."""
+    """They cannot wait for the next connection sweep, because even one vote would be unsafe."""
     addresses = free_addresses(3)
     two, three = [
         await cluster.start_one(
@@ -229,7 +229,7 @@ async def test_a_lost_disk_is_noticed_and_the_node_replaced(cluster: Cluster) ->
 
 
 async def test_a_data_directory_that_turns_out_wrong_is_cut_off(cluster: Cluster) -> None:
-    """The node was behind when it let the other in."""
+    """The node was behind when it accepted the peer."""
     one, two, _ = await pair(cluster)
     await exchange(one, two, 1)
     one.own_node.uids[two.member] = "uid-of-old"

@@ -1,4 +1,4 @@
-"""Who is refused, and what both sides are told."""
+"""Which peers are rejected, and what both sides log."""
 
 import asyncio
 import logging
@@ -28,7 +28,7 @@ def warnings_of(caplog: pytest.LogCaptureFixture, node_id: str) -> list[str]:
 
 
 async def refused(receiver: Node, kind: RejectionKind, times: int = 2) -> None:
-    """Wait until ``receiver`` refused often enough to show that warnings do not repeat."""
+    """Wait for ``times`` rejections, enough to show that warnings are not repeated."""
     await eventually(lambda: receiver.recorder.refusals[kind] >= times)
 
 
@@ -119,7 +119,7 @@ async def test_another_key_for_outcomes(cluster: Cluster, caplog: pytest.LogCapt
 
 
 class NewerHandshake(Handshake):
-    """Introduces itself as a release of the future would."""
+    """A handshake that announces a future protocol version."""
 
     def hello(self, receiver: NodeId, address: str) -> Hello:
         return msgspec.structs.replace(super().hello(receiver, address), protocol_version=99)
@@ -158,7 +158,7 @@ async def test_a_refused_peer_is_accepted_once_it_is_mended(cluster: Cluster) ->
 async def test_a_restarted_peer_must_keep_its_id(
     cluster: Cluster, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """A new id under an old address means a new data directory, which remembers nothing."""
+    """A new ID at an old address indicates a new data directory, which has lost its state."""
     one, two = await cluster.start_linked(2)
     await two.stop()
     await eventually(lambda: two.address not in one.recorder.up)
@@ -175,7 +175,7 @@ async def test_a_restarted_peer_must_keep_its_id(
 async def test_two_processes_with_one_address_and_id(
     cluster: Cluster, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """They can share an address only if they listen elsewhere: each ends the other's stream."""
+    """They listen on different ports, and each one's stream replaces the other's."""
     one, two = await cluster.start_linked(2)
     addresses = [one.address, two.address]
     twin = await Node(node_options(addresses, 2, listen_address=free_addresses(1)[0])).start()

@@ -23,7 +23,7 @@ CURRENT, STALE = "127.0.0.1", "127.0.0.9"
 
 @pytest.fixture(autouse=True)
 def dns(monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
-    """Only the record of the first node is current."""
+    """Install fake DNS records, of which only the first node's is current."""
     records = dict(zip(NAMES, (CURRENT, STALE, STALE), strict=True))
 
     def resolve(host: str, _port: int) -> list[str]:

@@ -1,4 +1,4 @@
-"""Watches as clients see them over gRPC."""
+"""Watches over gRPC, as clients see them."""
 
 import asyncio
 from collections import Counter
@@ -25,14 +25,14 @@ from tests.integration.transport.harness import (
     node_options,
 )
 
-Call = Any  # gRPC's own types of calls are generic in a way that mypy cannot follow
+Call = Any  # mypy cannot follow the generic call types of gRPC.
 Request = pb.WatchRequest
 PUT, DELETE = pb.EVENT_KIND_PUT, pb.EVENT_KIND_DELETE
 
 
 @pytest.fixture
 async def node(cluster: Cluster) -> Node:
-    """Node 1 of two; the other one is away."""
+    """Start only the first node of a two-node cluster."""
     (node,) = await cluster.start(node_options(free_addresses(2), 1))
     return node
 
@@ -184,7 +184,7 @@ async def test_a_client_that_does_not_read_is_cut_off(node: Node, stub: Any) -> 
 
 
 async def test_a_full_stream_counts(cluster: Cluster) -> None:
-    """Else clients that do not read could take all calls that the server allows."""
+    """Otherwise clients that do not read could use up all of the server's calls."""
     (node,) = await cluster.start(node_options(free_addresses(2), 1, watch_streams_max=1))
     async with aio.insecure_channel(node.address) as channel:
         stub: Any = kvorum_pb2_grpc.WatchStub(channel)
