@@ -193,7 +193,7 @@ def _remove_surplus(
         report.warn(f"old backups were not removed: {failure}")
         return
     old = [name for name in found if name in earlier]
-    if fall := names.fall(old, report.name):
+    if fall := names.last_revision_drop(old, report.name):
         before, lower = fall
         report.warn(
             f"{lower} has a lower revision than its predecessor {before}. They may come from "

@@ -53,18 +53,17 @@ class Names(Struct, frozen=True):
         problem.
         """
         made = self._in_order(names, newest)
-        ours = made[_last_fall(made) + 1 :]
+        ours = made[_last_drop(made) + 1 :]
         return [name for _, _, name in ours[: max(0, len(ours) - keep)]]
 
-    def fall(self, names: Iterable[str], newest: str) -> tuple[str, str] | None:
-        """Return the last two consecutive backups of which the later has a lower revision.
+    def last_revision_drop(self, names: Iterable[str], newest: str) -> tuple[str, str] | None:
+        """Find the most recent backup with a lower revision than the backup before it.
 
-        Return None if there are none.
-
-        The revisions of one cluster only increase, even across a restore.
+        Return both file names, older first, or None. ``newest`` is the backup just taken, and
+        sorts last. A drop suggests two clusters, because one cluster's revision only increases.
         """
         made = self._in_order(names, newest)
-        last = _last_fall(made)
+        last = _last_drop(made)
         return (made[last - 1][2], made[last][2]) if last >= 0 else None
 
     def count(self, names: Iterable[str]) -> int:
@@ -105,7 +104,7 @@ class Names(Struct, frozen=True):
         return shape.fullmatch(name, len(self.beginning))
 
 
-def _last_fall(made: Sequence[_Made]) -> int:
+def _last_drop(made: Sequence[_Made]) -> int:
     """Return the index of the last backup with a lower revision than its predecessor, or -1."""
     falls = (at for at in range(len(made) - 1, 0, -1) if made[at][1] < made[at - 1][1])
     return next(falls, -1)

@@ -155,7 +155,9 @@ class ServerConnection(Connection):
     def _redirect_to_fallback(self, stream_id: int) -> None:
         """Refuse an unknown method with GOAWAY, so the client retries on a new connection.
 
-        The retry is safe because the call is marked as unprocessed (§6.8).
+        A connection that starts with an unknown method is handed to the fallback server. The
+        retry is safe because the call is marked as unprocessed (RFC 9113 §6.8). Always raises
+        ``StreamFailed``.
         """
         self.accepts_calls = False
         self.outgoing.add(frames.go_away(stream_id - 2, ErrorCode.NO_ERROR))

@@ -52,7 +52,7 @@ def test_backups_of_a_lost_cluster_stay_when_an_empty_one_takes_its_place() -> N
     there = [at(hour, 50 + hour) for hour in range(4)]
     for hour in range(4, 24):
         newest = at(hour, 20 * (hour - 3))
-        assert NAMES.fall(there, newest) == (at(3, 53), at(4, 20))
+        assert NAMES.last_revision_drop(there, newest) == (at(3, 53), at(4, 20))
         gone = NAMES.surplus(there, newest, 2)
         assert gone == ([at(hour - 2, 20 * (hour - 5))] if hour > 6 else [])
         there = [name for name in there if name not in gone] + [newest]
@@ -67,13 +67,13 @@ def test_one_made_while_the_clock_was_ahead_does_not_keep_all_later_ones() -> No
         gone = NAMES.surplus(there, newest, 2)
         there = [name for name in there if name not in gone] + [newest]
     assert there == [at(1, 1), ahead, at(22, 22), at(23, 23)]
-    assert NAMES.fall(there[:-1], there[-1]) == (ahead, at(1, 1))
+    assert NAMES.last_revision_drop(there[:-1], there[-1]) == (ahead, at(1, 1))
 
 
 def test_some_made_while_the_clock_was_behind_go_in_their_turn() -> None:
     there = [at(8, 8), at(9, 9), at(1, 10), at(2, 11)]
     assert NAMES.surplus(there, at(3, 12), 4) == [at(8, 8)]
-    assert not NAMES.fall(there, at(3, 12))
+    assert not NAMES.last_revision_drop(there, at(3, 12))
 
 
 def test_two_clusters_with_one_prefix_keep_theirs() -> None:
@@ -82,13 +82,13 @@ def test_two_clusters_with_one_prefix_keep_theirs() -> None:
         for newest in (at(hour, 1000 + hour), at(hour + 1, hour)):
             assert NAMES.surplus(there, newest, 2) == []
             there.append(newest)
-    assert NAMES.fall(there, at(20, 1020)) == (at(18, 1018), at(19, 18))
+    assert NAMES.last_revision_drop(there, at(20, 1020)) == (at(18, 1018), at(19, 18))
 
 
 def test_after_a_restore_the_former_ones_go_as_ever() -> None:
     there = [at(1, 5), at(2, 6)]
     assert NAMES.surplus(there, at(3, 3 * 10**12), 2) == [at(1, 5)]
-    assert not NAMES.fall(there, at(3, 3 * 10**12))
+    assert not NAMES.last_revision_drop(there, at(3, 3 * 10**12))
 
 
 @pytest.mark.parametrize(
