@@ -1,4 +1,4 @@
-"""The environment is made once, added to, and made anew when what nodes run with changes."""
+"""The venv is created once, extended as needed, and recreated when runtime packages change."""
 
 import base64
 import errno
@@ -56,7 +56,7 @@ def steps(bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return done
 
 
-# --- when it is made -------------------------------------------------------------------------
+# --- when the venv is created ----------------------------------------------------------------
 
 
 def test_what_tests_need_is_added_to_what_runs(bootstrap: ModuleType, steps: list[str]) -> None:
@@ -116,7 +116,7 @@ def test_an_environment_of_another_python_stays(
     bootstrap.ensure(everything=False)
     monkeypatch.setattr(sys, "version", "3.99")
     bootstrap.ensure(everything=True)
-    monkeypatch.setenv("PYTHON", "python3")  # what make says if nobody says anything
+    monkeypatch.setenv("PYTHON", "python3")  # The Makefile's default.
     bootstrap.ensure(everything=True)
     assert steps.count("new") == 1
     monkeypatch.setenv("PYTHON", "python3.99")
@@ -134,7 +134,7 @@ def test_a_python_that_is_gone_needs_a_new_one(bootstrap: ModuleType, steps: lis
 def test_its_own_python_can_make_it_anew(
     bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """And what it is made with is a file, not a name that leads elsewhere after an upgrade."""
+    """It uses the resolved interpreter, because a symlink may change in a Python upgrade."""
     link = bootstrap.VENV / "bin" / "python3"
     link.parent.mkdir(parents=True)
     link.symlink_to(sys.executable)

@@ -1,4 +1,4 @@
-"""What mypyc 2.4 takes for something else than it says must not be in compiled modules."""
+"""Compiled modules contain no constructs that mypyc 2.4 miscompiles."""
 
 import ast
 import tomllib

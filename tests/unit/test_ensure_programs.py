@@ -1,4 +1,4 @@
-"""Helm is fetched once; what cannot be brought is named with what to do."""
+"""Helm is downloaded once, and missing programs are reported with installation advice."""
 
 import os
 import re

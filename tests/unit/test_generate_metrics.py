@@ -1,4 +1,4 @@
-"""docs/reference/metrics.md says what the code registers."""
+"""docs/reference/metrics.md matches the metrics that the code registers."""
 
 from prometheus_client import CollectorRegistry
 

@@ -1,4 +1,4 @@
-"""What follows from the code is written, or its drift is told."""
+"""Generated files are written, or reported as out of date."""
 
 from pathlib import Path
 

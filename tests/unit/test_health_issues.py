@@ -1,4 +1,4 @@
-"""Sentences about a cluster, and where each of them leads."""
+"""Health issues of a cluster and their runbooks."""
 
 from pathlib import Path
 
@@ -40,8 +40,8 @@ def test_the_worst_come_first_and_keep_their_order() -> None:
         (["ok", "ok", "silent"], True),
         (["ok", "lagging", "silent"], True),
         (["ok", "silent", "silent"], False),  # it has stopped already
-        (["ok", "disk stalled", "silent"], True),  # the leader leads on, and commits nothing
-        (["ok", "ok", "-"], False),  # nobody knows
+        (["ok", "disk stalled", "silent"], True),  # The leader stays but commits nothing.
+        (["ok", "ok", "-"], False),  # unknown
         (["ok"], False),
         (["ok", "ok"], True),
     ],

@@ -1,4 +1,4 @@
-"""Links between the pages lead to a file or heading; files that pages name are there."""
+"""Links in the documentation lead to existing files and headings, and named files exist."""
 
 import re
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A program comes out of a package of the right checksum, or the message says why not."""
+"""A pinned program is extracted from a package with the right checksum, or fails clearly."""
 
 import hashlib
 import io

@@ -80,10 +80,7 @@ RANGES = st.builds(KeyRange, st.sampled_from([*KEYS, b"\0"]), ENDS)
 
 @given(st.lists(RANGES, max_size=5), RANGES)
 def test_a_range_is_covered_if_each_of_its_keys_is(ranges: list[KeyRange], asked: KeyRange) -> None:
-    """Keys of the alphabet and one between any two neighbours of them stand for all.
-
-    None is empty.
-    """
+    """The probes, all alphabet keys and one between each pair, represent all non-empty keys."""
     merged = MergedRanges(ranges)
     probes = sorted({*KEYS, *(key + b"\0" for key in KEYS), b"d", b"e"} - {b""})
     for key in probes:

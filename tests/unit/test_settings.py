@@ -1,4 +1,4 @@
-"""Env file and environment in, frozen settings or a list of all problems out."""
+"""An env file and the environment produce frozen settings or a list of all problems."""
 
 import re
 from collections.abc import Callable

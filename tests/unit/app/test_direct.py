@@ -1,4 +1,4 @@
-"""Direct answers over real sockets: the same bytes as the general way, in the same order."""
+"""The fast path sends the same bytes in the same order as the regular path, over real sockets."""
 
 import asyncio
 import re
@@ -49,7 +49,7 @@ PUT_LEASED = b'{"operations":[{"put":{"key":"a","value":1,"lease":"none"}}]}'
 
 
 class Counting(FastPath):
-    """Counts what it takes."""
+    """A fast path that counts the requests that it handles."""
 
     taken = 0
 
@@ -60,7 +60,7 @@ class Counting(FastPath):
 
 
 class Requests:
-    """An observer that remembers."""
+    """An observer that records each request's route, method and status."""
 
     def __init__(self) -> None:
         self.seen: list[tuple[str, str, int]] = []
@@ -121,7 +121,7 @@ async def served(
 
 
 async def answer(reader: StreamReader) -> bytes:
-    """One whole answer, without the date."""
+    """Read one complete response and return it without its Date header."""
     head = await reader.readuntil(b"\r\n\r\n")
     length = _LENGTH.search(head)
     body = await reader.readexactly(int(length[1])) if length else b""
@@ -138,7 +138,10 @@ def request_of(case: Case) -> bytes:
 
 
 async def answer_to(case: Case, *, is_direct: bool, taken: int | None = None) -> bytes:
-    """All that the client gets, for a value and then for the case; so many ``taken`` directly."""
+    """Write a value, send the case's request, and return the bytes that the client gets.
+
+    ``taken`` is the expected number of requests on the fast path.
+    """
     service = FakeService()
     direct = Counting(
         auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
@@ -393,7 +396,7 @@ async def test_a_client_that_hangs_up_disturbs_nobody() -> None:
 
 
 class Hasty(HttpProtocol):
-    """Lets nobody idle for long."""
+    """A protocol with a short keep-alive timeout."""
 
     def __init__(self, *arguments: object, **options: object) -> None:
         super().__init__(*arguments, **options)  # type: ignore[arg-type]  # uvicorn's own

@@ -1,4 +1,4 @@
-"""The server for etcd's clients: how many it takes, and how it ends."""
+"""The etcd API server: its connection limit and its shutdown."""
 
 import asyncio
 import socket
@@ -77,7 +77,7 @@ async def test_a_client_that_only_listens_is_cut_off_in_the_end() -> None:
 
 
 async def test_requests_are_answered_before_it_ends() -> None:
-    """All that write; a wait for a lock has no end, so it goes on at another node."""
+    """Writes are completed. A lock wait has no end, so it must resume on another node."""
     listening = socket.create_server(("127.0.0.1", 0))
     service = FakeService()
     etcd = server(listening, 10, service)

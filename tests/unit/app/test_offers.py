@@ -1,4 +1,4 @@
-"""Offers to change to another protocol, in whatever pieces they come: they are ignored."""
+"""Protocol upgrade offers are ignored, however the request is split."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""What a node tells others of itself."""
+"""The options that a node derives from its settings."""
 
 import pytest
 

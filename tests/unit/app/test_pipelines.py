@@ -1,4 +1,4 @@
-"""Many requests sent at once: all are answered, and none of them makes a node hold too much."""
+"""Pipelined requests all get responses, and use bounded memory."""
 
 import asyncio
 from typing import Any
@@ -48,7 +48,7 @@ async def test_requests_in_a_large_piece_are_answered_in_their_order() -> None:
 
 @pytest.mark.parametrize("request_sent", [GET, put(b"1")])
 async def test_few_requests_are_parsed_ahead_and_no_more_is_read(request_sent: bytes) -> None:
-    """Whoever sends many and reads no answer must not fill the memory."""
+    """A client that sends many requests and reads no responses must not exhaust memory."""
     service = FakeService()
     protocol, transport = client_of(service)
     service.held = []
@@ -80,14 +80,14 @@ async def test_a_request_behind_others_is_not_blamed_for_being_late(
     protocol.REQUEST_TIMEOUT_S = 0.001
     service.held = []
     late = put(b"1")
-    if before == 1:  # a direct one
+    if before == 1:  # on the fast path
         protocol.data_received(put(b"2"))
         protocol.data_received(late[:arrived])
     else:
         protocol.data_received(put(b"2") * before + late[:arrived])
     first = protocol._deadline
     await soon(lambda: protocol._deadline is not first)
-    protocol.REQUEST_TIMEOUT_S = 30  # from the next time on
+    protocol.REQUEST_TIMEOUT_S = 30  # Applies to the next deadline.
     second = protocol._deadline
     await soon(lambda: protocol._deadline is not second)
     assert not transport.written

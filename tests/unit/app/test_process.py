@@ -123,7 +123,7 @@ class Recorder:
 
 
 class EtcdRecorder:
-    """The server for etcd's clients."""
+    """A fake etcd API server that records its shutdown."""
 
     def __init__(self, recorder: Recorder) -> None:
         self._recorder = recorder

@@ -1,4 +1,4 @@
-"""What cannot be read as HTTP is refused by what is wrong with it."""
+"""Malformed HTTP is rejected with an error that names the problem."""
 
 from typing import Any
 

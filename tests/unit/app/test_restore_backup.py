@@ -1,4 +1,4 @@
-"""A backup into the directories of a new cluster: the same for all members, and never half."""
+"""Restoring a backup is atomic, and gives all members of the new cluster the same state."""
 
 import asyncio
 from collections.abc import Sequence
@@ -65,7 +65,7 @@ def write_backup(
 
 
 def ignore(_done: int, _total: int) -> None:
-    """Nobody watches."""
+    """Ignore a progress report."""
 
 
 def restored(
@@ -160,7 +160,7 @@ def test_keys_are_kept_and_the_revision_is_raised() -> None:
 
 
 def test_the_same_backup_restored_twice_is_two_clusters_without_a_common_revision() -> None:
-    """Tokens, entity tags and event ids of the first mean nothing to the second."""
+    """Tokens, ETags and event IDs of the first cluster are not valid in the second."""
     backup = write_backup(MemoryFileSystem(), a_machine()).read(BACKUP)
     lives = []
     for restore_id in (RESTORE, new_restore_id(NOW_US + 1_000_000, 1)):
@@ -271,7 +271,7 @@ def test_a_backup_of_what_was_restored_can_be_restored() -> None:
 
 
 def test_clients_in_lua_can_name_every_revision() -> None:
-    """Their JSON has 14 digits."""
+    """Lua's JSON libraries keep only 14 digits."""
     last_us = 2_767_225_600_000_000 - 1  # of 2057
     fs = write_backup(MemoryFileSystem(), a_machine())
     revision = restored(fs, restore_id=new_restore_id(last_us, 1)).revision
@@ -279,7 +279,7 @@ def test_clients_in_lua_can_name_every_revision() -> None:
 
 
 def test_longer_revisions_continue_in_microseconds() -> None:
-    """They are those of a cluster that an earlier release restored."""
+    """Such revisions come from a cluster that an earlier release restored."""
     fs = write_backup(MemoryFileSystem(), a_machine())
     assert restored(fs, bump=10**14).revision == NOW_US
     _, machine = started(fs)

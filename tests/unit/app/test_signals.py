@@ -32,7 +32,7 @@ async def test_sighup_may_arrive_before_the_terminal_closes(
     monkeypatch.setattr(signals, "_has_terminal", lambda: is_there[0])
     terminal, ended = Terminal(), asyncio.Event()
     terminal.stop_if_closed(ended.set)
-    await asyncio.sleep(100)  # it was about the files
+    await asyncio.sleep(100)  # The signal was meant to reopen log files.
     assert not ended.is_set()
     terminal.stop_if_closed(ended.set)
     is_there[0] = False

@@ -1,4 +1,4 @@
-"""What waits for clients that read slowly: bounded for all connections of a port together."""
+"""Responses that slow clients have not read are bounded across all connections of a port."""
 
 import asyncio
 from typing import Any
@@ -21,7 +21,7 @@ from tests.unit.rest.fake_service import FakeService
 
 
 class Unread:
-    """A connection for whose client so much waits."""
+    """A fake connection with ``size`` unread bytes."""
 
     def __init__(self, size: int) -> None:
         self.size = size
@@ -94,7 +94,7 @@ class Behind(MemoryTransport):
         return len(self.written)
 
     def read(self) -> bytes:
-        """Its client takes what waits."""
+        """Return and clear the buffered bytes, as if the client had read them."""
         read = bytes(self.written)
         self.written.clear()
         self.protocol.resume_writing()

@@ -1,4 +1,4 @@
-"""How many clients a process may have, and where it listens."""
+"""The web server's connection limits, timeouts and listening sockets."""
 
 import asyncio
 import resource
@@ -125,7 +125,7 @@ async def test_a_request_in_pieces_and_an_idle_connection_are_left_alone() -> No
 
 
 class _Endless:
-    """An answer that goes on as long as somebody takes it."""
+    """An application whose response continues for as long as the client reads it."""
 
     def __init__(self) -> None:
         self.ended = asyncio.Event()
@@ -150,7 +150,7 @@ async def test_a_client_that_does_not_read_is_cut_off() -> None:
 
 
 class _Client:
-    """One connection after the other."""
+    """A client that opens connections one at a time."""
 
     def __init__(self, port: int) -> None:
         self._port = port
@@ -162,7 +162,7 @@ class _Client:
         return reader
 
     def ask(self, path: str = "/") -> None:
-        """On the last connection."""
+        """Send a request on the latest connection."""
         self._writers[-1].write(f"GET {path} HTTP/1.1\r\nhost: k\r\n\r\n".encode())
 
     async def close(self) -> None:

@@ -1,4 +1,4 @@
-"""A connection without a network: the server's protocol on a transport in memory."""
+"""Run the server's HTTP protocol on an in-memory transport."""
 
 import asyncio
 from typing import Any
@@ -12,7 +12,7 @@ from kvorum.rest.fastpath import FastPath
 
 
 class MemoryTransport(asyncio.Transport):
-    """Keeps what is written."""
+    """A transport that records what is written to it."""
 
     def __init__(self) -> None:
         super().__init__()

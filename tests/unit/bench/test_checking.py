@@ -1,4 +1,4 @@
-"""Figures are refused when the data behind them is wrong."""
+"""Benchmark results are rejected if the responses or the stored data are wrong."""
 
 from collections.abc import Mapping
 

@@ -1,4 +1,4 @@
-"""The client of paced loads: answers are told apart from broken connections."""
+"""The client for paced workloads distinguishes responses from broken connections."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -15,7 +15,7 @@ GET = b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"
 
 
 class Answering(asyncio.Protocol):
-    """Gives each request the next answer, in two pieces; closes when there are no more."""
+    """A server that sends each scripted response in two pieces, and closes after the last."""
 
     def __init__(self, answers: list[bytes]) -> None:
         self._answers = answers

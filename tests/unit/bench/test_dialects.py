@@ -1,4 +1,4 @@
-"""Both systems are asked for the same: what a request says is read back from its bytes."""
+"""Requests to kvorum and etcd are equivalent, as decoded from their bytes."""
 
 import json
 from base64 import b64decode

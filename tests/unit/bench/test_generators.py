@@ -1,4 +1,4 @@
-"""Reports of wrk and h2load are read, and etcd's messages are protobuf."""
+"""Parsing of wrk and h2load reports, and protobuf encoding of etcd requests."""
 
 import pytest
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory

@@ -1,4 +1,4 @@
-"""One step that fails does not take the others with it, and is not forgotten."""
+"""A failed benchmark step is recorded and does not stop the others."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -17,7 +17,7 @@ ROW = Row("put", "anywhere", "per second", {"kvorum": [1.0]})
 
 
 class Step:
-    """Raises what it is given, one after the other, then succeeds."""
+    """A fake step that raises the given errors in order and then succeeds."""
 
     group = "put"
     title = "put: anywhere"
@@ -37,7 +37,7 @@ class Step:
 
 @pytest.fixture
 def stage(tmp_path: Path) -> Stage:
-    """Without clusters."""
+    """Return a stage without clusters."""
     nobody = cast("Kvorum", None), cast("Etcd", None)
     return Stage(*nobody, Effort(1, 1, 1), tmp_path, Progress(1, 1.0))
 

@@ -1,4 +1,4 @@
-"""Seconds of a load beside something else, and what they make together."""
+"""Short runs of a workload during another task, and their combined result."""
 
 from concurrent.futures import Future
 from itertools import count

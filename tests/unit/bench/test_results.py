@@ -1,4 +1,4 @@
-"""Statistics over rounds, and the file that keeps them."""
+"""Statistics over rounds, and the results file."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Tables and the document that holds them, the picture, progress."""
+"""Result tables, the generated document, the chart and the progress display."""
 
 from itertools import groupby
 from pathlib import Path

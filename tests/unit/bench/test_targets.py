@@ -1,4 +1,4 @@
-"""Verdicts, and that everything aimed at is measured."""
+"""Benchmark targets: their verdicts, and that the full plan measures each one."""
 
 from msgspec.structs import replace
 

@@ -1,4 +1,4 @@
-"""Events are found however the stream is cut, and everything that comes is counted."""
+"""Watch events are found and counted however the stream is split."""
 
 import json
 from base64 import b64encode

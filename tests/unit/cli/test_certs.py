@@ -74,7 +74,7 @@ def test_whoever_reads_a_key_can_read_the_renewed_one(tmp_path: Path) -> None:
     after = key.stat()
     assert after.st_ino != before.st_ino
     assert (after.st_uid, after.st_gid) == (before.st_uid, before.st_gid)
-    assert stat.S_IMODE(after.st_mode) == 0o640  # but not everybody
+    assert stat.S_IMODE(after.st_mode) == 0o640  # but not world-readable
 
 
 def test_half_an_authority_is_not_replaced(tmp_path: Path) -> None:

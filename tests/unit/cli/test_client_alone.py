@@ -12,7 +12,7 @@ from kvorum.cli.arguments import NEEDS_SERVER_PACKAGE, TOPICS
 
 ROOT = Path(__file__).resolve().parents[3]
 
-# Nothing is there but the standard library, what client/pyproject.toml names, and its packages.
+# Allow only the standard library, and the dependencies and packages of client/pyproject.toml.
 ALONE = """
 import sys
 from importlib.abc import MetaPathFinder

@@ -48,7 +48,7 @@ def test_a_closed_stream(closed: str) -> None:
 
 
 def test_what_an_encoding_lacks_is_written_as_json_has_it() -> None:
-    """A value that programs read is refused instead."""
+    """A value meant for programs causes an error instead."""
     text = "printed \U0001f600 \xfc"
     program = (
         "from kvorum.cli.console import Unprintable, process_console\n"

@@ -42,7 +42,7 @@ def test_a_login_counts_on_a_nodes_machine(environ: dict[str, str]) -> None:
 @pytest.mark.parametrize(
     ("endpoint", "is_own"),
     [
-        ("http://localhost:18081", False),  # as of a tunnel
+        ("http://localhost:18081", False),  # as through a tunnel
         ("https://localhost", False),
         ("http://localhost:8081", True),
         ("http://localhost:8082,http://localhost:8081", True),  # several nodes of one cluster
@@ -108,7 +108,7 @@ def test_a_certificate_that_is_named_comes_before_a_login(environ: dict[str, str
 def test_a_login_counts_beside_the_certificate_that_it_was_made_with(
     environ: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A proxy demands that one, and the nodes know nobody by it."""
+    """A proxy requires this certificate, but it identifies no user on the nodes."""
     monkeypatch.chdir(tmp_path)
     for name in ("proxy.crt", "ann.crt"):
         Path(name).touch()
@@ -152,6 +152,6 @@ def test_a_key_of_the_store_is_no_file(tmp_path: Path) -> None:
 
 
 def test_an_authority_that_is_not_there_is_left_out(tmp_path: Path) -> None:
-    """A hook of the chart runs before the first certificate is made."""
+    """A chart hook can run before the first certificate is issued."""
     arguments = parse(["get", "colour"], {"KVORUM_CACERT": str(tmp_path / "missing")})
     assert access_of(arguments)["ca_file"] is None

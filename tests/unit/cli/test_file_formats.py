@@ -176,7 +176,7 @@ class TestLines:
         assert words in wrong.reason
 
     def test_what_nodes_answer_is_understood(self) -> None:
-        """All members of `KeyValue` and of events, in every release; and notes of users."""
+        """This covers the `KeyValue` and event fields of every release, and users' own fields."""
         members = {
             "type": "put",
             "revision": 7,

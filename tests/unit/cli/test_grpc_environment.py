@@ -1,4 +1,4 @@
-"""What a node tells gRPC through the environment is understood by the gRPC that is installed."""
+"""The installed gRPC understands the environment variables that a node sets for it."""
 
 import os
 import subprocess
@@ -24,6 +24,6 @@ def complaints(experiments: str) -> str:
 
 
 def test_grpc_knows_what_it_is_told_not_to_try() -> None:
-    """Another release may have dropped the switches, and would say so on every start."""
+    """A gRPC release that has dropped these switches would log an error on every start."""
     assert "no_such_thing" in complaints("no_such_thing")
     assert complaints(GRPC_ENVIRONMENT["GRPC_EXPERIMENTS"]) == ""

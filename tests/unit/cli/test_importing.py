@@ -64,7 +64,7 @@ class TestBatches:
 
 
 class FakeClient:
-    """Keeps what it is given; refuses what it is told to."""
+    """A fake client that stores its writes, and fails for the keys in ``refused``."""
 
     def __init__(self, **refused: ClientError) -> None:
         self.store: dict[str, str] = {}
@@ -152,7 +152,7 @@ class TestImporter:
         assert kit.saved[-1] == kit.state.done == 50
 
     def test_what_is_done_is_counted_from_the_start_without_a_hole(self) -> None:
-        """A batch that is slow holds back the account, not the others."""
+        """A slow batch delays the progress count, but not the other batches."""
         release = threading.Event()
 
         class Slow(FakeClient):

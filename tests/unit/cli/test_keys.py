@@ -61,7 +61,7 @@ def test_a_range_of_which_nothing_is_deleted(monkeypatch: pytest.MonkeyPatch) ->
 
 @pytest.mark.parametrize("more", [False, True])
 def test_a_range_that_was_begun_before(monkeypatch: pytest.MonkeyPatch, more: bool) -> None:
-    """Its first part is repeated by the request id; what is left is deleted now."""
+    """The first part is replayed by its request ID, and the rest is deleted now."""
     repeated = part(6, more=more)
     repeated.headers["idempotent-replayed"] = "true"
     run = run_of(monkeypatch, answers(repeated, last=part(7, more=False)))

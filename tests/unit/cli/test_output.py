@@ -231,7 +231,7 @@ OVERLOOKED_S = 20.0
 
 
 class Interrupt:
-    """KeyboardInterrupt at the given call or return within the first function that is called."""
+    """A tracer that raises KeyboardInterrupt at the given call or return event."""
 
     def __init__(self, moment: int) -> None:
         self._left = moment
@@ -275,7 +275,7 @@ def test_what_another_thread_gives_ends_one_wait() -> None:
 
 
 def test_an_interrupt_right_before_it_blocks() -> None:
-    """It is seen soon, not when another signal comes. Some of these hit the moment."""
+    """The interrupt is noticed promptly. Some of the iterations hit the critical moment."""
     for number in range(100):
         notice, begins = InterruptibleEvent(), threading.Event()
 

@@ -16,7 +16,7 @@ from kvorum.cli.parsers.common import duration_s, load
 
 
 def leaves(parser: ArgumentParser) -> Iterator[ArgumentParser]:
-    """All commands that have no subcommands of their own."""
+    """Yield the parsers of all commands that have no subcommands."""
     groups = [action for action in parser._actions if isinstance(action, _SubParsersAction)]
     if not groups:
         yield parser

@@ -48,7 +48,7 @@ def write_backup(path: Path, machine: StateMachine) -> Path:
 
 
 def tell(done: int) -> None:
-    """Nobody watches."""
+    """Ignore a progress report."""
 
 
 class TestSave:

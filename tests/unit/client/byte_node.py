@@ -1,4 +1,4 @@
-"""A node that says what a test tells it, byte by byte."""
+"""A fake node that sends exactly the bytes that a test specifies."""
 
 import socket
 import threading
@@ -16,9 +16,9 @@ def refusing(status: int, kind: str) -> bytes:
 
 
 class ByteNode:
-    """Answers the requests of its connections with ``answers`` in turn, each in its pieces.
+    """A server that sends the scripted ``answers`` in order, each in its pieces.
 
-    A connection ends after an answer that is followed by None; ``b""`` waits for the client to go.
+    A piece of None closes the connection, and ``b""`` waits for the client to close it.
     """
 
     def __init__(self, *answers: tuple[bytes | None, ...]) -> None:

@@ -1,4 +1,4 @@
-"""Plays a cluster to one call: virtual time, and endpoints that answer as they are told."""
+"""Run a call's retry logic against scripted endpoints in virtual time."""
 
 import json
 from collections.abc import Callable
@@ -35,7 +35,7 @@ Behaviour = Callable[[Send], Reply]
 
 
 class Course:
-    """One clock, one router; ``sent`` and ``pauses`` say what calls did."""
+    """A clock and a router. ``sent`` and ``pauses`` record what calls did."""
 
     def __init__(self, *endpoints: str, limits: Limits = LIMITS) -> None:
         self.limits = limits
@@ -90,6 +90,6 @@ def by_endpoint(**replies: Reply) -> Behaviour:
 
 
 def in_turn(*replies: Reply) -> Behaviour:
-    """One after the other; the last one for ever."""
+    """Return a behaviour that gives the replies in order, repeating the last."""
     left = list(replies)
     return lambda _step: left.pop(0) if len(left) > 1 else left[0]

@@ -1,4 +1,4 @@
-"""A node that answers over HTTP, for clients in several processes or threads."""
+"""A fake HTTP node for clients in several processes or threads."""
 
 import json
 import threading
@@ -13,7 +13,7 @@ from tests.unit.client.steps.fake_cluster import FakeCluster
 
 
 class Node(ThreadingHTTPServer):
-    """Answers with the name of the key, and knows who asked over which connection."""
+    """A server that returns each key's name as its value, and records the connection used."""
 
     daemon_threads = True
 
@@ -41,7 +41,7 @@ def running_node() -> Iterator[Node]:
 
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True  # it makes each answer wait 40 ms for the body
+    disable_nagle_algorithm = True  # Nagle's algorithm delays each response body by 40 ms.
     server: Node
 
     def handle_one_request(self) -> None:
@@ -69,7 +69,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(answer.content)
 
     def _watch(self, after: int) -> None:
-        """Two changes, and then silence until the reader goes."""
+        """Send two changes, and then wait until the client disconnects."""
         self.send_response(200)
         self.send_header("content-type", "text/event-stream")
         self.end_headers()
@@ -80,4 +80,4 @@ class _Handler(BaseHTTPRequestHandler):
         self.close_connection = True
 
     def log_message(self, *_: object) -> None:
-        """Nothing on the terminal."""
+        """Suppress the access log."""

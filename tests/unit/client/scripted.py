@@ -1,4 +1,4 @@
-"""The two clients over endpoints that answer as a test says, so that one test serves both."""
+"""Helpers that run one test on both the sync and the async client, with scripted responses."""
 
 import asyncio
 import inspect
@@ -38,7 +38,7 @@ async def settled(value: Any) -> Any:
 
 
 async def listed(items: Any) -> list[Any]:
-    """All of either client's iterator."""
+    """Collect a sync or async iterator into a list."""
     if hasattr(items, "__aiter__"):
         return [item async for item in items]
     return list(items)
@@ -53,7 +53,7 @@ async def first_of(items: Any) -> Any:
 
 @asynccontextmanager
 async def entered(manager: Any) -> AsyncIterator[Any]:
-    """``with`` or ``async with``; what may wait is done in a thread."""
+    """Enter a sync or async context manager, running a sync one in a thread."""
     if hasattr(manager, "__aenter__"):
         async with manager as value:
             yield value
@@ -66,7 +66,7 @@ async def entered(manager: Any) -> AsyncIterator[Any]:
 
 
 async def is_set(event: threading.Event | asyncio.Event, within_s: float = 20.0) -> bool:
-    """Whether it is set in time."""
+    """Wait for a threading or asyncio event and return whether it was set in time."""
     if isinstance(event, threading.Event):
         return await asyncio.to_thread(event.wait, within_s)
     try:
@@ -89,7 +89,7 @@ def refusal(status: int, kind: str, detail: str = "why", **fields: Any) -> httpx
 
 
 class Log:
-    """Answers by ``handler``, and remembers what was asked."""
+    """A handler wrapper that records the requests."""
 
     def __init__(self, handler: Handler) -> None:
         self._handler = handler
@@ -112,7 +112,7 @@ class Log:
 
 
 class Pieces(httpx.SyncByteStream, httpx.AsyncByteStream):
-    """A body that comes in pieces; an exception among them is raised."""
+    """A response body that arrives in pieces. A piece that is an exception is raised."""
 
     def __init__(self, pieces: Iterable[bytes | Exception]) -> None:
         self._pieces = list(pieces)
@@ -139,7 +139,7 @@ EVENT_STREAM = {"content-type": "text/event-stream; charset=utf-8"}
 
 
 def streamed(*pieces: bytes | Exception, revision: int | None = None) -> httpx.Response:
-    """``revision`` is said by the head; older nodes leave that to the first event."""
+    """Return an event stream. ``revision`` goes into a header, which older nodes omit."""
     said = {} if revision is None else {"kvorum-revision": str(revision)}
     return httpx.Response(200, headers=EVENT_STREAM | said, stream=Pieces(pieces))
 

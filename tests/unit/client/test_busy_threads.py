@@ -1,4 +1,4 @@
-"""The asynchronous client while the program keeps all default threads of its event loop busy."""
+"""The async client works while all default executor threads of its event loop are busy."""
 
 import asyncio
 import socket
@@ -17,7 +17,7 @@ from tests.unit.client.http_node import Node
 
 @pytest.fixture(autouse=True)
 async def _busy_threads(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[None]:
-    """And each call needs a new connection."""
+    """Occupy the default executor, and force a new connection for each call."""
     monkeypatch.setattr(pool, "IDLE_S", 0.0)
     loop, is_over = asyncio.get_running_loop(), threading.Event()
     loop.set_default_executor(ThreadPoolExecutor(1))

@@ -1,4 +1,4 @@
-"""What tasks of the asynchronous client leave behind when they are cancelled: nothing."""
+"""Cancelled tasks of the async client leave no leases, locks or waiters behind."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -18,7 +18,7 @@ Block = AbstractAsyncContextManager[object]
 
 
 class Network:
-    """Between a client and a cluster: each request takes a while, or waits until it is let in."""
+    """A transport that delays each request, and holds requests while it is closed."""
 
     def __init__(self, cluster: Callable[[httpx.Request], httpx.Response]) -> None:
         self._cluster = cluster
@@ -75,7 +75,7 @@ async def give_up_within(block: Block) -> None:
 
 
 def claims(cluster: FakeCluster) -> int:
-    """Held and waiting."""
+    """Return the number of holders and waiters."""
     return sum(map(len, cluster.queues.values()))
 
 
@@ -124,7 +124,7 @@ async def test_a_lease_that_is_given_up_while_it_is_granted_ends(
     task = asyncio.create_task(stay(client.lease(60, lease_id="mine"), asyncio.Event()))
     await until(lambda: network.waiting)
     await give_up(task)
-    cluster.leases["mine"] = 0  # it was carried out, though nobody heard of that
+    cluster.leases["mine"] = 0  # It was applied, but the response was lost.
     network.is_open.set()
     await until(lambda: not cluster.leases)
 
@@ -148,7 +148,7 @@ async def test_one_cancellation_as_the_block_ends_is_survived(
 async def test_a_lock_is_not_taken_again_before_it_is_given_back(
     cluster: FakeCluster, network: Network, client: AsyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Else what gives it back would end the new claim, which has the same lease."""
+    """Otherwise the pending release would end the new acquisition, which has the same lease."""
     async with client.lease(60) as kept:
         lock = client.lock("l", lease=kept)
         await lock.acquire()
@@ -190,7 +190,7 @@ async def test_a_client_closes_though_nothing_can_be_given_back(
     await lock.acquire()
     network.is_open.clear()
     await give_up(asyncio.create_task(lock.release()))
-    async with asyncio.timeout(3):  # a call has longer than that
+    async with asyncio.timeout(3):  # Shorter than a call's timeout.
         await client.close()
     network.is_open.set()
     assert not caplog.messages

@@ -24,7 +24,7 @@ def authority(tmp_path: Path) -> Authority:
 
 @pytest.fixture
 def own(tmp_path: Path) -> PairFiles:
-    """Where a client looks for its certificate."""
+    """Return the paths of the client's certificate and key."""
     return PairFiles(tmp_path / "own.crt", tmp_path / "own.key")
 
 
@@ -148,7 +148,7 @@ def test_half_a_pair_changes_nothing(
 def test_a_file_that_could_not_be_read_is_tried_again(
     authority: Authority, own: PairFiles, caplog: pytest.LogCaptureFixture, monkeypatch: Any
 ) -> None:
-    """Its owner or mode may change after its contents, which alters no version."""
+    """A file's owner or mode may be fixed after its content, without changing its version."""
     renew(own, authority.user("alice"))
     context = tls_context(("https://a:1",), authority.ca, *own)
     assert context is not None

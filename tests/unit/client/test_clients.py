@@ -1,4 +1,4 @@
-"""Both clients over scripted endpoints: calls, ranges, and what they put on the wire."""
+"""Calls, ranges and request encoding of both clients, against scripted endpoints."""
 
 import base64
 import json
@@ -119,7 +119,7 @@ async def test_what_a_put_says(kind: str) -> None:
 
 
 async def test_whoever_looks_at_a_forgotten_previous_value_is_told(kind: str) -> None:
-    """No node says what it was: that is not the same as a key that did not exist."""
+    """An unavailable previous value is not the same as a key that did not exist."""
     async with entered(make_client(kind, lambda _: written(9))) as client:
         for done in (client.delete("k", previous=True), client.put("k", 1, previous=True)):
             result = await settled(done)

@@ -1,4 +1,4 @@
-"""Both clients over scripted endpoints: what `client.cluster` asks, changes and downloads."""
+"""The requests, changes and downloads of `client.cluster`, against scripted endpoints."""
 
 from typing import Any
 
@@ -64,7 +64,7 @@ async def test_members_and_leadership_change(kind: str) -> None:
 async def test_a_change_of_members_with_unknown_outcome_is_not_sent_again(
     kind: str, status: int | None
 ) -> None:
-    """A 503 without kvorum's own word is a proxy's."""
+    """A 503 without a kvorum problem body comes from a proxy."""
 
     def handler(_request: httpx.Request) -> httpx.Response:
         if status is None:

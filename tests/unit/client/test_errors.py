@@ -1,4 +1,4 @@
-"""Errors of the client as values."""
+"""Client errors can be pickled and share no state."""
 
 import copy
 import pickle

@@ -1,4 +1,4 @@
-"""The bytes of a request, and of an answer."""
+"""Encoding of HTTP requests and parsing of responses."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The requests of streams."""
+"""The httpx requests that streams use."""
 
 import httpx
 import pytest

@@ -1,4 +1,4 @@
-"""Both clients where answers are lost or late."""
+"""Both clients handle lost and late responses."""
 
 import asyncio
 import threading
@@ -67,7 +67,7 @@ async def test_nothing_was_applied_where_nobody_listens(kind: str) -> None:
 
 
 async def test_a_put_that_a_proxy_lost_is_not_called_unapplied(kind: str) -> None:
-    """nginx repeats what is idempotent by itself, and passes on what the last node said."""
+    """A proxy such as nginx retries idempotent methods and returns only the last response."""
 
     def nginx(request: httpx.Request) -> httpx.Response:
         if request.method in {"GET", "HEAD", "PUT", "DELETE", "OPTIONS", "TRACE"}:
@@ -80,7 +80,7 @@ async def test_a_put_that_a_proxy_lost_is_not_called_unapplied(kind: str) -> Non
 
 
 async def test_an_answer_that_trickles_in_does_not_outlast_its_time(kind: str) -> None:
-    """Each piece comes in time; all of them together do not."""
+    """Each piece arrives in time, but the whole response does not."""
     never = threading.Event()
 
     class Trickle(Pieces):
@@ -105,7 +105,7 @@ async def test_an_answer_that_trickles_in_does_not_outlast_its_time(kind: str) -
 async def test_no_write_is_repeated_after_a_long_sleep_of_the_machine(
     kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The cluster may take it for a new one by then."""
+    """By then, the cluster may treat the retry as a new write."""
 
     def node(request: httpx.Request) -> httpx.Response:
         later_s = lease_clock() + 20
@@ -123,13 +123,13 @@ async def test_no_write_is_repeated_after_a_long_sleep_of_the_machine(
 async def test_a_claim_that_comes_after_the_release_claims_nothing(
     kind: str, monkeypatch: pytest.MonkeyPatch, *, is_out: bool
 ) -> None:
-    """Its lease lives on: nobody would release the lock a second time."""
+    """The lease stays alive, so the lock would never be released again."""
     monkeypatch.setattr(leasing, "_WAIT_S", 0.1)
     cluster = FakeCluster()
     late: list[httpx.Request] = []
 
     def node(request: httpx.Request) -> httpx.Response:
-        """Hangs with the first claim, and carries it out later."""
+        """Time out the first lock request, and keep it to be executed later."""
         if request.method == "POST" and request.url.path == "/locks/l":
             request_id = request.headers["idempotency-key"]
             if not late or request_id == late[0].headers["idempotency-key"]:

@@ -1,4 +1,4 @@
-"""Many calls at once share the connections that there are, and wait for others to be made."""
+"""Concurrent calls share existing connections, and new ones are opened a few at a time."""
 
 import asyncio
 import threading
@@ -21,12 +21,12 @@ CALLS = 30
 
 
 class Gate:
-    """Holds up whoever connects until it is opened."""
+    """A gate that blocks connection attempts until it is opened."""
 
     def __init__(self) -> None:
         self.open = threading.Event()
         self.at_once = self.highest = self.begun = 0
-        self.failures: list[OSError] = []  # that connecting ends in, one after the other
+        self.failures: list[OSError] = []  # The errors of the next attempts, in order.
         self._lock = threading.Lock()
 
     def enter(self) -> None:
@@ -77,7 +77,7 @@ def gate(monkeypatch: pytest.MonkeyPatch) -> Gate:
 
 
 async def at_once(client: Any, call: Callable[[int], Any]) -> "asyncio.Future[list[Any]]":
-    """Each call in a task, or a thread, of its own."""
+    """Start each call in its own task or thread, and return a future for all results."""
     calls: list[Any]
     if isinstance(client, AsyncClient):
         calls = [call(number) for number in range(CALLS)]
@@ -112,7 +112,7 @@ async def test_one_connection_that_fails_is_one_call_s_affair(
 
 
 async def test_where_nobody_answers_nobody_waits_long(kind: str, node: Node, gate: Gate) -> None:
-    """No longer than connecting may take, though few try it."""
+    """Calls fail within the connect timeout, although only a few try to connect."""
     gate.failures = [TimeoutError()] * CALLS
     client = client_of(kind, node.url, timeout_s=20, connect_timeout_s=1)
     client.limits = replace(client.limits, one_round=True)

@@ -1,4 +1,4 @@
-"""A client in a second process or event loop: what belongs to the first one stays there."""
+"""A client in a second process or event loop shares no resources with the first."""
 
 import asyncio
 import gc
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:This process .* is multi-threade
 
 
 class Answering(httpx.BaseTransport, httpx.AsyncBaseTransport):
-    """A user's own; answers with the name of the key."""
+    """A user-supplied transport that returns each key's name as its value."""
 
     is_closed = False
 
@@ -130,7 +130,7 @@ def test_a_fork_during_the_first_answer_can_call_too(node: Node) -> None:
 
 
 def test_the_first_call_imports_nothing(node: Node) -> None:
-    """A fork could come in the middle of it."""
+    """A fork could happen in the middle of an import."""
     program = """
 import sys
 from kvorum.client import Client
@@ -315,7 +315,7 @@ def test_threads_may_begin_with_a_transport_at_the_same_time() -> None:
     answers: list[str] = []
 
     class Slow(dict[int, Any]):
-        """Whoever finds nothing is overtaken by another thread."""
+        """A dict in which another thread overtakes the first failed lookup."""
 
         def get(self, key: int, default: Any = None) -> Any:
             found = super().get(key, default)
@@ -351,7 +351,7 @@ def test_a_fork_holds_locks_under_a_lease_of_its_parent(node: Node) -> None:
 def test_a_fork_gets_a_lock_again_whose_release_had_no_answer(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Nobody repeats the release there, which may yet come late."""
+    """The child does not retry the release, which may still arrive late."""
     cluster, out = FakeCluster(), threading.Event()
     monkeypatch.setattr("kvorum.client.sync.claims.WRITE_RETRY_WINDOW_S", 0.5)
 

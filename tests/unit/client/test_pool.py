@@ -1,4 +1,4 @@
-"""Both clients over real sockets, at whose other end a test says every byte."""
+"""Both clients' connection pools, over real sockets with scripted bytes."""
 
 import asyncio
 import socket
@@ -64,7 +64,7 @@ async def test_a_token_that_a_node_refuses_is_renewed(kind: str, start: Any) -> 
     node = start((refusal,), (WHOLE,), (WHOLE,), (refusal,))
     client = client_of(kind, node.url, token="old", renew_token=lambda: "new")
     assert [await value(client) for _ in range(2)] == ["v"] * 2
-    with pytest.raises(NotSignedIn):  # there is no other
+    with pytest.raises(NotSignedIn):  # There is no other token.
         await value(client)
     await settled(client.close())
     sent = [request.partition(b"Bearer ")[2][:3] for request in node.requests]
@@ -90,7 +90,7 @@ async def test_one_that_a_node_ended_is_not_used_again(kind: str, end: Any, star
 async def test_a_node_that_cannot_serve_is_not_asked_again_over_its_connection(
     kind: str, status: int, start: Any
 ) -> None:
-    """Behind a load balancer only a new one leads to another node."""
+    """Behind a load balancer, only a new connection can reach another node."""
     node = start((refusing(status, "no-leader"), b""), (WHOLE,))
     client = client_of(kind, node.url)
     assert await value(client) == "v"
@@ -377,7 +377,7 @@ async def test_nothing_is_sent_when_its_time_is_over(
 async def test_the_kind_of_address_that_answers_is_tried_first(
     kind: str, start: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The others may take their whole time, with each new connection."""
+    """Otherwise every new connection might first time out on the other address family."""
     node = start((WHOLE, None), (WHOLE, None))
     port = int(node.url.rpartition(":")[2])
     with socket.socket(socket.AF_INET6) as deaf:
@@ -413,7 +413,7 @@ async def test_a_busy_loop_notices_that_a_connection_was_closed(start: Any) -> N
     node = start((WHOLE, None), (WHOLE,))
     async with AsyncClient(node.url) as client:
         assert await client.value("k") == "v"
-        node.ended.wait(10)  # in the event loop, which learns of nothing meanwhile
+        node.ended.wait(10)  # Blocks the event loop, so it cannot notice the close.
         assert await client.value("k") == "v"
     assert len(node.requests) == 2
 

@@ -1,4 +1,4 @@
-"""Answers decoded by several threads."""
+"""Responses can be decoded by several threads at once."""
 
 import sys
 import threading
@@ -20,7 +20,7 @@ def shapes() -> list[type[Struct]]:
 
 
 def test_threads_may_begin_at_once_with_one_shape() -> None:
-    """Without one lock the process dies."""
+    """Without a lock, the process crashes."""
     interval = sys.getswitchinterval()
     sys.setswitchinterval(1e-6)
     found: list[str] = []

@@ -61,7 +61,7 @@ def test_another_endpoint_is_asked_at_once(failure: Reply) -> None:
     [(401, "unauthenticated"), (403, "permission-denied"), (413, "too-large")],
 )
 def test_a_late_refusal_says_nothing_of_an_attempt_before_it(status: int, kind: str) -> None:
-    """The node that refuses has not looked what became of the request id."""
+    """The rejecting node has not looked up the request ID's earlier outcome."""
     call = calls.put("k", 1, request_id="mine")
     with pytest.raises(OutcomeUnknown, match="An earlier attempt may") as told:
         Course().run(call, in_turn(BROKEN, problem(status, kind)))
@@ -203,7 +203,7 @@ def test_a_write_that_somebody_may_have_taken_stays_unknown_whatever_follows(
 
 @pytest.mark.parametrize("before", [0, 12])
 def test_a_write_is_repeated_while_the_cluster_recognises_it(before: int) -> None:
-    """It counts from the first attempt that may have been applied, whatever the time-out."""
+    """The window starts at the first attempt that may have been applied, whatever the timeout."""
     course = Course("a")
     replies = in_turn(*[REFUSED] * before, BROKEN)
     with pytest.raises(WriteUnconfirmed, match="repeat it only with request_id='mine'"):
@@ -243,7 +243,7 @@ def test_a_silent_endpoint_gets_a_part_of_the_time_if_there_are_others() -> None
 
 
 def test_a_silent_keepalive_is_repeated_under_its_id_at_a_single_endpoint() -> None:
-    """The repetition gets the outcome of the first attempt, if that was only slow."""
+    """If the first attempt was only slow, the retry gets its outcome."""
     course = Course("a")
     with pytest.raises(OutcomeUnknown):
         course.run(calls.keep_alive("l"), by_endpoint(a=SILENT), timeout_s=6.0)
@@ -359,7 +359,7 @@ NOBODY = replace(REFUSED, no_server=True)
 
 @pytest.mark.parametrize("silent", [1, 2, 3, 4])
 def test_machines_that_are_switched_off_do_not_hide_the_others(silent: int) -> None:
-    """Each costs the time for connecting, which is longer than a first rest."""
+    """Each costs a connect timeout, which is longer than the first back-off."""
     course = Course("a", "b", "c", "d", "e")
     course.latency_s = LIMITS.connect_s
 
@@ -398,7 +398,7 @@ class TestRefusedCertificates:
         assert course.asked == ["a", "b", "c"]
 
     def test_whoever_was_served_before_waits_for_better_ones(self) -> None:
-        """Nodes take up new files while they run."""
+        """Nodes reload their certificate files while they run."""
         course = Course()
         course.run(calls.get("k"), in_turn(FOUND))
         refusals = [self.REFUSED] * 5
@@ -427,7 +427,7 @@ class TestOneRound:
 
 
 class TestBackup:
-    """A node may work for minutes before the first byte of one."""
+    """A node may take minutes to send the first byte of a backup."""
 
     def test_its_work_is_not_cut_short(self) -> None:
         course = Course()

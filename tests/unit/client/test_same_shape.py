@@ -1,4 +1,4 @@
-"""The two clients have the same methods with the same parameters, and one is derived."""
+"""The sync and async clients have the same methods and parameters."""
 
 import inspect
 import re
@@ -18,7 +18,7 @@ def public(kind: type) -> set[str]:
 
 
 def test_same_names_and_parameters() -> None:
-    """All else that they hand out is derived."""
+    """The objects that the clients return are generated, and need no such check."""
     assert public(Client) == public(AsyncClient)
     for name in public(Client) - INTERNAL | {"__init__"}:
         ours, theirs = (inspect.getattr_static(kind, name) for kind in (Client, AsyncClient))

@@ -1,4 +1,4 @@
-"""A signal handler closes the client, or a watch, while its own thread is inside of it."""
+"""A signal handler can close a client or a watch that its own thread is using."""
 
 import sys
 import threading
@@ -20,7 +20,7 @@ SOURCE = str(Path(connections.__file__).parent)
 
 
 def is_reached(line: int, handler: Callable[[], None], work: Callable[[], object]) -> bool:
-    """Whether ``work`` runs so many lines of the client; ``handler`` comes before the last one."""
+    """Run ``work``, calling ``handler`` at the given client line. Return whether it got there."""
     left = line
 
     def trace(frame: FrameType, event: str, _: object) -> Any:

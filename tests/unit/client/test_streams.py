@@ -1,4 +1,4 @@
-"""Watches and observers over scripted endpoints: cuts, resumption, ends."""
+"""Watches and observers against scripted endpoints: disconnects, resumption and closing."""
 
 import asyncio
 import gc
@@ -66,7 +66,7 @@ async def revisions(kind: str, log: Log, count: int, **options: Any) -> list[int
 
 
 async def test_a_watch_that_is_open_knows_from_where_it_watches(kind: str) -> None:
-    """Whatever breaks it from then on: it goes on there, not from now."""
+    """After any disconnect, the watch resumes from that revision and not from the present."""
     log = in_turn(streamed(revision=4), streamed(opened(4), change(5), revision=5))
     async with entered(make_client(kind, log)) as client, entered(client.watch("k")) as watch:
         assert watch.revision == 4
@@ -77,7 +77,7 @@ async def test_a_watch_that_is_open_knows_from_where_it_watches(kind: str) -> No
 
 @pytest.mark.parametrize("moment", ["head", "event"])
 async def test_closing_ends_a_watch_that_is_being_opened(kind: str, moment: str) -> None:
-    """Whatever comes then is for nobody."""
+    """A response that arrives after the close is discarded."""
     may_answer, asked = threading.Event(), threading.Event()
 
     def node(_: httpx.Request) -> httpx.Response:
@@ -139,7 +139,7 @@ async def test_a_stream_that_just_ends_is_resumed(kind: str) -> None:
 
 
 async def test_values_may_hold_what_ends_lines_elsewhere(kind: str) -> None:
-    """JSON need not escape it."""
+    """JSON does not require escaping these Unicode line separators."""
     text = "one\u2028two\u2029three\x85four"
     event = change(5).replace(b'"value": 5', f'"value": "{text}"'.encode())
     async with (
@@ -152,8 +152,8 @@ async def test_values_may_hold_what_ends_lines_elsewhere(kind: str) -> None:
 async def test_a_refused_certificate_is_told_once(
     kind: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """The watch asks on, since the files may be renewed."""
-    monkeypatch.setattr(retry, "BACKOFF_S_MIN", 0.5)  # the one that broke off rests meanwhile
+    """The watch keeps retrying, because the certificate may be renewed."""
+    monkeypatch.setattr(retry, "BACKOFF_S_MIN", 0.5)  # The failed endpoint is in back-off.
     monkeypatch.setattr(retry, "BACKOFF_S_MAX", 0.5)
     error = httpx.ReadError if kind == "sync" else ssl.SSLError  # as it comes through httpx
     ended = error("[SSL] ssl/tls alert certificate expired")
@@ -178,7 +178,7 @@ async def test_a_watch_can_begin_in_the_past(kind: str) -> None:
 
 
 def test_a_watch_begins_behind_a_range_without_a_check_for_none() -> None:
-    """The recipe of docs/getting-started/tutorial.md: it must satisfy a type checker, too."""
+    """The recipe in docs/getting-started/tutorial.md must also pass the type checker."""
     log = in_turn(ok(items=[], more=False, revision=4), streamed(opened(4), change(5)))
     with Client("http://a:1", transport=httpx.MockTransport(log)) as client:
         items = client.range(prefix="app/")
@@ -304,7 +304,7 @@ async def test_observers_are_told_each_leader_once(kind: str) -> None:
 
 
 class QuietNode:
-    """A real socket that opens a watch and then says no more."""
+    """A real server that opens a watch and then sends nothing more."""
 
     def __init__(self) -> None:
         self._listener = socket.create_server(("127.0.0.1", 0))

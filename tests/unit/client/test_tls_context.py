@@ -1,4 +1,4 @@
-"""Whose certificates count for https endpoints."""
+"""Which CA certificates are trusted for HTTPS endpoints."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""One span a call, and what is in it."""
+"""Each call creates one span with the right attributes."""
 
 import sys
 from subprocess import run
@@ -78,7 +78,7 @@ async def test_a_failure_is_told_by_its_kind_alone(
         with pytest.raises(error) as caught:
             await settled(client.get("secret-key"))
     span = traced.span()
-    # Unavailable, unless the machine stood still and the last attempt had no time left.
+    # Unavailable, unless the machine stalled and the last attempt had no time left.
     assert (span.attributes or {})["error.type"] == (error_type or type(caught.value).__name__)
     assert span.status.status_code is StatusCode.ERROR
     assert "secret" not in span.to_json()

@@ -1,4 +1,4 @@
-"""How transactions are written down."""
+"""Building transactions with the client."""
 
 from collections.abc import Callable
 from typing import Any

@@ -1,4 +1,4 @@
-"""Both clients over scripted endpoints: what `client.users` asks, and how it reads the answers."""
+"""The requests and responses of `client.users`, against scripted endpoints."""
 
 from typing import Any
 
@@ -52,7 +52,7 @@ async def test_a_change_is_sent_again_under_the_same_id(kind: str) -> None:
 
 
 async def test_a_secret_is_made_once(kind: str) -> None:
-    """Nobody could tell it again."""
+    """A retry could not return the same secret."""
     log = Log(lambda _: httpx.Response(500))
     async with entered(make_client(kind, log, "http://a:1")) as client:
         for call in (client.users.tokens.create, client.users.tokens.rotate):

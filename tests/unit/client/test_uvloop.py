@@ -1,4 +1,4 @@
-"""The asynchronous client in the event loop of uvloop, whose transports are of another kind."""
+"""The async client on uvloop, whose transports differ from asyncio's."""
 
 from typing import Any
 

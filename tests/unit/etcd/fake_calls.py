@@ -42,7 +42,7 @@ class FakeUnaryCall(FakeCall):
         self.result: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
 
     def respond(self, message: bytes) -> None:
-        if not self.result.done():  # else the test has given up
+        if not self.result.done():  # Otherwise the test has cancelled it.
             self.result.set_result(message)
 
     def fail(self, status: Status, text: str) -> None:

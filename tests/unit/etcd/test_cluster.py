@@ -166,7 +166,7 @@ class SlowLearner(FakeService):
         super().__init__()
         self.refusals = 2
         self.looks = 0
-        self.comes_at = 0  # that look: the new member, if nobody adds it before
+        self.comes_at = 0  # The poll at which the new member appears.
 
     def role(self) -> str:
         """Return the role of the member at ``ADDRESS``."""

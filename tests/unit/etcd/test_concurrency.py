@@ -22,7 +22,7 @@ _Answer = TypeVar("_Answer", bound=Message)
 
 
 class Clients:
-    """Makes each call as a separate client."""
+    """A helper that makes each call as a separate client."""
 
     def __init__(self, node: FakeService) -> None:
         self.node = node
@@ -171,7 +171,7 @@ async def test_a_release_during_a_renewal_is_not_missed() -> None:
     node, held = clients.node, await clients.lock(1)
     waiting = clients.lock(0)
     await asyncio.sleep(19.5)
-    node.held = []  # the renewal is under way from now on
+    node.held = []  # Hold the next renewal.
     while not node.held:  # noqa: ASYNC110 - nobody tells
         await asyncio.sleep(0.1)
     gates, node.held = node.held, None

@@ -39,7 +39,7 @@ from kvorum.mvcc.types import Status as Ending
         ),
         (errors.Conflict("a is b"), Status.FAILED_PRECONDITION, "etcdserver: a is b"),
         (errors.InvalidRequest("a is b"), Status.INVALID_ARGUMENT, "etcdserver: a is b"),
-        (  # clients repeat also writes after that, which they do not if a node is unavailable
+        (  # Clients retry even writes after this, unlike after UNAVAILABLE.
             errors.UsersCountNow("x"),
             Status.UNAUTHENTICATED,
             "etcdserver: invalid auth token",

@@ -508,7 +508,7 @@ async def test_a_put_keeps_the_lease_of_another_front_end() -> None:
 
 
 async def test_rivals_without_end_are_too_many_requests() -> None:
-    rivals = 1 + ATTEMPTS  # before it stands in line, and then
+    rivals = 1 + ATTEMPTS  # One before it is queued, and the rest after.
     node = Contended(*(Put(f"r{number}", b"a", b"%d" % number) for number in range(rivals)))
     node.append(Put("1", b"a", b"1"))
     request = pb.PutRequest(key=b"a", ignore_value=True)

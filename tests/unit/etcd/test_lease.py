@@ -216,7 +216,7 @@ async def test_a_long_list_is_made_while_others_are_served() -> None:
     async def be_served() -> None:
         nonlocal turns
         while True:
-            turns += node.looked_at == len(ttls_ms)  # all are read, and the answer is made
+            turns += node.looked_at == len(ttls_ms)  # The response is being built.
             await asyncio.sleep(0)
 
     other = asyncio.create_task(be_served())

@@ -48,7 +48,7 @@ async def test_a_full_store_is_an_alarm() -> None:
     assert await alarms(node) == []
     node.quota_bytes = 1000
     await node.put("1", b"a", b"1" * 700)
-    await node.put("2", b"b", b"1" * 700)  # is refused
+    await node.put("2", b"b", b"1" * 700)  # rejected
     assert await alarms(node) == [pb.NOSPACE]
     assert "alarm:NOSPACE" in (await status(node)).errors[0]
 

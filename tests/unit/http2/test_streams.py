@@ -94,7 +94,7 @@ async def test_what_takes_messages_may_end_the_call() -> None:
 
     wire = _wire(take_all)
     wire.send(headers())
-    await asyncio.sleep(0)  # the handler begins
+    await asyncio.sleep(0)  # Let the handler start.
     wire.send(data(b"bad", end=False), data(b"late", end=False))
     assert trailers(await _all(wire))["grpc-status"] == "3"
     assert taken == [b"bad"]
@@ -162,7 +162,7 @@ async def test_a_stream_ends_at_its_deadline() -> None:
     wire = _wire(wait)
     wire.send(headers(more=[("grpc-timeout", "3S")]))
     assert wire.connection.next_deadline_s == 1003
-    await asyncio.sleep(0)  # the handler begins
+    await asyncio.sleep(0)  # Let the handler start.
     wire.now_s = 1003
     wire.connection.expire()
     assert trailers(await _all(wire))["grpc-status"] == "4"
@@ -172,7 +172,7 @@ async def test_a_stream_ends_at_its_deadline() -> None:
 async def test_a_server_that_stops_ends_streams_and_serves_what_is_under_way() -> None:
     wire = _wire(echo_all)
     wire.send(headers(1))
-    await asyncio.sleep(0)  # the handler begins
+    await asyncio.sleep(0)  # Let the handler start.
     wire.connection.stop("going")
     first = await _all(wire)
     assert [frame.kind for frame in first[:2]] == [frames.GOAWAY, frames.PING]
@@ -194,11 +194,11 @@ async def test_a_server_that_stops_ends_streams_and_serves_what_is_under_way() -
 async def test_streams_that_are_spared_outlast_a_farewell() -> None:
     wire = _wire(echo_all)
     wire.send(headers(1))
-    await asyncio.sleep(0)  # the handler begins
+    await asyncio.sleep(0)  # Let the handler start.
     wire.connection.stop("going", spared=("/test/echo",))
     first = wire.read()
     assert [frame.kind for frame in first] == [frames.GOAWAY, frames.PING]
-    wire.send(headers(3))  # it was under way
+    wire.send(headers(3))  # It was already in flight.
     wire.ask(frames.frame(frames.PING, frames.ACK, 0, first[1].payload))
     wire.connection.stop("going", spared=("/test/echo",))
     assert wire.read() == [], "a later GOAWAY must not name a later call"

@@ -25,7 +25,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import Event, Outcome, Record, Status
 
-# --- test_transaction
+# --- Transactions -----------------------------------------------------------------------
 
 STAMP = Stamp(1_000, *(100_000,) * 5)
 EXISTS = Compare(b"a", Field.VERSION, Relation.GREATER, 0)
@@ -116,7 +116,7 @@ def test_of_several_operations_on_a_key_the_last_one_counts(
     ops: tuple[PutOp | DeleteOp, ...],
     left: dict[bytes, bytes],
 ) -> None:
-    """Front ends let no such thing pass, but it must not differ between replicas either."""
+    """The front ends reject such transactions, but replicas must still agree on them."""
     apply(Put("p", b"a", b"1"))
     [outcome] = apply(Txn("t", (), ops))
     assert (outcome.changed, outcome.revision) == (1, 2)
@@ -162,7 +162,7 @@ def test_times_to_live_are_leases_of_their_own(machine: StateMachine, apply: App
 def test_a_lease_of_a_keys_own_may_change_its_keys_at_one_revision(
     machine: StateMachine, apply: Apply
 ) -> None:
-    """It has none for a moment, and must not vanish for that."""
+    """The lease briefly has no keys, and must not be deleted for that."""
     apply(Put("p", b"a", b"1", ttl_ms=5_000))
     apply(Txn("t", (), (PutOp(b"a", b"2"), PutOp(b"b", b"2", lease="ttl-1"))))
     lease = machine.lease("ttl-1")
@@ -201,8 +201,8 @@ def test_too_many_comparisons(
     assert outcome.message == "it compares too many keys or too large values: compare fewer"
 
 
-# --- test_compare:
-# Comparisons of transactions: fields, relations, ranges, and kinds that do not fit.
+# --- Comparisons ------------------------------------------------------------------------
+# Fields, relations, ranges and mismatched types.
 
 EQUAL, NOT_EQUAL, LESS, GREATER = Relation
 VALUE, VERSION, CREATED, MODIFIED, LEASE = Field
@@ -210,7 +210,7 @@ VALUE, VERSION, CREATED, MODIFIED, LEASE = Field
 
 @pytest.fixture
 def store() -> Store:
-    """``k`` is of version 2, created at revision 2, changed at 3; ``raw`` has a content type."""
+    """Return a store where ``k`` was created at revision 2 and changed at 3, among other keys."""
     store = Store()
     store.put(b"first", b"1")
     store.put(b"k", b"5")
@@ -322,7 +322,7 @@ def test_ranges_of_too_many_keys_cannot_be_told(
 def test_too_many_bytes_to_parse_cannot_be_told(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Unless there is nothing to parse: the same bytes, or different at sight."""
+    """The limit does not apply if the bytes are identical or obviously different."""
     monkeypatch.setattr(comparing, "COMPARED_BYTES_MAX", 100)
     long, same = b'"%s"' % (b"x" * 60), Compare(b"long", VALUE, EQUAL, b'"%s"' % (b"x" * 60))
     store.put(b"long", long)

@@ -1,4 +1,4 @@
-"""Users and roles change by etcd's rules, and are refused in its words."""
+"""Changes to users and roles follow etcd's rules and use its error messages."""
 
 import pytest
 
@@ -34,7 +34,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Status, single_key
 from tests.unit.mvcc.users_bench import ALL, READ_A, ROOT, UsersBench, full_bench, restored
 
-# --- test_users_and_roles
+# --- Users and roles --------------------------------------------------------------------
 
 
 @pytest.fixture
@@ -122,7 +122,7 @@ def test_a_permission_takes_the_place_of_the_one_to_the_same_range(bench: UsersB
 
 
 def test_etcds_revision_counts_as_etcd_does(bench: UsersBench) -> None:
-    """Neither what changes nothing nor enabling counts; disabling does."""
+    """No-op changes and enabling authentication do not count, but disabling it does."""
     bench.do(ROOT)
     assert bench.table.counters.revision == 2
     bench.do(GrantRole("root", "root"), SetMode(Mode.ON), SetMode(Mode.ON))
@@ -177,8 +177,8 @@ def test_a_new_cluster_is_set_up_at_once_and_once(bench: UsersBench) -> None:
     assert bench.change(set_up) is AuthReason.NOT_EMPTY
 
 
-# --- test_users_in_state:
-# Users as a part of the replicated state: batches, snapshots, hashes, backups.
+# --- Users in the replicated state ------------------------------------------------------
+# Batches, snapshots, hashes and backups.
 
 
 def test_a_change_makes_no_revision_and_happens_once() -> None:
@@ -266,7 +266,7 @@ def test_snapshots_of_many_users_have_blocks_of_bounded_length() -> None:
 
 
 def test_a_state_whose_users_were_never_changed_speaks_of_none() -> None:
-    """Older releases read its backups, and compare hashes with it."""
+    """Older releases must be able to read its backups and compare hashes with it."""
     untouched, touched = StateMachine(), UsersBench(StateMachine())
     for machine in (untouched, touched.machine):
         machine.apply_noop(1)
@@ -307,8 +307,8 @@ def test_a_copy_for_tests_can_be_without_users() -> None:
     assert machine.users.mode is Mode.OFF
 
 
-# --- test_description:
-# What the log shows of changes of users.
+# --- Descriptions -----------------------------------------------------------------------
+# How changes to users appear in the log.
 
 
 def test_a_change_is_described_without_its_secrets() -> None:

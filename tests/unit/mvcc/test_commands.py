@@ -1,4 +1,4 @@
-"""The batch codec's fixed points: the bytes on disk, and what it refuses."""
+"""The batch codec's on-disk bytes, and the input that it rejects."""
 
 import pytest
 
@@ -30,7 +30,7 @@ PUT = encode_command(Put("r1", b"k", b"1"))
 
 
 def test_bytes_of_a_batch_are_those_of_version_2() -> None:
-    """Logs of earlier releases hold these bytes: a change needs a new version."""
+    """Logs of earlier releases contain these bytes, so a change needs a new version."""
     compare = Compare(b"k", Field.MOD_REVISION, Relation.LESS, 9, end=b"l")
     batch = encode_batch(
         [
@@ -72,7 +72,7 @@ def test_batch_is_unstamped_until_a_leader_stamps_it() -> None:
 
 
 def test_another_version_is_refused_by_number() -> None:
-    version_1 = b"\x01" + encode_batch([])[1:22]  # a whole batch then
+    version_1 = b"\x01" + encode_batch([])[1:22]  # A complete batch in version 1.
     for batch in (version_1, b"\x01" + encode_batch([PUT])[1:]):
         with pytest.raises(
             ValueError, match="batch version 1: this release reads versions 2 and 3"

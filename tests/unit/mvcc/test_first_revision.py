@@ -1,4 +1,4 @@
-"""Stores that have a revision before anybody writes, and alarms: what format level 6 adds."""
+"""The additions of format version 6: an initial revision before any write, and alarms."""
 
 import pytest
 
@@ -67,7 +67,7 @@ def test_a_snapshot_has_it(commands: tuple[Command, ...]) -> None:
     apply(machine, *commands)
     copy = restored(blocks_of(machine))
     assert copy.state_hash == machine.state_hash
-    for one in (machine, copy):  # what is forgotten for its age must be the same
+    for one in (machine, copy):  # Both must evict the same outcomes by age.
         apply(one, Put("late", b"l", b"1"), time_ms=HOUR_MS + 4)
         apply(one, time_ms=HOUR_MS + 10)
         apply(one, time_ms=2 * HOUR_MS + 10)

@@ -1,4 +1,4 @@
-"""The state's hash notices every change, and does not depend on the way to a state."""
+"""The state hash detects every change, and does not depend on how the state was reached."""
 
 from zlib import crc32
 
@@ -54,7 +54,7 @@ def test_the_boundary_of_key_and_value_counts() -> None:
 
 @pytest.mark.parametrize("field", ["value", "create_revision", "mod_revision", "version"])
 def test_contents_that_trade_places_show(field: str) -> None:
-    """Sums of checksums alone would be the same."""
+    """A plain sum of checksums would not change."""
     one, other = Record(b"1111", 10, 20, 3), Record(b"2222", 11, 25, 7)
     traded = (
         replace(one, **{field: getattr(other, field)}),
@@ -150,7 +150,7 @@ def test_every_bit_of_every_part_counts() -> None:
 
 
 def test_numbers_are_the_same_for_ever() -> None:
-    """Replicas of two releases compare them, and snapshots hold them."""
+    """Replicas of different releases compare these values, and snapshots store them."""
     assert of(b"key", RECORD) == 0x47B1961EDC4956F
     assert outcome_digest(OUTCOME, 7) == 0x10CA5B9C1288C720
     assert combine(1, 2, 3) == 0x973638D3CE0F3AD5

@@ -17,7 +17,7 @@ from kvorum.mvcc.json_compare import (
     json_less,
 )
 
-# --- test_json_equality
+# --- Equality ---------------------------------------------------------------------------
 
 EQUAL = [
     ("1", "1.0"),
@@ -140,8 +140,8 @@ def test_deep_values_are_refused(text: bytes) -> None:
         check_nesting(text)
 
 
-# --- test_json_order:
-# Which of two JSON texts is less, exactly and without surprises.
+# --- Ordering ---------------------------------------------------------------------------
+# JSON texts are ordered exactly.
 
 NUMBERS = [
     "-1e400",
@@ -226,7 +226,7 @@ def test_not_utf8_has_none() -> None:
 
 
 def test_very_long_texts() -> None:
-    """Numbers are compared digit by digit, which may take only so long."""
+    """Numbers are compared digit by digit, so their length must be bounded."""
     longest = b"1" + b" " * (EXACT_BYTES_MAX - 1)
     assert json_less(longest, b"2")
     assert not json_less(longest + b" ", b"2")
@@ -239,7 +239,7 @@ def test_brackets_inside_a_string_do_not_nest() -> None:
     assert json_less(b'"%s"' % (b"[" * 500), b'"%s"' % (b"[" * 501))
 
 
-# --- test_large_json:
+# --- Large values -----------------------------------------------------------------------
 # Comparing large values must not stall a node, whatever a client sends.
 
 LARGE_NUMBERS = b"[" + b",".join([b"-1"] * EXACT_BYTES_MAX) + b"]"
@@ -255,13 +255,13 @@ def test_large_values_are_equal_whatever_their_layout() -> None:
 
 
 def test_large_values_do_not_take_integers_for_floats() -> None:
-    """The price of comparing them without looking into their numbers."""
+    """This is the cost of comparing large values without parsing their numbers exactly."""
     assert not json_equal(LARGE_NUMBERS, LARGE_NUMBERS.replace(b"-1]", b"-1.0]"))
     assert json_equal(b"[-1]", b"[-1.0]")
 
 
 def test_numbers_are_not_compared_one_by_one_in_python() -> None:
-    """Counted, not timed: the exact parser calls back for every number."""
+    """The test counts calls instead of time. The exact parser calls back for every number."""
     calls = 0
 
     def count(_frame: object, event: str, _argument: object) -> None:
@@ -294,7 +294,7 @@ assert json_equal(b"[1e2, -0.50]" + blanks, b"[100.0, -5e-1]")
 
 @pytest.mark.parametrize("digits_max", ["0", "640", "4300"])
 def test_long_integers_in_large_values_obey_no_setting(digits_max: str) -> None:
-    """Two replicas must not differ by an environment variable of Python's."""
+    """Replicas must not diverge because of a Python environment variable."""
     environment = {**os.environ, "PYTHONINTMAXSTRDIGITS": digits_max}
     subprocess.run([sys.executable, "-c", LONG_INTEGERS], check=True, env=environment)
 

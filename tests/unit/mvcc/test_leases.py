@@ -1,4 +1,4 @@
-"""Leases one by one: what they refuse, how they end, what they cost."""
+"""Leases: validation, expiry and size accounting."""
 
 from collections.abc import Callable
 
@@ -33,7 +33,7 @@ def machine() -> StateMachine:
 
 @pytest.fixture
 def at(machine: StateMachine) -> At:
-    """Apply commands at a time of the log."""
+    """Return a function that applies commands at a given log time."""
 
     def at(time_ms: int, *commands: Command) -> list[Outcome]:
         data = encode_batch(
@@ -120,7 +120,7 @@ def test_renewing_counts_from_the_batchs_time_and_leaves_no_outcome(
 
 
 def test_renewing_is_not_refused_although_outcomes_are_forgotten(machine: StateMachine) -> None:
-    """A lease must not end because many others write."""
+    """A lease must not expire because other clients write heavily."""
     forget_all = Stamp(1, 0, 60)
     before: list[Command] = [LeaseGrant("g", "l", 1_000), Put("p", b"k", b"1")]
     for index, command in enumerate(before, start=1):

@@ -1,4 +1,4 @@
-"""Who the members are: the first uid stays, names change, those who left are forgotten."""
+"""Member records: the first UID is kept, names can change, and removed members are dropped."""
 
 import pytest
 
@@ -52,7 +52,7 @@ def test_the_same_uid_may_change_its_name(machine: StateMachine) -> None:
 
 
 def test_a_second_copy_of_an_introduction_is_executed_again(machine: StateMachine) -> None:
-    """It may bring an old name back; the member then sees that and introduces itself anew."""
+    """It may restore an old name, in which case the member introduces itself again."""
     apply(machine, Introduce("j", "a:1", "uid-a", "renamed"))
     [outcome] = apply(machine, Introduce("i", "a:1", "uid-a", "node-a"))
     assert outcome.success

@@ -153,9 +153,9 @@ def test_request_ids_are_new_if_none_is_known_or_stands_there_twice() -> None:
 
 
 def test_their_memory_is_bounded_by_their_number() -> None:
-    """The message of a refusal repeats a key."""
+    """An error message can contain a whole key."""
     table = OutcomeTable()
-    message = "x" * (2 * OUTCOME_BYTES - OVERHEAD_BYTES - 1)  # one takes as much as two may
+    message = "x" * (2 * OUTCOME_BYTES - OVERHEAD_BYTES - 1)  # Counts as two outcomes.
     for number in range(8):
         table.add(Outcome(str(number), Status.KEY_NOT_FOUND, message, 1, 0), index=number + 1)
     table.evict(Stamp(1, 8, 60))

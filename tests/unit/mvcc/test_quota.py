@@ -1,4 +1,4 @@
-"""The store does not grow beyond its quota, and is full until there is room again."""
+"""The store never exceeds its quota, and stays full until enough space is freed."""
 
 from collections.abc import Callable
 
@@ -36,7 +36,7 @@ def machine() -> StateMachine:
 
 @pytest.fixture
 def apply(machine: StateMachine) -> Apply:
-    """Commands under a quota of 100 kB, or another."""
+    """Return a function that applies commands under a quota, by default 100 kB."""
 
     def apply(*commands: Command, quota_kb: int = 100, stamp: Stamp | None = None) -> list[Outcome]:
         stamp = stamp or Stamp(1, *KEEP, 1000 * quota_kb)
@@ -174,7 +174,7 @@ WAYS = [
 @pytest.mark.parametrize("overwrites", [False, True])
 @pytest.mark.parametrize(("write", "extra_bytes"), WAYS)
 def test_what_takes_memory_counts(write: Put | Txn, extra_bytes: int, *, overwrites: bool) -> None:
-    """Small keys take far more than their length; a quota that they pass bounds nothing."""
+    """Small keys use far more memory than their length, so the quota must count overhead."""
     needed = KEY_BYTES + 2 + extra_bytes
     for room, status in ((needed, Status.SUCCESS), (needed - 1, Status.FULL)):
         machine = StateMachine()

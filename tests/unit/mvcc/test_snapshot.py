@@ -1,4 +1,4 @@
-"""A frozen state: what its blocks hold, and that going on does not disturb it."""
+"""The blocks of a frozen state, which later writes do not affect."""
 
 import gc
 import sys
@@ -72,7 +72,7 @@ def put(machine: StateMachine, *keys: bytes, value: bytes = b"1") -> None:
 
 
 def small_machine() -> StateMachine:
-    """k was put twice, k4 came and went, k2 is in a lease; the first revision is forgotten."""
+    """Return a machine with an overwritten, a deleted and a leased key, compacted at 1."""
     machine = StateMachine()
     apply(machine, Put("a", b"k", b"1"), Put("b", b"k4", b'"x"'), Delete("c", b"k3"))
     apply(machine, Introduce("d", "h:1", "uid", "name"), Put("e", b"k", b"2"))
@@ -84,7 +84,7 @@ def small_machine() -> StateMachine:
 
 
 def test_bytes_are_those_of_version_3() -> None:
-    """Snapshots of earlier releases hold these bytes: a change needs a new version."""
+    """Snapshots of earlier releases contain these bytes, so a change needs a new version."""
     assert [block.hex(" ") for block in blocks_of(small_machine())] == BLOCKS
 
 
@@ -141,7 +141,7 @@ def test_restored_state_has_everything() -> None:
 
 
 def test_restored_values_are_kept_once() -> None:
-    """The live record is that of its last event, and each event has that of the one before."""
+    """The live record is shared with its last event, and each event with the previous one."""
     machine = restored(blocks_of(small_machine()))
     _, overwritten, deleted, second, first = machine.events(1, 10)
     assert (overwritten.key, deleted.key, second.key, first.key) == (b"k", b"k4", b"k2", b"k1")
@@ -231,7 +231,7 @@ def test_blocks_are_bounded_in_bytes_and_items() -> None:
 
 
 def test_a_write_costs_the_same_while_frozen_however_many_keys_there_are() -> None:
-    """One former record is kept per key, at its first write, and none of what was read."""
+    """A key's old record is saved once, at its first write, unless it was already read."""
     machine = StateMachine()
     keys = [b"key-%03d" % number for number in range(BLOCK_ITEMS)]
     put(machine, *keys)
@@ -247,7 +247,7 @@ def test_a_write_costs_the_same_while_frozen_however_many_keys_there_are() -> No
 
 
 def test_what_is_forgotten_meanwhile_does_not_go_all_at_once() -> None:
-    """Records and events that only the frozen state holds any more go as they are written out."""
+    """Records and events held only by the frozen state are freed as they are written out."""
     keys = [b"%05d" % number for number in range(6 * BLOCK_ITEMS)]
     machine = StateMachine()
     tracemalloc.start()
@@ -256,7 +256,7 @@ def test_what_is_forgotten_meanwhile_does_not_go_all_at_once() -> None:
         for key in keys:
             put(machine, key, value=b"2" * 1000)
         state = machine.freeze()
-        blocks = islice(state.blocks(), 1, None)  # the head is none
+        blocks = islice(state.blocks(), 1, None)  # Skip the header block.
         while not isinstance(decode_block(next(blocks)), EventBlock):
             pass
         for key in keys:
@@ -325,7 +325,7 @@ def test_garbage_collector_does_not_see_restored_records() -> None:
     put(machine, *(b"key-%d" % number for number in range(3000)))
     copy = restored(blocks_of(machine))
     gc.collect()
-    if sys.version_info < (3, 14):  # later ones track each dict; those of a node are frozen
+    if sys.version_info < (3, 14):  # Later versions track every dict. A node freezes them.
         assert not any(gc.is_tracked(shard) for shard in copy._store._shards)
         assert not gc.is_tracked(copy._outcomes._by_id)
     [whole, *_] = copy._store._history._segments
@@ -336,7 +336,7 @@ def test_garbage_collector_does_not_see_restored_records() -> None:
 
 
 def test_every_flipped_bit_is_noticed() -> None:
-    """Even without the checksum of the file that holds the blocks."""
+    """This does not rely on the checksum of the file that holds the blocks."""
     blocks = blocks_of(small_machine())
     for number, block in enumerate(blocks):
         for position in range(len(block) * 8):
@@ -359,7 +359,7 @@ def test_missing_repeated_and_cut_blocks_are_noticed() -> None:
 
 
 def test_outcomes_out_of_order_are_noticed() -> None:
-    """A sum would not notice, but they would be forgotten in another order."""
+    """The hash would not change, but the outcomes would be evicted in a different order."""
     machine = StateMachine()
     for number in range(BLOCK_ITEMS + 1):
         put(machine, b"key-%d" % number)

@@ -1,4 +1,4 @@
-"""What each command does to the state, and that each request id does it once."""
+"""The effect of each command on the state, and deduplication by request ID."""
 
 import hashlib
 import os
@@ -100,7 +100,7 @@ def test_a_request_id_is_applied_once_and_keeps_its_first_outcome(
     [first] = apply(Put("a", b"k", b"1"))
     apply(Put("b", b"k", b"2"))
     assert apply(Put("a", b"k", b"1")) == [first]
-    assert apply(Delete("a", b"k")) == [first]  # the id decides, not what comes with it
+    assert apply(Delete("a", b"k")) == [first]  # Only the ID matters, not the command.
     assert machine.get(b"k") == Record(b"2", create_revision=1, mod_revision=2, version=2)
     assert machine.outcome("a") == first
 
@@ -122,7 +122,7 @@ def test_duplicates_within_a_batch(machine: StateMachine, apply: Apply) -> None:
 
 
 def test_forgotten_request_id_is_applied_again(machine: StateMachine, apply: Apply) -> None:
-    """The price of a bounded table; the bound is documented to clients."""
+    """This is the cost of a bounded table. The bound is documented for clients."""
     apply(Put("a", b"k", b"1"))
     apply(stamp=Stamp(65_001, 100, 60))
     assert machine.outcome("a") is None
@@ -159,7 +159,7 @@ def test_figures_for_metrics(machine: StateMachine, apply: Apply) -> None:
 
 
 def some_state_digest() -> str:
-    """Digest of everything that follows from a fixed log, printed by a child process."""
+    """Return a digest of the state after a fixed log. Child processes print it."""
     machine = StateMachine()
     for index in range(1, 200):
         key, request_id = b"k%d" % (index % 17), f"r{index % 150}"
@@ -265,7 +265,7 @@ KEEP_NONE = replace(HISTORY, history_revisions_max=0, history_bytes_max=0, histo
 
 
 def test_no_entry_forgets_the_events_that_it_made(machine: StateMachine, apply: Apply) -> None:
-    """Watchers look at them between two entries."""
+    """Watchers read the events between two entries."""
     apply(Put("a", b"k", b"1"), stamp=KEEP_NONE)
     apply(*(Put(f"r{n}", b"k", b"%d" % n) for n in range(5)), stamp=KEEP_NONE)
     assert (machine.revision, machine.compacted_revision) == (6, 1)

@@ -1,4 +1,4 @@
-"""Revisions, versions and sizes of the store, now and before."""
+"""Current and past revisions, versions and sizes in the store."""
 
 import gc
 import sys
@@ -25,7 +25,7 @@ from kvorum.mvcc.types import (
     single_key,
 )
 
-# --- test_store
+# --- the present ------------------------------------------------------------------------
 
 EVERYTHING = KeyRange(b"", None)
 
@@ -87,7 +87,7 @@ def test_garbage_collector_does_not_see_records() -> None:
     store.delete(b"2")
     gc.collect()
     assert not gc.is_tracked(store.get(b"1"))
-    if sys.version_info < (3, 14):  # later ones track each dict; those of a node are frozen
+    if sys.version_info < (3, 14):  # Later versions track every dict. A node freezes them.
         assert not any(gc.is_tracked(shard) for shard in store._shards)
         assert not any(gc.is_tracked(deleted) for deleted in store._history._deletions._shards)
     assert not any(gc.is_tracked(event) for event in store.events(0, 1000))
@@ -154,7 +154,7 @@ def forgetting(store: Store) -> Store:
 
 
 def small_store() -> Store:
-    """Revision 1: a=1. 2: b=2. 3: a=3. 4: b deleted. 5: b=5 and c=5. 6: a deleted."""
+    """Return a store with this history: a=1, b=2, a=3, delete b, b=5 and c=5, delete a."""
     store = Store()
     store.put(b"a", b"1")
     store.put(b"b", b"2")
@@ -217,7 +217,7 @@ def test_events_come_by_whole_revisions() -> None:
 def test_a_page_of_the_past_passes_over_so_many_younger_keys(
     monkeypatch: pytest.MonkeyPatch, *, reverse: bool
 ) -> None:
-    """It must not look at all that came since; whoever asked goes on behind what it looked at."""
+    """A page skips a bounded number of newer keys, and the caller continues after them."""
     monkeypatch.setattr(store_reads, "PASSED_OVER_MAX", 10)
     store, old = Store(), [b"k003", b"k050", b"k051", b"k099"]
     for key in old:
@@ -503,8 +503,8 @@ def test_forgetting_one_deletion_leaves_the_next_one() -> None:
     assert values(store, 9) == {b"k": b"4"}
 
 
-# --- test_levels:
-# Folders and keys of one level, against a walk through all keys.
+# --- directory listings -----------------------------------------------------------------
+# Compared with a scan of all keys.
 
 names = st.text("ab/é", max_size=6).map(str.encode)
 
@@ -520,7 +520,7 @@ def store_of(keys: Sequence[bytes]) -> Store:
 def whole(
     store: Store, prefix: bytes, delimiter: bytes = b"/", *, limit: int | None
 ) -> tuple[list[bytes], list[Folder]]:
-    """Part by part."""
+    """List a directory page by page, and return all its keys and folders."""
     items, folders = list[bytes](), list[Folder]()
     start: bytes | None = prefix
     while start is not None:

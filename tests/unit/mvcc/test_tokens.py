@@ -1,4 +1,4 @@
-"""Tokens: logins end when nobody uses them, service tokens when their time is over."""
+"""Login tokens expire when idle, and service tokens at the end of their lifetime."""
 
 import sys
 
@@ -121,7 +121,7 @@ def test_tokens_go_with_their_user_password_and_by_command(bench: UsersBench) ->
 
 
 def test_all_tokens_are_revoked_at_once_however_many(bench: UsersBench) -> None:
-    """Counted, not timed: each step for a token would hold up every node."""
+    """The test counts calls instead of time, because per-token work would stall every node."""
     size_bytes, calls = bench.table.size_bytes, 0
     tokens = [AddToken(f"t{number}", "ann", b"d", idle_ms=5000) for number in range(500)]
     bench.do(*tokens)

@@ -1,4 +1,4 @@
-"""A state machine whose users are changed, one entry of the log for each change."""
+"""A state machine for testing user changes, with one log entry per change."""
 
 from kvorum.mvcc.auth import AuthReason, UsersTable
 from kvorum.mvcc.commands import (
@@ -77,7 +77,7 @@ def restored(blocks: list[bytes]) -> UsersBench:
 
 
 def full_bench() -> UsersBench:
-    """One of everything."""
+    """Return a bench with one user, role, permission, service token and login."""
     bench = UsersBench()
     bench.enable()
     bench.do(AddRole("reader"), GrantPermission("reader", READ_A))

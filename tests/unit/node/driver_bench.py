@@ -43,7 +43,7 @@ VOTERS = Membership((SELF, OTHER, THIRD))
 
 
 class DriverBench:
-    """Use as a context manager: the driver runs until the end of the block."""
+    """A context manager that runs a member's driver for the duration of the block."""
 
     def __init__(
         self,
@@ -100,7 +100,7 @@ class DriverBench:
         await settle()
 
     async def tick(self, ticks: int = 1) -> None:
-        """Let time pass in steps that are never too long to be made up."""
+        """Advance time one tick at a time, so that no tick is skipped."""
         for _ in range(ticks):
             self.clock.advance(self.options.tick_s * 1.000001)
             await self.turn()
@@ -121,12 +121,12 @@ class DriverBench:
         await settle()
 
     def dropped(self) -> float:
-        """Messages that found the inbox full."""
+        """Return the number of messages dropped because the inbox was full."""
         name = "kvorum_inbox_dropped_messages_total"
         return self.registry.get_sample_value(name) or 0.0
 
     async def lead(self, *, term: int = 1) -> None:
-        """Elected by OTHER; the no-op is durable here and committed."""
+        """Win an election with OTHER's vote, and commit the no-op."""
         await self.tick(self.options.election_ticks_max + 1)
         for pre in (True, False):
             await self.deliver(_vote(term, pre=pre))
@@ -138,10 +138,10 @@ class DriverBench:
         self.log.writes.clear()
 
     async def follow(self, *, term: int = 1) -> None:
-        """OTHER leads; its term is durable here, and it has said how far it had committed."""
+        """Follow OTHER, save its term, and learn its commit index."""
         await self.deliver(append_from(OTHER, term=term))
         await self.saved()
-        own, *_ = self.sent(ReadIndex)  # those of clients come after it
+        own, *_ = self.sent(ReadIndex)  # Client reads come after the node's own.
         await self.deliver(answer_to(own, index=self.core.state.log.commit))
         self.peers.take()
         self.log.writes.clear()
@@ -160,14 +160,14 @@ class DriverBench:
         )
 
     async def confirm(self) -> None:
-        """OTHER answers the read round that is out."""
+        """Acknowledge the current read round as OTHER."""
         state = self.core.state
         await self.acknowledge(OTHER, state.log.last_index, read_round=state.reads.round)
 
     # --- outputs -----------------------------------------------------------------------
 
     def sent(self, kind: type[M]) -> list[M]:
-        """Messages of one kind that have left so far."""
+        """Return the messages of one type that have been sent so far."""
         return [message for message in self.peers.sent if isinstance(message, kind)]
 
 
@@ -176,7 +176,7 @@ def _vote(term: int, *, pre: bool) -> VoteResponse:
 
 
 def answer_to(asked: ReadIndex, *, index: int) -> ReadIndexResponse:
-    """OTHER leads, and tells at which index a read is linearizable."""
+    """Return the response of the leader OTHER to a ReadIndex request."""
     return ReadIndexResponse(
         to=SELF, sender=OTHER, term=asked.term, ticket=asked.ticket, index=Index(index)
     )

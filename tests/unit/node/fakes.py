@@ -1,7 +1,7 @@
-"""Stand-ins for what a node needs from outside, and its parts put together by hand.
+"""Fakes for a node's dependencies, and helpers that assemble its components.
 
-Time moves when a test says so, a write is durable when a test says so, and messages
-to peers are only recorded.
+The test controls when time advances and when a write becomes durable. Messages to peers are only
+recorded.
 """
 
 import asyncio
@@ -65,7 +65,7 @@ def options(**changes: object) -> NodeOptions:
 
 
 class FakeClock:
-    """Time that stands still until it is advanced."""
+    """A clock that moves only when it is advanced."""
 
     def __init__(self) -> None:
         self._now_s = 1000.0
@@ -78,7 +78,7 @@ class FakeClock:
 
 
 class ManualLog:
-    """A disk whose writes end when the test says so."""
+    """A log whose writes the test completes manually."""
 
     def __init__(self) -> None:
         self.writes: list[tuple[HardState | None, tuple[Entry, ...]]] = []
@@ -122,7 +122,7 @@ class ManualLog:
 
 
 class FakeTimers:
-    """Timers that a test lets run out."""
+    """Timers that the test fires manually."""
 
     def __init__(self) -> None:
         self.running: list[FakeTimer] = []
@@ -152,7 +152,7 @@ class RecordingPeers:
         self.sent: list[Message] = []
         self.members: list[tuple[Index, tuple[NodeId, ...]]] = []
         self.levels: dict[NodeId, int] = {}  # of connected members
-        self.releases: dict[NodeId, str] = {}  # of programs that tell it
+        self.releases: dict[NodeId, str] = {}  # of peers that report it
 
     def send(self, messages: Sequence[Message]) -> None:
         self.sent += messages
@@ -195,7 +195,7 @@ def node_context(
 
 
 class Bench:
-    """Proposals and reads with a clock, a leader of the test's choice and a counter of wakes."""
+    """Proposals and reads with a fake clock, a settable leader and a wake-up counter."""
 
     def __init__(self, node_options: NodeOptions = OPTIONS) -> None:
         self.options = node_options
@@ -228,7 +228,7 @@ class Bench:
         return self.registry.get_sample_value("kvorum_proposals_committed_total") or 0.0
 
     def pass_grace(self) -> None:
-        """No leader for longer than the grace."""
+        """Stay without a leader for longer than the grace period."""
         self.leadership.report(None)
         self.clock.advance(self.options.leaderless_grace_s + 0.001)
 
@@ -263,7 +263,7 @@ def eid(term: int, index: int) -> EntryId:
 
 
 async def settle(turns: int = 10) -> None:
-    """Let everything that is ready on the loop run, ``turns`` times over."""
+    """Run ``turns`` iterations of the event loop."""
     for _ in range(turns):
         await asyncio.sleep(0)
 

@@ -1,4 +1,4 @@
-"""What costs much is known before it is in the log."""
+"""The cost of a command is estimated before it is proposed."""
 
 import pytest
 

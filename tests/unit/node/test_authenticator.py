@@ -85,7 +85,7 @@ def test_a_reserved_slot_cannot_be_taken() -> None:
 
 
 def test_the_delay_of_a_reservation_is_bounded() -> None:
-    """Or many who open watches would cost others the leases that they renew."""
+    """Otherwise many clients opening watches could delay lease renewals until they expire."""
     clock = FakeClock()
     rates = RateLimiter(20, clock)
     assert max(rates.reserve(1) for _ in range(400)) == WAIT_S_MAX

@@ -287,7 +287,7 @@ async def test_a_peers_batch_gets_our_time_and_retention() -> None:
     ],
 )
 async def test_a_peers_batch_that_cannot_be_read_is_not_appended(data: bytes) -> None:
-    """Once committed it would end every node, and again at each restart."""
+    """Once committed, it would crash every node, and again on each restart."""
     async with DriverBench() as bench:
         await bench.lead()
         await bench.deliver(propose(data))
@@ -411,7 +411,7 @@ async def test_a_stalled_loop_does_not_start_an_election() -> None:
 
 
 async def test_messages_that_waited_are_heard_before_time_passes() -> None:
-    """The heartbeat that waited during a pause counts against the time of the pause."""
+    """A heartbeat that arrived during a pause is handled before the missed ticks."""
     async with DriverBench() as bench:
         await bench.follow()
         await bench.tick(bench.options.election_ticks_max - 1)
@@ -430,7 +430,7 @@ async def test_silence_becomes_a_campaign_and_the_leader_unknown() -> None:
 
 
 async def test_replay_yields_to_other_work() -> None:
-    """A long log at start must not keep the loop from everything else."""
+    """Replaying a long log at start-up must not block the event loop."""
     count = 4 * COMMITTED_MAX
     entries = [entry(1, index) for index in range(1, count + 1)]
     seen: list[int] = []
@@ -450,7 +450,7 @@ async def test_replay_yields_to_other_work() -> None:
 async def test_slow_entries_are_applied_over_several_steps(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Heartbeats and messages come in between, however many entries are decided at once."""
+    """Heartbeats and messages are handled in between, however many entries commit at once."""
     bench = DriverBench()
     apply, scheduler = StateMachine.apply_noop, list[int]()
 
@@ -471,7 +471,7 @@ async def test_slow_entries_are_applied_over_several_steps(
 
 
 async def test_a_deposed_leader_proposes_no_format_upgrade() -> None:
-    """Nobody takes such a proposal: it would break the connection to the new leader."""
+    """A forwarded format upgrade is invalid, and would break the connection to the new leader."""
     async with DriverBench() as bench:
         await bench.lead()
         bench.peers.levels = {OTHER: NEWEST_LEVEL, THIRD: NEWEST_LEVEL}
@@ -485,7 +485,7 @@ async def test_a_deposed_leader_proposes_no_format_upgrade() -> None:
 
 
 async def test_an_idle_driver_sleeps_longer() -> None:
-    """A leader wakes up for its heartbeats, and at once if a follower has to hear of a commit."""
+    """A leader wakes for heartbeats, and sooner if a follower needs a new commit index."""
     async with DriverBench() as bench:
         await bench.lead()
         await bench.acknowledge(THIRD, 1)
@@ -526,7 +526,7 @@ async def running(
 
 
 class Counted:
-    """Counts the turns by the context that they run in."""
+    """A fake driver that records the context in which each step runs."""
 
     def __init__(self) -> None:
         self.scheduler = Scheduler()
@@ -800,7 +800,7 @@ async def test_two_returning_clients_share_an_entry() -> None:
         written = len(bench.log.writes)
         third = bench.service.put("c", b"k", b"1")
         await asyncio.sleep(0)
-        await bench.turn()  # of others: it takes nothing along that waits for company
+        await bench.turn()  # Other work does not flush the delayed batch.
         assert len(bench.log.writes) == written
         fourth = bench.service.put("d", b"k", b"1")
         await settle()
@@ -813,7 +813,7 @@ async def test_two_returning_clients_share_an_entry() -> None:
 
 # --- Ticker ---------------------------------------------------------------------------
 
-TICK_S = 0.125  # exact in binary, so that sums of it are
+TICK_S = 0.125  # Exact in binary, so its sums are too.
 
 
 def test_no_tick_is_due_early() -> None:

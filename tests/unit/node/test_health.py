@@ -63,7 +63,7 @@ async def test_a_node_that_is_about_to_stop_is_not_ready() -> None:
 
 
 async def test_a_leader_that_is_still_replaying_its_log_is_not_ready() -> None:
-    """It may win an election before it has applied what its disk says is committed."""
+    """It may win an election before it has applied all committed entries on its disk."""
     entries = [entry(1, index) for index in range(1, LAG_MAX + 3)]
     bench = ServiceBench(entries, commit=len(entries))
     bench.leadership.report(SELF)
@@ -84,7 +84,7 @@ async def test_a_leader_that_is_still_replaying_its_log_is_not_ready() -> None:
 async def test_a_node_that_is_becoming_a_voter_is_not_ready(
     membership: Membership, *, ready: bool
 ) -> None:
-    """Until then the next node must not be emptied; a learner never votes, and serves reads."""
+    """Until it votes, the next node must not be wiped. A permanent learner can serve reads."""
     bench = ServiceBench()
     bench.core.state.membership = membership
     assert bench.service.is_ready()[0] == ready
@@ -92,7 +92,7 @@ async def test_a_node_that_is_becoming_a_voter_is_not_ready(
 
 
 async def test_a_new_member_is_not_ready_before_it_has_heard_of_itself() -> None:
-    """The first that it gets may be a snapshot, which does not say how far the leader is."""
+    """Its first message may be a snapshot, which does not reveal the leader's commit index."""
     bench = ServiceBench()
     bench.core.state.options = replace(bench.core.state.options, node=NodeId(f"{SELF}#9"))
     why = "catching up after startup: 9 entries behind the leader"
@@ -103,7 +103,7 @@ async def test_a_new_member_is_not_ready_before_it_has_heard_of_itself() -> None
 
 
 class CheckBench:
-    """A replica of three, with an interval of one second of the log's time."""
+    """One of three replicas, which compares hashes every second of log time."""
 
     def __init__(
         self, voters: tuple[NodeId, ...] = (SELF, OTHER, THIRD), mark: MemoryMark | None = None
@@ -243,7 +243,7 @@ def test_another_replica_that_differs_raises_the_alarm_here_and_no_more() -> Non
 
 
 def test_two_that_differ_raise_the_alarm_and_both_go_on() -> None:
-    """Nobody knows which one is right; stopping both would help nobody."""
+    """Neither is known to be right, and stopping both would not help."""
     bench = CheckBench((SELF, OTHER))
     index = bench.apply(1000)
     bench.hear(OTHER, index, 7)
@@ -265,7 +265,7 @@ def test_a_tie_is_reported_after_the_third_voter_misses_an_interval() -> None:
 
 @pytest.mark.parametrize("hash_of_others", [0, (1 << 64) - 1])
 def test_a_voter_that_comes_back_late_decides_who_is_wrong(hash_of_others: int) -> None:
-    """Whomever the alarm named while nobody knew."""
+    """This holds whichever node the earlier alarm named."""
     bench = CheckBench()
     index = bench.apply(1000)
     bench.hear(OTHER, index, hash_of_others)

@@ -149,7 +149,7 @@ def log_with(*terms: int, applied: int) -> RaftLog:
 
 
 def answer(freshness: Freshness, log: RaftLog, index: int) -> None:
-    """To a question that is asked now."""
+    """Request a confirmation and respond to it at once with ``index``."""
     ticket = freshness.request_confirmation()
     assert ticket is not None
     freshness.on_read_state(log, ReadState(ticket, Index(index)), TERM)
@@ -168,7 +168,7 @@ def test_a_lagging_node_is_stale_despite_contact_with_the_leader() -> None:
         freshness.on_leader_commit(log, Index(3), TERM)
     assert freshness.age_s(log) == 25
     log.take_committed(2, 1 << 30)
-    assert freshness.age_s(log) == 24.75  # it had everything when it first lacked something
+    assert freshness.age_s(log) == 24.75  # It was current when it first fell behind.
     freshness.on_leader_commit(log, Index(3), TERM)
     assert freshness.age_s(log) == 0
 
@@ -232,7 +232,7 @@ def test_a_lost_confirmation_request_is_retried() -> None:
 
 
 def test_late_responses_count_on_a_slow_link() -> None:
-    """Each comes when the next question is asked already."""
+    """Each response arrives after the next request has been sent."""
     clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, applied=1)

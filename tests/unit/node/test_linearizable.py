@@ -50,7 +50,7 @@ def answer(bench: Bench, ticket: Ticket, index: int | None) -> None:
 
 
 def wait_for_retry(bench: Bench) -> None:
-    """Long enough for an attempt to count as lost, short of anyone's patience."""
+    """Advance time past the retry interval, but not past any request's timeout."""
     bench.clock.advance(2 * bench.options.heartbeat_ticks * bench.options.tick_s)
     bench.reads.expire()
 
@@ -67,7 +67,7 @@ async def answered_readers(bench: Bench, count: int) -> None:
 
 
 async def test_the_next_batch_waits_for_returning_clients() -> None:
-    """Instead of setting out with the first of them."""
+    """The batch does not start as soon as the first client returns."""
     bench = Bench()
     await answered_readers(bench, 3)
     for _ in range(2):
@@ -143,7 +143,7 @@ async def test_reads_that_arrive_together_ask_once() -> None:
 
 
 async def test_a_read_that_arrives_while_a_batch_asks_waits_for_the_next_round() -> None:
-    """The answer to the first may be older than a write that it must see."""
+    """The first round's read index may precede a write that this read must see."""
     bench = Bench()
     first = submit(bench)
     ticket = ask(bench)
@@ -295,7 +295,7 @@ async def test_the_response_to_one_batch_never_serves_a_later_one() -> None:
     assert later.served == 0
 
 
-# --- bounds and patience -----------------------------------------------------------------
+# --- bounds and timeouts -----------------------------------------------------------------
 
 
 async def test_without_a_leader_a_read_is_rejected_at_once() -> None:
@@ -402,14 +402,14 @@ async def test_close_fails_all_pending_requests() -> None:
 
 
 async def test_new_requests_are_rejected_after_close() -> None:
-    """The front end may outlive the driver; there is nobody left to answer."""
+    """The front end may outlive the driver, which then cannot respond."""
     bench = Bench()
     bench.reads.close()
     with pytest.raises(Rejected):
         submit(bench)
 
 
-# --- what is counted -----------------------------------------------------------------------
+# --- metrics -------------------------------------------------------------------------------
 
 
 def counted(bench: Bench, name: str, **labels: str) -> float:
@@ -491,7 +491,7 @@ def test_a_round_waits_for_most_returning_clients() -> None:
 
 
 def test_already_queued_reads_add_to_the_expected_count() -> None:
-    """Else two groups of clients would take turns, each with rounds of its own."""
+    """Otherwise two groups of clients would alternate, each with its own rounds."""
     kit = Kit()
     kit.batch_delay.on_responses(8, 8)
     assert not kit.batch_delay.is_ready(14)
@@ -537,7 +537,7 @@ def rounds_until_one_waits(kit: Kit) -> int:
 
 
 def test_after_a_wait_in_vain_rounds_do_not_wait() -> None:
-    """Ever more of them, as long as it is in vain each time."""
+    """The number of skipped rounds doubles while waiting remains ineffective."""
     kit, skipped = Kit(), []
     for _ in range(9):
         kit.timers.run_out()

@@ -56,7 +56,7 @@ T = TypeVar("T")
 
 
 class Keys:
-    """A store of one node, which answers at once and counts what it reads."""
+    """A single-node store that responds immediately and counts what is read."""
 
     def __init__(self, *keys: bytes) -> None:
         self.machine = StateMachine()
@@ -231,7 +231,7 @@ Lock = Callable[[str], Awaitable[object]]
 
 
 class Counted(FakeService):
-    """Counts the keys that are read from it in ranges."""
+    """A service that counts the keys read by range requests."""
 
     def __init__(self, *leases: str, **_: object) -> None:
         super().__init__()
@@ -266,7 +266,7 @@ async def test_a_reader_leaks_no_watch_after_the_last_waiter_leaves() -> None:
     service = Counted()
     shared = WaitQueues(service.watch)
     with shared.waiting(CLAIMS):
-        for number in range(2):  # it is followed from the second look on
+        for number in range(2):  # The queue is tracked from the second read on.
             service.append(Put(f"p{number}", b"other", b"1"))
             await shared.read_linearizable(service, CLAIMS)
         assert service.hub.watchers == 1
@@ -323,7 +323,7 @@ async def test_a_queue_that_changes_faster_than_it_is_followed_is_read_anew(
 
 
 async def turns() -> None:
-    """Everything that can happen now, has happened."""
+    """Run the event loop until all ready work is done."""
     for _ in range(50):
         await asyncio.sleep(0)
 
@@ -380,7 +380,7 @@ def service_with(*leases: str) -> FakeService:
 
 
 async def leaders(watch: LeaderWatch[QueueEntry | None]) -> list[tuple[str, int, bytes] | None]:
-    """Lease, position and value of each."""
+    """Return the lease, position and value of each leader that the watch reports next."""
     return [
         None if leader is None else (leader.lease, leader.position, leader.value)
         for leader in await watch.next(1)
@@ -437,7 +437,7 @@ async def test_a_leader_watch_ends_when_the_node_stops() -> None:
 
 
 class Forgetful(FakeService):
-    """Compacts what was read before it can be watched from there, ``times`` times."""
+    """A service that compacts between a read and its watch, ``times`` times."""
 
     times = 0
 

@@ -17,7 +17,7 @@ from tests.unit.node.fakes import OPTIONS, FakeClock, node_context
 
 
 class Node:
-    """A log time, and whether it is this node that makes it."""
+    """A log clock, and whether this node is the leader that advances it."""
 
     def __init__(self, *, leads: bool = False) -> None:
         self.clock, self.leads = FakeClock(), leads
@@ -34,7 +34,7 @@ def test_the_leaders_clock_advances_log_time() -> None:
 
 
 def test_a_follower_resets_a_clock_that_was_ahead() -> None:
-    """Otherwise the first batch of a new leader would end leases that others had just granted."""
+    """Otherwise its first batch as leader would expire leases that were just granted."""
     node = Node()
     node.clock.advance(100.0)
     node.time.observe(3000)
@@ -100,7 +100,7 @@ AGE_S = 3600
 
 
 class Leader:
-    """It stamps batches, and applies them."""
+    """A fake leader that stamps batches and applies them."""
 
     def __init__(self, outcomes_count_max: int = 100, first_id: int = 0) -> None:
         self.clock, self.machine = FakeClock(), StateMachine()

@@ -1,4 +1,4 @@
-"""What a scrape reads of a member."""
+"""The member state that a metrics scrape reads."""
 
 import json
 
@@ -52,7 +52,7 @@ def test_the_note_of_the_last_backup() -> None:
     ids=lambda value: value[:50].decode(errors="replace"),
 )
 def test_what_is_no_such_note_is_ignored(value: bytes) -> None:
-    """Any client may write there."""
+    """Any client can write to that key."""
     assert last_backup(machine_with(value)) is None
 
 

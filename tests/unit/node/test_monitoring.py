@@ -44,7 +44,7 @@ class Commits:
         self.times.update(Index(last), Index(commit), self.clock)
 
     def seen(self) -> tuple[float, float]:
-        """How many, and their sum."""
+        """Return the count and the sum of the observations."""
         return count(self.durations), round(self.durations.sum, 6)
 
 
@@ -202,7 +202,7 @@ def test_a_read_round_is_matched_by_its_number() -> None:
 
 
 def test_repeated_entries_are_not_measured() -> None:
-    """Whatever answers may answer the first of them."""
+    """A response could belong to either transmission."""
     trips = Trips()
     trips.send(5, entries=1)
     trips.answer(0, success=False)
@@ -254,7 +254,7 @@ async def test_a_peer_that_comes_back_does_not_count_as_slow() -> None:
         _ = await bench.put("a")
         await bench.saved()
         for _ in range(4 * bench.core.state.options.election_ticks_max):
-            await bench.acknowledge(THIRD, 2)  # or it would not go on leading
+            await bench.acknowledge(THIRD, 2)  # Keeps the leader's quorum.
             await bench.tick()
         assert bench.core.state.role is Role.LEADER
         await bench.acknowledge(OTHER, 2)
@@ -266,7 +266,7 @@ async def test_a_peer_that_comes_back_does_not_count_as_slow() -> None:
 
 
 async def test_a_distant_learner_is_not_timed() -> None:
-    """Nobody waits for it: it may be a read replica in another region."""
+    """No commit waits for it, and it may be a read replica in another region."""
     async with DriverBench(membership=Membership((SELF, OTHER), learners=(THIRD,))) as bench:
         await bench.lead()
         _ = await bench.put("a")
@@ -303,7 +303,7 @@ def observer() -> NodeObserver:
 
 
 def told(caplog: pytest.LogCaptureFixture) -> list[logging.LogRecord]:
-    """Futures of earlier tests may be collected just now, and asyncio logs that."""
+    """Return only Raft's log records, since asyncio may log about futures of earlier tests."""
     return [record for record in caplog.records if record.name == "kvorum.raft"]
 
 
@@ -362,7 +362,7 @@ FOURTH = NodeId("d:1")
 
 
 def be(state: State, membership: Membership, *answering: NodeId) -> None:
-    """Lead ``membership``, of which only those answer."""
+    """Make the state the leader of ``membership``, with only ``answering`` peers active."""
     state.membership = membership
     state.peers = membership.peers_of(state.node)
     state.voting_peers = tuple(peer for peer in state.peers if membership.is_voter(peer))

@@ -43,7 +43,7 @@ LEADER = msgspec.structs.replace(REPORT, state="leader")
 
 
 class Cluster(DriverBench):
-    """Two others, both connected; they answer when the test says so."""
+    """A node with two connected peers whose responses the test controls."""
 
     def __init__(self, *, old: Sequence[NodeId] = (), away: Sequence[NodeId] = ()) -> None:
         super().__init__()
@@ -130,7 +130,7 @@ async def test_an_unresponsive_member_delays_only_one_round() -> None:
     async with Cluster() as cluster:
         await cluster.look(other=LEADER, third=REPORT)
         cluster.clock.advance(2)
-        overview = await cluster.look(other=LEADER)  # waits as long as it may
+        overview = await cluster.look(other=LEADER)  # Waits for the full timeout.
         silent = by_id(overview)[THIRD]
         assert (silent.answers, silent.state, silent.age_ms) == (False, "unknown", 2500)
         assert silent.recent == (RoleChangeItem("follower", 1, 11500),)

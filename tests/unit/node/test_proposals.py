@@ -41,7 +41,7 @@ def ids_of(data: bytes) -> list[str]:
 
 
 def assert_empty(bench: Bench) -> None:
-    """Nothing is left behind: no request, no byte, no batch."""
+    """Assert that no request, pending byte or batch remains."""
     proposals = bench.proposals
     assert proposals.pending == 0
     assert proposals.writes.size_bytes == 0
@@ -80,7 +80,7 @@ async def test_a_batch_closes_at_its_number_of_commands() -> None:
 
 
 async def test_a_batch_closes_at_what_its_commands_cost() -> None:
-    """One entry is applied in one go, so a few expensive commands fill it."""
+    """An entry is applied without yielding, so a few expensive commands fill a batch."""
     bench = Bench()
     for number, weight in enumerate((1, 400, 400, 400, 1, 5000, 1)):
         request_id = f"r{number}"
@@ -172,7 +172,7 @@ async def test_outcomes_of_unknown_requests_are_ignored() -> None:
 
 
 async def test_an_outcome_before_the_receipt_counts() -> None:
-    """The entry may be replicated and applied here before the leader's answer arrives."""
+    """The entry may be replicated and applied here before the leader's receipt arrives."""
     bench = Bench()
     future = bench.submit("a", put_command("a"))
     [(ticket, data)] = bench.proposals.take_batches(STAMP)
@@ -200,7 +200,7 @@ async def test_too_many_writes_are_rejected_until_one_completes() -> None:
     with pytest.raises(Overloaded, match=r"PENDING_WRITES_MAX.*nothing was applied"):
         _ = bench.submit("c", put_command("c"))
     assert bench.failed("overloaded") == 1
-    _ = bench.submit("a", put_command("a"))  # no new one: it may join
+    _ = bench.submit("a", put_command("a"))  # Not a new write, so it may join.
     bench.proposals.on_applied(entry(1, 1, batch("a")), [outcome("a")])
     _ = bench.submit("c", put_command("c"))
 
@@ -275,7 +275,7 @@ async def test_a_cancelled_write_that_was_sent_leaves_nothing_behind() -> None:
 
 
 async def test_a_cancelled_write_that_was_never_sent_leaves_nothing_behind() -> None:
-    """Otherwise each of them holds a place and its bytes until the node is restarted."""
+    """Otherwise each would hold a slot and its bytes until the node restarts."""
     bench = Bench()
     bench.submit("a", put_command("a")).cancel()
     bench.proposals.take_batches(STAMP)
@@ -294,7 +294,7 @@ async def test_a_request_id_can_be_used_again_after_its_client_went_away() -> No
 
 
 async def test_one_client_going_away_does_not_take_another_with_it() -> None:
-    """Two requests under one id: the first one's connection breaks."""
+    """Two requests share an ID, and the first one's connection breaks."""
     bench = Bench()
 
     async def client() -> str:
@@ -310,7 +310,7 @@ async def test_one_client_going_away_does_not_take_another_with_it() -> None:
 
 
 async def test_a_write_under_the_id_of_a_cancelled_one_has_a_clock_of_its_own() -> None:
-    """The first attempt is on its way, its client gone: the second must not wait for ever."""
+    """The first attempt is in flight without a client, and the second must still time out."""
     bench = Bench()
     first = bench.submit("a", put_command("a"))
     bench.proposals.take_batches(STAMP)
@@ -323,7 +323,7 @@ async def test_a_write_under_the_id_of_a_cancelled_one_has_a_clock_of_its_own() 
 
 
 async def test_only_so_many_bytes_are_handed_over_at_once() -> None:
-    """A follower's queue to its leader is bounded; what it dropped would be unknown for nothing."""
+    """The queue to the leader is bounded, and overflow would cause needless unknown outcomes."""
     bench = Bench(options(pending_bytes_max=100 << 20))
     for number in range(40):
         _ = bench.submit(f"r{number}", put_command(f"r{number}", b"1" * (1 << 20)))
@@ -332,7 +332,7 @@ async def test_only_so_many_bytes_are_handed_over_at_once() -> None:
 
 
 async def test_the_slower_the_receipts_come_the_less_is_handed_over() -> None:
-    """On a slow link a node's acknowledgements wait behind what it hands over."""
+    """On a slow link, a node's acknowledgements queue behind its forwarded proposals."""
     bench = Bench(options(pending_bytes_max=100 << 20))
     for number in range(40):
         _ = bench.submit(f"r{number}", put_command(f"r{number}", b"1" * (1 << 20)))
@@ -343,7 +343,7 @@ async def test_the_slower_the_receipts_come_the_less_is_handed_over() -> None:
 
 
 async def test_a_rejection_shrinks_the_next_batch() -> None:
-    """A refusal comes fast, but what leaves is in vain, and leaves again."""
+    """Rejections come quickly, but every rejected byte has to be sent again."""
     bench = Bench(options(pending_bytes_max=100 << 20))
     for number in range(40):
         _ = bench.submit(f"r{number}", put_command(f"r{number}", b"1" * (1 << 20)))
@@ -359,7 +359,7 @@ async def test_a_rejection_shrinks_the_next_batch() -> None:
 
 
 async def test_after_a_rejection_small_commands_come_first_in_a_small_batch() -> None:
-    """A leader takes that for longer, and leases are renewed by such commands."""
+    """A busy leader still accepts small batches, and lease renewals are small commands."""
     bench = Bench()
     for request_id in ("a", "b", "c"):
         _ = bench.submit(request_id, put_command(request_id, b"1" * 40_000))
@@ -374,7 +374,7 @@ async def test_after_a_rejection_small_commands_come_first_in_a_small_batch() ->
 
 
 def hand_over(bench: Bench, receipts_after_s: float) -> int:
-    """How many batches leave together."""
+    """Take and acknowledge the ready batches, and return how many there were."""
     batches = bench.proposals.take_batches(STAMP)
     bench.clock.advance(receipts_after_s)
     for ticket, _ in batches:
@@ -398,7 +398,7 @@ async def test_after_a_rejection_slow_receipts_do_not_raise_what_is_handed_over(
             bench.proposals.on_receipt(Receipt(ticket, eid(1, ticket)), NOTHING_APPLIED)
 
 
-# --- rights ----------------------------------------------------------------------------
+# --- permissions ------------------------------------------------------------------------
 
 
 class CountingPermissions(Permissions):
@@ -484,9 +484,9 @@ async def test_an_entry_that_lost_its_place_is_proposed_again() -> None:
 
 
 async def test_an_entry_that_can_no_longer_commit_is_proposed_again_at_once() -> None:
-    """The new leader's log ended before it; terms never fall along a log, so it is gone.
+    """An entry of a later term precedes it, and terms never decrease along a log.
 
-    In a quiet cluster nothing else may ever be applied at its index.
+    In an idle cluster, nothing else might ever be applied at its index.
     """
     bench = Bench()
     _ = bench.submit("a", put_command("a"))
@@ -558,7 +558,7 @@ async def test_a_late_receipt_of_the_former_leader_changes_nothing() -> None:
 
 
 async def test_without_a_receipt_a_batch_is_repeated_less_and_less_often() -> None:
-    """On a busy link every copy makes the receipts come even later."""
+    """On a busy link, every copy delays the receipts further."""
     bench = Bench()
     future = bench.submit("a", put_command("a"))
     sent_s = []
@@ -574,7 +574,7 @@ async def test_without_a_receipt_a_batch_is_repeated_less_and_less_often() -> No
 
 
 async def test_after_a_long_silence_a_batch_is_soon_repeated_all_the_same() -> None:
-    """Nothing else leaves meanwhile, also if the way to the leader works again."""
+    """No other batch is sent meanwhile, even if the leader is reachable again."""
     bench = Bench(options(request_timeout_s=60.0))
     _ = bench.submit("a", put_command("a"))
     patience_s = 4 * bench.options.election_timeout_s_max + 0.001
@@ -688,7 +688,7 @@ async def test_a_placed_write_that_is_not_applied_in_time_is_unknown() -> None:
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
     run_out_of_patience(bench)
     assert isinstance(future.exception(), OutcomeUnknown)
-    bench.proposals.on_applied(entry(2, 5), ())  # what is left goes when its index is applied
+    bench.proposals.on_applied(entry(2, 5), ())  # The rest is dropped at its index.
     assert bench.proposals.take_batches(STAMP) == []
     assert_empty(bench)
 
@@ -717,7 +717,7 @@ async def test_a_write_appended_nowhere_that_finds_no_leader_is_rejected_for_cer
 
 @pytest.mark.parametrize("second_attempt", ["queued", "refused", "superseded"])
 async def test_doubt_stays_whatever_becomes_of_later_attempts(second_attempt: str) -> None:
-    """The first leader vanished without a word: it may have appended the write."""
+    """The first leader never responded, so it may have appended the write."""
     bench = Bench()
     future = bench.submit("a", put_command("a"))
     send(bench)
@@ -774,7 +774,7 @@ async def test_a_batch_with_one_late_member_is_kept_until_the_last() -> None:
     assert_empty(bench)
 
 
-# --- repeated by clients that got no answer, or none that is certain ---------------------
+# --- client retries after no response or an unknown outcome ------------------------------
 
 
 @pytest.mark.parametrize("batch_is", ["under way", "placed", "lost with its leader"])
@@ -817,7 +817,7 @@ async def test_a_retry_in_doubt_stays_unknown_under_overload_or_shutdown() -> No
 
 
 async def test_a_repetition_is_rejected_once_the_outcome_of_the_first_is_known() -> None:
-    """Whoever asks is then told that outcome, and never comes here."""
+    """A real retry gets the stored outcome from the service and never reaches this point."""
     bench = Bench()
     _ = bench.submit("a", put_command("a"))
     send(bench)
@@ -858,7 +858,7 @@ async def test_as_many_doubts_are_remembered_as_writes_may_wait() -> None:
 
 
 async def test_doubts_are_forgotten_with_outcomes() -> None:
-    """A command that comes later than that is refused where it is applied."""
+    """The state machine rejects a command that arrives later than that."""
     bench = Bench()
     _ = bench.submit("a", put_command("a"))
     send(bench)
@@ -888,7 +888,7 @@ async def test_expiring_many_doubts_is_cheap() -> None:
     assert not writes.admit("0", b"", waiter).in_doubt
 
 
-# --- the end -----------------------------------------------------------------------------
+# --- shutdown ----------------------------------------------------------------------------
 
 
 async def test_close_fails_all_pending_requests() -> None:
@@ -905,7 +905,7 @@ async def test_close_fails_all_pending_requests() -> None:
 
 
 async def test_new_requests_are_rejected_after_close() -> None:
-    """The front end may outlive the driver; there is nobody left to answer."""
+    """The front end may outlive the driver, which then cannot respond."""
     bench = Bench()
     bench.proposals.close()
     with pytest.raises(Rejected):

@@ -24,7 +24,7 @@ STEPS = 20
 
 @pytest.fixture
 async def bench(monkeypatch: pytest.MonkeyPatch) -> ServiceBench:
-    """Three keys at revision 3, and a long time after it."""
+    """Create three keys at revision 3, followed by a long history."""
     monkeypatch.setattr(store, "COUNTED_AT_ONCE", 10)
     made = ServiceBench()
     apply(made, *(Put(key, key.encode(), b"1") for key in "abc"))

@@ -20,7 +20,7 @@ from tests.unit.node.service_bench import ServiceBench
 
 # --- Service --------------------------------------------------------------------------
 
-# --- what may not be asked -------------------------------------------------------------
+# --- invalid requests -------------------------------------------------------------------
 
 
 async def test_the_internal_key_is_out_of_reach() -> None:
@@ -88,7 +88,7 @@ async def test_each_write_becomes_its_command() -> None:
 
 
 async def test_a_write_says_that_it_is_younger_than_what_is_applied_here() -> None:
-    """Only so far this node has looked for an outcome of its id, whatever is committed."""
+    """The node has checked for an earlier outcome only up to its applied index."""
     bench = ServiceBench([entry(1, 1, batch("x"))], commit=1, applied=1)
     bench.core.state.leader_commit = Index(7)
     _ = bench.service.put("a", b"k", b"1")
@@ -159,7 +159,7 @@ async def test_a_stale_read_asks_nobody_and_says_how_old_it_may_be() -> None:
 
 
 async def test_a_leader_that_may_have_been_cut_off_does_not_say_that_it_has_everything() -> None:
-    """Whoever confirmed it may have been restarted since, and elected another at once."""
+    """The followers that confirmed it may have restarted and elected another leader."""
     bench = ServiceBench([entry(1, 1, batch("a"))], commit=1, applied=1)
     bench.core.state.log.take_committed(1, 1 << 30)
     bench.leadership.report(SELF)
@@ -209,7 +209,7 @@ async def test_a_node_that_stopped_serving_does_not_pretend_to_catch_up() -> Non
 
 
 async def test_a_lease_is_kept_alive_though_another_command_had_the_id() -> None:
-    """Else nobody would renew it, and its keeper would believe that all is well."""
+    """Otherwise the lease would expire while its holder believes that it was renewed."""
     bench = ServiceBench([entry(1, 1, batch("a"))], commit=1, applied=1)
     future = bench.service.keep_alive("a", "lease")
     assert not future.done()
@@ -222,7 +222,7 @@ CHECKS = WriteChecks(options(pending_bytes_max=1 << 30))
 
 
 def test_a_command_that_no_message_could_carry_is_rejected() -> None:
-    """A transaction grows by the values that it copies, and its entry would block all others."""
+    """A transaction grows by the values that it copies, and its entry would block the log."""
     with pytest.raises(TooLarge, match=str(COMMAND_BYTES_MAX)):
         CHECKS.check_command_size(bytes(COMMAND_BYTES_MAX + 1))
 

@@ -80,7 +80,7 @@ def machine_at(index: int) -> StateMachine:
 
 
 def of_next_release(index: int) -> tuple[Snapshot, bytes]:
-    """Sound as a file; its state is of a version that this release cannot read."""
+    """Return an intact snapshot file whose state has a format version that is too new."""
     first, *rest = blocks_at(index)
     return a_snapshot(index, [bytes((NEWEST_LEVEL + 1,)) + first[1:], *rest])
 
@@ -111,7 +111,7 @@ async def take(storage: Storage[StateMachine], index: int) -> None:
 
 
 async def with_own_snapshots(fs: MemoryFileSystem) -> Storage[StateMachine]:
-    """60 entries, snapshots at 20 and 40, and the log from the older one on."""
+    """Create 60 entries with snapshots at 20 and 40, and the log from the older one."""
     storage = await opened(fs)
     for index in range(1, 61):
         await storage.log.append(state(1, "n", index), [entry(index, data=b"d" * 200)])
@@ -128,7 +128,7 @@ class Bench:
         self.clock = FakeClock()
         self.peers = RecordingPeers()
         self.registry = CollectorRegistry()
-        self.installed: list[tuple[Snapshot, list[Snapshot]]] = []  # and what was kept then
+        self.installed: list[tuple[Snapshot, list[Snapshot]]] = []  # With the snapshots kept then.
         self.core = Core(
             core_options(OPTIONS),
             Membership((SELF, OTHER, THIRD)),
@@ -175,7 +175,7 @@ class Bench:
 
 
 async def test_an_unreadable_snapshot_replaces_no_local_one() -> None:
-    """Two of them would leave nothing to start from."""
+    """Two of them would leave no snapshot to restart from."""
     fs = MemoryFileSystem()
     storage = await with_own_snapshots(fs)
     own = list(storage.snapshots.kept)
@@ -210,7 +210,7 @@ async def test_an_unreadable_snapshot_is_logged_and_sent_once(
 
 
 async def test_an_unreadable_snapshot_delays_the_next_transfer() -> None:
-    """A busy leader takes a snapshot every few seconds; each may be large."""
+    """A busy leader takes a snapshot every few seconds, and each may be large."""
     bench = Bench(await with_own_snapshots(MemoryFileSystem()))
     await bench.send(*UNREADABLE[0])
     assert await bench.send(*READABLE) == []
@@ -233,7 +233,7 @@ async def test_the_next_release_finds_what_was_sent_to_this_one() -> None:
 
 
 async def test_a_snapshot_is_durable_before_it_is_installed() -> None:
-    """Durable first: the log will begin behind it."""
+    """The log will start after it, so it must be durable first."""
     bench = Bench(await with_own_snapshots(MemoryFileSystem()))
     await bench.send(*READABLE)
     [(snapshot, kept)] = bench.installed
@@ -267,7 +267,7 @@ async def test_a_snapshot_overtaken_by_the_log_is_dropped() -> None:
 async def test_a_snapshot_overtaken_by_a_local_one_is_not_installed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """While the data directory is told of the snapshot's format level."""
+    """The local one completes while the received one's format version is being recorded."""
     storage = await with_own_snapshots(MemoryFileSystem())
     bench = Bench(storage)
 
@@ -318,7 +318,7 @@ async def test_a_snapshot_is_installed_after_a_failed_rename() -> None:
 async def test_a_full_disk_is_always_counted_but_rarely_logged(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    """The leader sends again several times a second."""
+    """The leader retries several times a second."""
     fs = MemoryFileSystem()
     bench = Bench(await with_own_snapshots(fs))
 
@@ -351,7 +351,7 @@ def sender_of(store: MemorySnapshots, peers: RecordingPeers) -> SnapshotSender:
 
 
 class CheckedDuringATick(MemorySnapshots):
-    """While a snapshot is read to check it, time passes."""
+    """A store that ticks the sender while a snapshot is being verified."""
 
     sender: SnapshotSender
 
@@ -367,7 +367,7 @@ class CheckedDuringATick(MemorySnapshots):
 
 
 class CheckedOnAFullDisk(CheckedDuringATick):
-    """The log needs room during the first check."""
+    """A store in which the log reclaims space during the first verification."""
 
     is_full = True
 
@@ -399,7 +399,7 @@ async def test_a_chunk_is_as_large_as_the_core_wants(monkeypatch: pytest.MonkeyP
 
 
 async def test_the_sender_survives_a_follower_leaving_during_verification() -> None:
-    """It asked for the first bytes again, and was removed, or served, meanwhile."""
+    """The follower restarted the transfer, and was then removed or finished."""
     store, peers = CheckedDuringATick(), RecordingPeers()
     sender = store.sender = sender_of(store, peers)
     chunk = ChunkWanted(OTHER, Term(1), SNAPSHOT, 0)
@@ -412,7 +412,7 @@ async def test_the_sender_survives_a_follower_leaving_during_verification() -> N
 
 
 class Machine:
-    """Its blocks take time, and so do the disk that they are written to and others beside it."""
+    """A fake with configurable times for making a block, writing it, and other work."""
 
     def __init__(self, block_s: float, write_s: float, others_s: float) -> None:
         self._block_s = block_s
@@ -508,7 +508,7 @@ async def test_a_cancelled_backup_leaves_no_file_open() -> None:
     async with DriverBench() as bench, serving(bench) as backups:
         await bench.lead()
         given = False
-        for turns in range(12):  # before, while and at the moment that it is done
+        for turns in range(12):  # Before, during and exactly at completion.
             asking = asyncio.create_task(backups.open())
             for _ in range(turns):
                 await asyncio.sleep(0)

@@ -46,7 +46,7 @@ async def test_info_of_a_follower() -> None:
 
 
 async def test_info_has_the_last_term_also_if_a_snapshot_covers_the_last_entry() -> None:
-    """After the loss of a majority it tells which survivor has the newest log."""
+    """After quorum loss, it shows which survivor has the newest log."""
     bench = ServiceBench([entry(1, 1, batch("a")), entry(2, 2)], commit=2, applied=2)
     log = bench.core.state.log
     log.take_committed(2, 1 << 30)

@@ -71,7 +71,7 @@ class EntryBench:
         self.entries.saved(self.entries.saving(entries, self.now_ns), self.now_ns, error)
 
 
-# --- led ---------------------------------------------------------------------------------
+# --- on the leader -----------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("first", ["commit", "sync"])
@@ -152,7 +152,7 @@ def test_what_a_peer_acknowledged_to_an_earlier_leader_says_nothing() -> None:
     assert bench.spans.one("kvorum.replicate").end_ns is None
 
 
-# --- followed ----------------------------------------------------------------------------
+# --- on a follower -----------------------------------------------------------------------
 
 
 def test_a_repeated_entry_is_followed_once() -> None:
@@ -176,7 +176,7 @@ def test_what_another_leader_writes_replaces_what_was_there() -> None:
 
 
 def test_an_entry_applied_before_it_is_durable_still_ends() -> None:
-    """A majority of others may decide it first."""
+    """A majority of other nodes may commit it first."""
     bench = EntryBench()
     bench.follow(1, 3)
     syncs = bench.entries.saving([traced_entry(1, 3)], 1)
@@ -192,7 +192,7 @@ def test_an_entry_applied_before_it_is_durable_still_ends() -> None:
 
 
 def test_a_sync_ends_before_the_acknowledgement_that_it_allows() -> None:
-    """Although the event loop tells of its end only later."""
+    """The event loop reports the end of the sync only later."""
     bench = EntryBench()
     bench.follow(1, 3)
     saving = bench.entries.saving([traced_entry(1, 3)], 1)
@@ -204,7 +204,7 @@ def test_a_sync_ends_before_the_acknowledgement_that_it_allows() -> None:
 
 @pytest.mark.parametrize("is_led", [True, False])
 def test_an_entry_applied_before_its_sync_begins_has_one(is_led: bool) -> None:
-    """The disk was busy with the entries before it."""
+    """The disk was still busy with earlier entries."""
     bench = EntryBench()
     (bench.lead if is_led else bench.follow)(1, 3)
     bench.entries.committed(Index(3), 1)

@@ -53,7 +53,7 @@ def fill(bench: ServiceBench, prefix: str, count: int) -> None:
 async def test_results_too_far_in_the_past_are_omitted(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Each of 512 reads would pass over all of them."""
+    """Each of the 512 reads would have to skip all newer keys."""
     bench = ServiceBench()
     fill(bench, "k", 10)
     apply(bench, [Txn("txn", (), (PutOp(b"a", b"1"),))])
@@ -67,7 +67,7 @@ async def test_results_too_far_in_the_past_are_omitted(
 
 @pytest.mark.parametrize("keys", [single_key(b"large"), prefix_range(b"l")])
 async def test_oversized_results_are_omitted(keys: KeyRange) -> None:
-    """A range has one key at least, however much others have read."""
+    """Each range read returns at least one key, however much earlier reads have returned."""
     bench = ServiceBench()
     value = b'"%s"' % (b"x" * (1 << 20))
     apply(bench, [Put("large", b"large", value), Txn("txn", (), (PutOp(b"a", b"1"),))])

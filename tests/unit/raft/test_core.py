@@ -1,4 +1,4 @@
-"""What the driver may rely on, and what it must not do."""
+"""The contract between the Raft core and its driver."""
 
 from kvorum.raft.core import Core
 from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
@@ -24,7 +24,7 @@ from tests.support.raft_cores import (
 
 
 def test_a_core_may_start_with_an_empty_membership() -> None:
-    """A node that is to join waits for a leader, and does not campaign (§4.2.1)."""
+    """A joining node waits for a leader and does not campaign (§4.2.1)."""
     core = Core(options(9), EMPTY_MEMBERSHIP, latest, HardState())
     time_out(core)
     assert (core.state.role, drain(core).messages) == (Role.FOLLOWER, [])
@@ -74,7 +74,7 @@ def test_a_commit_is_announced_at_the_next_tick() -> None:
 
 
 def test_a_busy_leader_announces_commits_only_with_appends_and_heartbeats() -> None:
-    """A leader that is busy would send as many messages again, which say nothing else."""
+    """Separate commit messages would double a busy leader's traffic."""
     leader = make_leader()
     for sender in (2, 3):
         feed(leader, ack(sender, term=1, match=1))
@@ -96,7 +96,7 @@ def test_a_busy_leader_announces_commits_only_with_appends_and_heartbeats() -> N
 
 
 def test_a_new_leader_has_the_whole_timeout_to_hear_a_majority() -> None:
-    """Ticks of its campaign do not count, nor does a beat begun in an earlier term."""
+    """Ticks from its campaign and from earlier terms do not count."""
     core = make_core()
     time_out(core)
     drain(core)

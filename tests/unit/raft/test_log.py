@@ -82,9 +82,9 @@ def test_conflict_at(prev: EntryId, conflict: EntryId) -> None:
 @pytest.mark.parametrize(
     ("term", "index", "following"),
     [
-        (0, 3, 3),  # their log is short: begin at its end
-        (2, 2, 4),  # a term that is here: after our last entry of it
-        (3, 2, 2),  # a term that is not: before theirs
+        (0, 3, 3),  # A short log: start at its end.
+        (2, 2, 4),  # A term that we have: after our last entry of it.
+        (3, 2, 2),  # A term that we lack: before their first entry of it.
         (9, 4, 4),
         (1, 1, 2),
     ],

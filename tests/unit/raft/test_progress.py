@@ -1,4 +1,4 @@
-"""What a leader remembers of a follower, without a leader around it."""
+"""A leader's Progress record for one follower, tested in isolation."""
 
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.progress import CHUNK_PARTS_MAX, Progress, ProgressState
@@ -64,7 +64,7 @@ def test_only_a_higher_match_is_progress() -> None:
 
 
 def test_an_ack_ahead_of_what_was_sent_moves_next() -> None:
-    """A follower that has more than this leader knew, after a re-election."""
+    """After a re-election, a follower can have more entries than the leader knew."""
     progress = make_progress()
     assert progress.accepted(Index(7))
     assert (progress.match, progress.next, progress.state) == (7, 8, ProgressState.REPLICATE)

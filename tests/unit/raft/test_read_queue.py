@@ -1,4 +1,4 @@
-"""The leader's queue of reads, without a leader around it."""
+"""The leader's read queue, tested in isolation."""
 
 from kvorum.raft.state import ReadQueue, ReadRequest
 from kvorum.raft.types import Index, Ticket

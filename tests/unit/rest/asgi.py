@@ -1,4 +1,4 @@
-"""Calls an ASGI app with exact bytes: no client library that tidies up paths and headers."""
+"""Call an ASGI app with exact bytes, without a client library that normalizes them."""
 
 from collections.abc import Iterable, Sequence
 from typing import Any, cast
@@ -62,7 +62,7 @@ async def call(
     headers: Iterable[tuple[bytes, bytes]] = (),
     body: bytes | Sequence[bytes] = b"",
 ) -> Reply:
-    """One request; a body given in pieces arrives in pieces, without Content-Length."""
+    """Send one request. A body given in pieces is streamed without Content-Length."""
     pieces = [body] if isinstance(body, bytes) else list(body)
     all_headers = list(headers)
     if isinstance(body, bytes) and body:

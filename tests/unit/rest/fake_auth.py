@@ -8,7 +8,7 @@ from kvorum.node.service import KvService
 
 
 class DisabledAuth:
-    """Behaves like ``Authenticator`` while authentication is disabled."""
+    """A stub that behaves like ``Authenticator`` with authentication disabled."""
 
     ignores_credentials = allows_anonymous = True
     awaits_users = False

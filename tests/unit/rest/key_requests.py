@@ -1,4 +1,4 @@
-"""Requests for ``/key/…`` and the statuses they get, tried on every way into the app."""
+"""Requests for ``/key/…`` and their expected statuses, shared by the tests of each path."""
 
 from collections.abc import Callable, Sequence
 

@@ -1,4 +1,4 @@
-"""Requests for several keys and the statuses they get, tried on every way into the app."""
+"""Requests for key ranges and their expected statuses, shared by the tests of each path."""
 
 import msgspec
 

@@ -1,4 +1,4 @@
-"""A client of answers that last: reads event by event, stops reading, leaves."""
+"""A client for streaming responses that can read events, stop reading and disconnect."""
 
 import asyncio
 import json
@@ -15,7 +15,7 @@ PATIENCE_S = 10.0
 
 
 class StreamEvent(Struct, frozen=True):
-    """A block of the stream as it was sent; ``data`` decoded, None for a comment."""
+    """One block of an event stream. ``data`` is decoded JSON, or None for a comment."""
 
     event: str
     data: Any
@@ -24,7 +24,7 @@ class StreamEvent(Struct, frozen=True):
 
 
 class StreamClient:
-    """One request whose answer is read while it is made."""
+    """One request whose response is read while it is being produced."""
 
     def __init__(
         self,

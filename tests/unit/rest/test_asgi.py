@@ -25,7 +25,7 @@ TOTAL_BYTES_MAX = 100
 
 
 class Uploader:
-    """Sends parts, then either ends, leaves or says nothing more."""
+    """A client that sends body parts and then finishes, disconnects or stalls."""
 
     def __init__(self, parts: Sequence[bytes], last: str) -> None:
         self._messages = [
@@ -169,7 +169,7 @@ def test_frames_are_bounded_in_bytes() -> None:
 
 
 def test_values_that_were_replaced_count_too() -> None:
-    """A frame holds its events, and these what was there before."""
+    """A frame references its events, and they reference the previous values."""
     maker = Maker()
     frames = FrameCache(maker, bytes_max=1000)
     old = Record(bytes(600), 1, 1, 1)
@@ -299,7 +299,7 @@ async def test_nobody_listens_any_more_afterwards() -> None:
 
 
 class Part(bytes):
-    """Tells when nobody needs it any more."""
+    """Bytes that count in ``released`` when they are freed."""
 
     released = 0
 

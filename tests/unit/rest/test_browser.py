@@ -66,7 +66,7 @@ async def test_a_page_of_another_site_changes_nothing(method: str, path: str, bo
             {"origin": "http://localhost:9000", "sec-fetch-site": "same-site"},
             {"origin": "http://evil.test", "sec-fetch-site": "cross-site"},
             {"sec-fetch-site": "cross-site"},
-            {"origin": "http://evil.test:8081", "host": "evil.test:8081"},  # re-pointed
+            {"origin": "http://evil.test:8081", "host": "evil.test:8081"},  # DNS rebinding
         ):
             answer = await http.request(method, path, content=body, headers=headers)
             assert (answer.status_code, kind(answer)) == (403, "foreign-page"), headers
@@ -143,7 +143,7 @@ async def test_a_local_node_answers_to_its_own_names_alone() -> None:
 @pytest.mark.parametrize("version", ["1.0", "1.1"])
 @pytest.mark.parametrize("hosts", [[], [b""]])
 def test_what_names_no_host_is_no_browser(hosts: list[bytes], version: str) -> None:
-    """Checks of load balancers come like that."""
+    """Load balancer health checks send such requests."""
     headers = [(b"host", host) for host in hosts]
     scope = {"method": "GET", "http_version": version, "headers": headers}
     LOCAL.check(cast("HTTPScope", scope))
@@ -179,7 +179,7 @@ ID = "5f0c2a9e3b7d1846"
 
 
 def test_a_new_login_replaces_one_by_https_that_comes_over_http() -> None:
-    """Browsers send it to ``localhost``, and keep a new one from there."""
+    """Browsers send a Secure cookie to ``localhost`` over HTTP, and accept a new one from it."""
     old = b"kvorum-login-https-5f0c2a9e3b7d1846=kvt_old"
     headers = [(b"origin", b"http://localhost:8081"), (b"cookie", old)]
     cookie = login_cookie(http_scope("POST", b"/auth/login", headers), ID, "kvt_new")

@@ -234,7 +234,7 @@ async def test_without_a_leader_nothing_changes(
 
 
 class Unconfirmed(FakeService):
-    """Changes time out; everything else goes well."""
+    """A service whose membership changes and transfers time out."""
 
     async def change_members(self, change: Change) -> MembersView:
         raise OutcomeUnknown("no answer within 5000 ms", request_id="")

@@ -1,4 +1,4 @@
-"""``/console/``: whatever lies in its folder, as browsers need it."""
+"""``/console/`` serves the console's static files, compressed and cacheable."""
 
 import os
 from gzip import decompress

@@ -259,7 +259,7 @@ def test_the_property_above_meets_plain_requests() -> None:
 
 
 class SilentService:
-    """Takes a write, and leaves it to the test what becomes of it."""
+    """A service that accepts a write and lets the test complete it."""
 
     def new_request_id(self) -> str:
         return "r"

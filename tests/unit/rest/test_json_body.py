@@ -1,4 +1,4 @@
-"""Bodies: what is JSON, what is not, and where it stops being it."""
+"""Parsing of JSON bodies, and the positions in their error messages."""
 
 import json
 from collections.abc import Callable

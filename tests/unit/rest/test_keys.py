@@ -85,7 +85,7 @@ async def test_a_read_says_which_key_is_missing(
     missing = await call(app, "GET", b"/key/" + path + query)
     assert missing.status == 404
     assert missing.json["detail"] == missing.json["error"] == f'key "{key}" doesn\'t exist'
-    assert missing.json["message"] == "key not found"  # as ever: programs compare it
+    assert missing.json["message"] == "key not found"  # Programs match this text.
 
 
 @pytest.mark.parametrize(

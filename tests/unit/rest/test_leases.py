@@ -1,4 +1,4 @@
-"""``/leases…``."""
+"""The ``/leases`` routes."""
 
 import re
 

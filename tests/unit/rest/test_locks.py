@@ -145,7 +145,7 @@ async def test_a_client_that_leaves_waits_no_more(app: ASGIApp, service: FakeSer
     client.leave()
     await client.done()
     assert service.hub.watchers == 0
-    # Nobody knows the lease that was made for it, so nobody could end it.
+    # The client never learns the lease created for it, and so could not revoke it.
     assert service.machine.lease_count == 3
     assert (await call(app, "GET", b"/locks/n")).json["queue"] == []
 
@@ -424,7 +424,7 @@ async def test_observers_get_heartbeats() -> None:
 async def test_who_hears_nothing_of_a_claim_is_not_sent_to_the_outcome_of_its_write(
     app: ASGIApp, service: FakeService, lease: bytes
 ) -> None:
-    """It may have joined the queue, or made the lease, and hold nothing."""
+    """The write may have queued the client or created its lease without acquiring the lock."""
     service.failure = OutcomeUnknown("no answer within 5000 ms", request_id="id-1")
     reply = await post(app, b"/locks/n", b"{%b}" % lease)
     assert reply.status == 504

@@ -106,7 +106,7 @@ async def test_a_wrong_compaction_names_the_field(app: ASGIApp, body: bytes, nam
 
 
 class FakeBackup:
-    """A file in memory; ``missing`` bytes at its end cannot be read."""
+    """An in-memory backup whose last ``missing`` bytes cannot be read."""
 
     name = "kvorum-118.snapshot"
     revision = 42
@@ -210,7 +210,7 @@ async def test_a_disk_that_fails_is_logged_and_not_shown(
     assert "disk on fire" in caplog.text
 
 
-# What the cluster's routes tell --------------------------------------------------------------
+# --- Cluster routes --------------------------------------------------------------------------
 
 
 async def test_the_store_is_told_of(app: ASGIApp, service: FakeService) -> None:

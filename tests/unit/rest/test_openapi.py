@@ -72,7 +72,7 @@ def test_every_reference_leads_somewhere() -> None:
 
 
 def test_every_number_says_that_it_may_need_64_bits() -> None:
-    """Generated clients would take 32: too few for a quota, and for revisions after a restore."""
+    """Generated clients would use 32 bits, too few for quotas and for revisions after a restore."""
 
     def walk(part: Any) -> Iterator[tuple[str, str | None]]:
         if isinstance(part, dict):
@@ -200,7 +200,7 @@ DEFAULT_TYPE = "application/octet-stream"
 
 
 def with_defaults(schema: dict[str, Any], value: Any) -> Any:
-    """``value`` with the defaults of all its members, as a model of it would be sent."""
+    """Return ``value`` with all schema defaults filled in, as a generated client sends it."""
     schema = resolved(schema)
     if isinstance(value, list):
         return [with_defaults(schema.get("items", {}), item) for item in value]
@@ -216,7 +216,7 @@ def with_defaults(schema: dict[str, Any], value: Any) -> Any:
 
 
 def flags(operation: dict[str, Any]) -> list[str]:
-    """Its parameters that ask for another kind of answer; "" for none."""
+    """Return the parameters that select a different kind of response, and "" for none."""
     parameters = list(map(resolved, operation.get("parameters", [])))
     switches = [each["name"] for each in parameters if each["schema"].get("type") == "boolean"]
     return ["", *switches, *(each["name"] for each in parameters if each["name"] == "delimiter")]
@@ -315,7 +315,7 @@ VALUES = ("value", "oldValue", "newValue")
 
 
 def repeated(part: Any, place: str = "") -> Iterator[tuple[str, str]]:
-    """``part`` as JSON with one member twice, for each of its members, and the place of that."""
+    """Yield the path of each field with a JSON text of ``part`` that has the field twice."""
     if isinstance(part, list):
         items = [json.dumps(item) for item in part]
         for number, item in enumerate(part):
@@ -398,7 +398,7 @@ async def test_every_answer_is_documented(case: Case) -> None:
     if reply.status == 304:
         assert not reply.body
         return
-    if b"kvorum-version" in reply.headers:  # the bytes themselves, of whatever type
+    if b"kvorum-version" in reply.headers:  # a raw value of any type
         assert "*/*" in documented["content"]
     else:
         content_type = reply.headers[b"content-type"].decode()
@@ -425,13 +425,13 @@ def documented_headers(response: dict[str, Any]) -> set[str]:
 
 
 def required_headers(response: dict[str, Any]) -> set[str]:
-    """Others come with the bytes of a value, or with an answer that is repeated."""
+    """Return the documented headers, except those sent only with raw values or replays."""
     optional = ("kvorum-", "idempotent-replayed")
     return {name for name in documented_headers(response) if not name.startswith(optional)}
 
 
 def assert_fits(value: dict[str, Any], schema: dict[str, str]) -> None:
-    """Every required member is there, and no member that the schema does not name."""
+    """Assert that ``value`` has every required field and no undeclared one."""
     components = DOCUMENT["components"]["schemas"]
     described = components[schema["$ref"].rpartition("/")[2]]
     assert set(described["required"]) <= set(value)

@@ -59,7 +59,7 @@ async def pages(app: ASGIApp, query: bytes) -> AsyncIterator[dict[str, Any]]:
 async def test_keys_that_are_no_text_are_not_taken_for_others(
     app: ASGIApp, service: FakeService
 ) -> None:
-    """Clients of etcd make them."""
+    """Clients of etcd can create keys that are not UTF-8."""
     service.append(
         Put("a", b"up/\xff", b"1"), Put("b", rb"up/\xff", b"2"), Put("c", "ü".encode(), b"3")
     )
@@ -147,7 +147,7 @@ async def test_all_pages_show_one_revision(app: ASGIApp, reverse: bool) -> None:
     async for page in pages(app, query):
         found += [item["key"] for item in page["items"]]
         revisions.add(page["revision"])
-        await fill(app, f"k{len(found)}x", wanted[-1], wanted[0])  # seen by nobody
+        await fill(app, f"k{len(found)}x", wanted[-1], wanted[0])  # Not visible to this listing.
         await call(app, "DELETE", b"/key/k3")
         assert (page["more"]) == ("cursor" in page)
     assert found == sorted(wanted, reverse=reverse)
@@ -418,7 +418,7 @@ def test_a_cursor_is_understood_again(
 
 @pytest.mark.parametrize("change", [b"%b!", b"%b=", b"!%b", b"%b\n", b"%b%%"])
 def test_only_the_very_text_is_a_cursor(change: bytes) -> None:
-    """A decoder of base64 passes over characters that are none."""
+    """A lenient Base64 decoder would skip invalid characters."""
     text = new_cursor(7, KeyRange(b"a", b"z"), b"k", reverse=False).encode()
     parse_cursor(text)
     with pytest.raises(InvalidRequest, match="cursor"):
@@ -458,7 +458,7 @@ async def history(app: ASGIApp, query: bytes = b"") -> Reply:
 
 
 def write(service: FakeService, *values: bytes | None) -> None:
-    """Ten seconds apart; None deletes."""
+    """Write the values to one key, ten seconds apart. None deletes the key."""
     for value in values:
         service.skip_time(10)
         name = service.new_request_id()
@@ -613,7 +613,7 @@ async def test_what_makes_no_sense_is_refused(app: ASGIApp, query: bytes, why: s
     assert why in reply.json["detail"]
 
 
-# Places --------------------------------------------------------------------------------------
+# --- offsets ---------------------------------------------------------------------------------
 
 
 async def test_a_page_begins_anywhere(app: ASGIApp) -> None:
@@ -635,7 +635,7 @@ async def test_an_offset_goes_with_no_cursor(app: ASGIApp) -> None:
     assert (await keys(app, b"?offset=1&cursor=" + cursor)).status == 400
 
 
-# Names ---------------------------------------------------------------------------------------
+# --- search ----------------------------------------------------------------------------------
 
 
 async def test_names_are_searched_behind_the_prefix(app: ASGIApp) -> None:
@@ -657,7 +657,7 @@ async def test_a_search_looks_at_so_many_keys(
     assert [len(page["items"]) for page in found] == [0, 0, 1]
 
 
-# Beginnings ----------------------------------------------------------------------------------
+# --- previews --------------------------------------------------------------------------------
 
 
 async def test_values_are_shown_by_their_beginnings(app: ASGIApp) -> None:

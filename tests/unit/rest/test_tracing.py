@@ -10,7 +10,7 @@ from tests.unit.rest.routes import find_route
 
 
 class App:
-    """Answers with ``status``, and notes the span that is current meanwhile."""
+    """An application that responds with ``status`` and records the current span."""
 
     def __init__(self, spans: RecordedSpans, status: int = 200, *, is_stream: bool = False) -> None:
         self._spans = spans

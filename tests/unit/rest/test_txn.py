@@ -42,7 +42,7 @@ def put(key: str, value: Any = 1, **more: Any) -> dict[str, Any]:
     return {"put": {"key": key, "value": value, **more}}
 
 
-# --- what they do ----------------------------------------------------------------------
+# --- execution --------------------------------------------------------------------------
 
 
 async def test_the_branch_is_chosen_by_all_comparisons(app: ASGIApp, service: FakeService) -> None:
@@ -297,7 +297,7 @@ async def test_the_stores_own_key_is_nobodys(app: ASGIApp) -> None:
         assert (await run_txn(app, body)).status == 403
 
 
-# --- what is wrong ---------------------------------------------------------------------
+# --- validation -------------------------------------------------------------------------
 
 DELETE_A = {"delete": {"key": "a"}}
 
@@ -524,7 +524,7 @@ spans = st.tuples(st.sampled_from("abcd"), st.sampled_from(["", "b", "c", "d", N
 
 @given(st.lists(spans, max_size=4))
 def test_no_key_is_written_twice(spans: list[tuple[str, str | None]]) -> None:
-    """Against all keys of one or two letters."""
+    """The overlap check is compared with a test of every key of one or two letters."""
     wanted = [(start, end) for start, end in spans if not end or start < end]
     operations = [
         {"put": {"key": start, "value": 1}}

@@ -93,9 +93,9 @@ async def test_the_whole_server_has_options(app: ASGIApp) -> None:
 async def test_caches_keep_no_answer(
     app: ASGIApp, service: FakeService, path: str, method: str
 ) -> None:
-    """Browsers would ask with the ETag by themselves, and show scripts an old revision at a 304.
+    """Browsers would revalidate with the ETag, and show scripts an old revision on a 304.
 
-    Errors too: a 404 may be kept for as long as a cache likes (RFC 9111 §4.2.2).
+    This includes errors, because a cache may keep a 404 heuristically (RFC 9111 §4.2.2).
     """
     if path == "/snapshot":  # needs a running member; test_maintenance checks its headers
         service.failure = NoLeader("no leader is known")

@@ -474,7 +474,7 @@ async def test_a_quiet_watch_is_told_a_new_id_before_its_own_is_forgotten() -> N
 
 
 async def test_a_replaced_value_is_not_kept_until_the_next_change() -> None:
-    watch = QuietWatch(9 << 20)  # more than the frames for others may hold
+    watch = QuietWatch(9 << 20)  # More than the shared frame cache holds.
     stream = WatchStream(
         watch.as_watch(), EventFormat(), last_id=0, heartbeat_s=15, bookmarks=False
     )
@@ -536,7 +536,7 @@ def test_a_change_is_the_same_event_whole_or_in_parts(form: EventFormat) -> None
 
 
 class OneChange:
-    """A watch that tells it and ends."""
+    """A watch that delivers one change and ends."""
 
     revision = 2
 

@@ -1,4 +1,4 @@
-"""Real directories for the storage's tests."""
+"""Fixtures with real directories and threads for the storage tests."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path

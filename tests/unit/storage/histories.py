@@ -17,7 +17,7 @@ _CHOICES = st.booleans()
 
 @st.composite
 def histories(draw: st.DrawFn, *, max_batches: int = 12) -> list[Batch]:
-    """Batches that append, replace a suffix, or only change the hard state."""
+    """Draw batches that append, replace a suffix, or only change the hard state."""
     batches: list[Batch] = []
     log: list[Entry] = []
     term, commit = 1, 0

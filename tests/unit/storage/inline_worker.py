@@ -1,4 +1,4 @@
-"""A worker without a thread: every job is done when it is submitted."""
+"""A worker without a thread, which runs each job when it is submitted."""
 
 import asyncio
 from asyncio import Future
@@ -18,4 +18,4 @@ class InlineWorker:
         return future
 
     async def close(self) -> None:
-        """Nothing waits."""
+        """Do nothing, because no job is ever pending."""

@@ -1,4 +1,4 @@
-"""Logs to test with: written without a thread, and what they must read as."""
+"""Helpers that write test logs synchronously and compute their expected content."""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -115,7 +115,7 @@ def overwritten(data: bytes, offset: int, new: bytes) -> bytes:
 
 
 class PowerCut(Exception):
-    """The machine is gone."""
+    """A simulated loss of power."""
 
 
 def cut_after(operations: int) -> Callable[[str, Path], None]:
@@ -130,7 +130,7 @@ def cut_after(operations: int) -> Callable[[str, Path], None]:
 
 
 THREE = [batch(entry(i), state=state(1, "n", i - 1)) for i in (1, 2, 3)]
-LONG = batch(entry(4, data=b"L" * 700))  # lies in at least two sectors
+LONG = batch(entry(4, data=b"L" * 700))  # Spans at least two sectors.
 
 
 def many(count: int = 30) -> list[Batch]:
@@ -138,7 +138,7 @@ def many(count: int = 30) -> list[Batch]:
 
 
 def offsets(batches: list[Batch]) -> list[int]:
-    """Where each record of a one-segment log begins, and where the last ends."""
+    """Return each record's offset in a one-segment log, followed by the end of the last."""
     found = [RECORDS_OFFSET]
     for frame in frames(batches):
         found.append(found[-1] + frame.size_bytes)
@@ -154,7 +154,7 @@ def refused(fs: MemoryFileSystem) -> CorruptLog:
 
 
 def goes_on(fs: MemoryFileSystem, expected: Content) -> list[str]:
-    """Recovers to ``expected``, takes another batch, recovers again without a warning."""
+    """Check that the log recovers to ``expected`` and accepts writes. Return the warnings."""
     first = recover(fs, WAL)
     assert said(first) == expected
     new = batch(entry(len(expected.entries) + 1, term=9))

@@ -1,4 +1,4 @@
-"""Snapshots to test with, and stores on a disk in memory."""
+"""Helpers that create test snapshots and stores on an in-memory disk."""
 
 import asyncio
 import errno
@@ -85,7 +85,7 @@ async def adopted(store: Snapshots, snapshot: Snapshot, content: bytes) -> None:
 
 
 def snaps(fs: FileSystem) -> list[str]:
-    """Names of all files in the directory."""
+    """Return the sorted file names in the snapshot directory."""
     return sorted(fs.names(SNAPSHOTS))
 
 

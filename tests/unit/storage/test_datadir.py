@@ -1,4 +1,4 @@
-"""The data directory: whose it is, and that it is used once."""
+"""The data directory's identity, and its lock against concurrent use."""
 
 import errno
 import json
@@ -87,7 +87,7 @@ def test_every_new_directory_is_made_durable_in_its_parent() -> None:
 
 @pytest.mark.parametrize("made", [1, 2])
 def test_directories_of_a_start_that_was_killed_are_made_durable(made: int) -> None:
-    """It ended between a new name and the sync of the directory that holds it."""
+    """The process died between creating a directory and syncing its parent."""
     path, left = Path("/data/Node-1"), iter(range(made))
 
     def fault(operation: str, _path: Path) -> None:
@@ -116,7 +116,7 @@ def test_above_it_may_be_what_this_process_may_not_sync() -> None:
 
 
 def test_what_is_recorded_wins(tmp_path: Path) -> None:
-    """Members change in the log; what the first start gave is history."""
+    """Membership changes go through the log, so the identity keeps the first start's values."""
     opened(tmp_path).close()
     again = opened(tmp_path, cluster_id="c2", members=("localhost:8001",), uid="u2")
     assert again.identity == Identity(2, "Node-1", "localhost:8001", "u1", "c1", MEMBERS)
@@ -264,7 +264,7 @@ FORMER = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": ["l
 
 
 def test_an_identity_of_format_1_is_written_anew(tmp_path: Path) -> None:
-    """Then it had no member id but its address, and no uid."""
+    """Format 1 used the address as the member ID and had no UID."""
     opened(tmp_path).close()
     (tmp_path / "identity.json").write_bytes(FORMER)
     opened(tmp_path, uid="new", cluster_id="c2").close()
@@ -301,7 +301,7 @@ def test_only_an_empty_log_is_adopted(tmp_path: Path) -> None:
 
 
 def test_a_log_of_votes_alone_is_adopted_and_kept(tmp_path: Path) -> None:
-    """The node took part in elections, but never got an entry."""
+    """The node voted in elections but never received an entry."""
     directory, voted = opened(tmp_path), state(7, "localhost:8002")
     append(OsFileSystem(), recover(OsFileSystem(), directory.wal_path), [batch(state=voted)])
     directory.adopt("localhost:8001#1f", "c9")
@@ -339,7 +339,7 @@ def test_a_crash_while_adopting_leaves_the_old_or_the_new(keep: bool) -> None:
 
 
 def test_a_directory_of_a_higher_level_is_refused_by_older_releases(tmp_path: Path) -> None:
-    """They know formats up to 2."""
+    """Older releases accept only formats up to 2."""
     directory = opened(tmp_path)
     for level, recorded in (
         (FIRST_LEVEL, 2),
@@ -355,7 +355,7 @@ def test_a_directory_of_a_higher_level_is_refused_by_older_releases(tmp_path: Pa
 
 
 def test_an_identity_that_is_used_is_durable() -> None:
-    """A process may end between the new name of the file and the sync of its directory."""
+    """A process may die between renaming the file and syncing its directory."""
     fs, path = MemoryFileSystem(), Path("/data")
     directory = opened(path, fs=fs)
 

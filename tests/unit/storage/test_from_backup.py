@@ -1,4 +1,4 @@
-"""A backup into an empty data directory: all of it, or nothing that starts."""
+"""Restoring a backup into an empty data directory either completes or leaves nothing usable."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -57,7 +57,7 @@ async def test_a_node_starts_from_it_and_goes_on(present: Sequence[str]) -> None
 
 
 async def test_the_log_does_not_do_without_the_snapshot() -> None:
-    """Otherwise a node that lost it before its first start would be a new, empty member."""
+    """Otherwise a node that lost the snapshot before its first start would start empty."""
     fs = MemoryFileSystem()
     restored(fs)
     fs.remove(SNAPSHOTS / snaps(fs)[0])

@@ -1,4 +1,4 @@
-"""The real file system behind the port."""
+"""The implementation of the file system interface on the real operating system."""
 
 import errno
 import fcntl
@@ -21,7 +21,7 @@ from kvorum.storage.fs import (
 )
 from kvorum.testing.memory_fs import MemoryFileSystem
 
-# --- test_file_system
+# --- Basic operations -------------------------------------------------------------------
 
 
 def test_write_puts_all_buffers_at_the_offset(tmp_path: Path) -> None:
@@ -326,7 +326,7 @@ def _fail(_fd: int, _buffers: Sequence[memoryview], _offset: int) -> int:
     raise OSError(errno.EIO, "a bad sector")
 
 
-# --- test_failed_writes:
+# --- Failed writes ----------------------------------------------------------------------
 # Blocks that are unreadable after their first write failed, as on ext4 with Linux 7.3.
 #
 # The kernel's behaviour is emulated here; tests/chaos/test_refused_writes.py uses a real volume.
@@ -398,14 +398,14 @@ def test_readable_reserved_blocks_are_not_rewritten(tmp_path: Path) -> None:
         assert file.clear_failed_writes() == 0
 
 
-# --- test_for_owner:
-# What root makes in the directory of another user.
+# --- Ownership --------------------------------------------------------------------------
+# Files that root creates in another user's directory.
 
 OWNER = 12_345
 
 
 class Root:
-    """``given``: names of what now belongs to the owner of its directory."""
+    """A fixture that acts as root. ``given`` lists the files handed to the directory's owner."""
 
     def __init__(self, directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         self.given: list[str] = []

@@ -1,4 +1,4 @@
-"""On a full disk the log goes before snapshots that the node can do without."""
+"""On a full disk, the log takes space from snapshots that the node does not need."""
 
 import asyncio
 import errno
@@ -39,7 +39,7 @@ LARGE = a_snapshot(1000, [bytes(100 * KIB)] * 4)
 
 
 class SmallDisk(OsFileSystem):
-    """Refuses what goes beyond ``ROOM``, counted by the sizes of files."""
+    """A file system that fails writes once its files exceed ``ROOM`` bytes in total."""
 
     def __init__(self, directory: Path, number: int = errno.ENOSPC) -> None:
         self.directory = directory
@@ -104,7 +104,7 @@ async def test_an_unfinished_snapshot_gives_its_room_to_the_log(
 async def test_a_snapshot_received_in_part_gives_its_room_to_the_log(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
-    """The log came as far by itself: nobody sends the rest."""
+    """The log has caught up without the snapshot, so the rest will never be sent."""
     snapshot, content = LARGE
     log, snapshots = _opened(tmp_path, workers)
     await snapshots.receive(snapshot, 0, content[: 300 * KIB])
@@ -138,7 +138,7 @@ async def test_a_snapshot_that_is_loaded_gives_its_room_to_the_log(
 async def test_a_log_that_begins_anew_gets_the_room_of_a_snapshot_received_in_part(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
-    """The base that it writes first needs a segment; nobody but the start itself runs yet."""
+    """Writing the new base needs a segment during start-up, before any other task runs."""
     snapshot, content = LARGE
     log, snapshots = _opened(tmp_path, workers, segment_bytes=RECORDS_OFFSET + RECORD_BYTES_MIN)
     await snapshots.receive(snapshot, 0, content[: 350 * KIB])
@@ -154,7 +154,7 @@ async def test_a_log_that_begins_anew_gets_the_room_of_a_snapshot_received_in_pa
 async def test_a_download_gives_its_room_to_the_log(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
-    """The file has no name any more; a client may take hours to read it."""
+    """The file is already unlinked, and a client may take hours to read it."""
     log, snapshots = _opened(tmp_path, workers)
     kept = await written(snapshots.create(at(1), MEMBERSHIP))
     await snapshots.check(kept)
@@ -171,7 +171,7 @@ async def test_a_download_gives_its_room_to_the_log(
 async def test_a_snapshot_received_in_part_gives_its_room_to_a_new_format_level(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
-    """The data directory names the level before the log holds anything of it."""
+    """The format version is recorded in the data directory before the log uses it."""
 
     def use_level(level: int) -> None:
         write_file(SmallDisk(tmp_path), tmp_path / "level", b"%d" % level)
@@ -249,7 +249,7 @@ async def _write_until_refused(sink: SnapshotSink) -> OSError:
 async def test_no_snapshot_is_read_to_its_end_while_the_log_waits(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Neither by a leader before it sends one, nor by a follower that goes on receiving."""
+    """This applies to a leader that verifies one, and to a follower that resumes receiving."""
     monkeypatch.setattr(worker_module, "RECLAIM_TIMEOUT_S", 0.01)
     snapshot, content = THEIRS
     store = opened(fs := new_fs())

@@ -1,4 +1,4 @@
-"""Looking into a data directory, sound or damaged, without touching it."""
+"""Read-only inspection of intact and damaged data directories."""
 
 import asyncio
 import errno

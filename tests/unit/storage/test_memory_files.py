@@ -1,4 +1,4 @@
-"""The file system in memory forgets what a real one may forget."""
+"""The in-memory file system loses the same data in a crash as a real one may."""
 
 import errno
 from collections.abc import Callable

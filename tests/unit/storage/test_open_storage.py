@@ -1,4 +1,4 @@
-"""Snapshot and log together: what a node finds when it starts."""
+"""Recovery of snapshots and the log together when a node starts."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -49,7 +49,7 @@ async def opened(fs: MemoryFileSystem) -> Opened:
 
 
 async def with_entries(*, until: int, snapshots: tuple[int, ...] = ()) -> MemoryFileSystem:
-    """Entries 1 to ``until``, one a record, and snapshots taken on the way, log released."""
+    """Write entries 1 to ``until``, one per record, taking snapshots and releasing the log."""
     fs = MemoryFileSystem()
     storage = await opened(fs)
     for index in range(1, until + 1):
@@ -209,7 +209,7 @@ THEIRS = a_snapshot(50, [b"state of 50"], term=3)
 
 
 async def installed(fs: MemoryFileSystem, storage: Opened) -> None:
-    """Received and complete, but not in the log yet."""
+    """Adopt a received snapshot and close the storage before the log records it."""
     snapshot, content = THEIRS
     await adopted(storage.snapshots, snapshot, content)
     await storage.close()
@@ -289,7 +289,7 @@ async def test_a_log_that_continues_a_lost_snapshot_names_it() -> None:
 
 
 async def test_a_snapshot_of_more_than_this_log_ever_stored_is_enough() -> None:
-    """Others had committed entries that this disk did not hold yet when it was taken."""
+    """The snapshot covers committed entries that this disk had not stored yet."""
     fs = await with_entries(until=9)
     storage = await opened(fs)
     await taken(storage.snapshots, at(12, term=2), [b"state of 12"])

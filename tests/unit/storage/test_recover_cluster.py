@@ -1,4 +1,4 @@
-"""A new cluster made of one survivor's data directory."""
+"""Creating a new cluster from one survivor's data directory."""
 
 import errno
 import os
@@ -37,7 +37,7 @@ Directory = tuple[DataDirectory, Storage[list[bytes]]]
 
 
 async def survivor(*, snapshots: tuple[int, ...] = (10, 20)) -> MemoryFileSystem:
-    """Forty entries, of which 38 are known to be committed."""
+    """Return a data directory with 40 entries, of which 38 are known to be committed."""
     fs = await with_entries(until=38, snapshots=snapshots)
     storage = await opened(fs)
     await storage.log.append(state(2, "other", 38), [entry(39, term=2), entry(40, term=2)])
@@ -225,7 +225,7 @@ async def test_with_one_in_the_only_snapshot_that_is_named() -> None:
 async def test_the_snapshot_that_counts_stays_until_it_is_copied(
     monkeypatch: pytest.MonkeyPatch, fault: Exception
 ) -> None:
-    """It was sound a moment ago, and does not read the same now."""
+    """The snapshot was intact a moment ago, but a second read fails."""
     fs = restored()
     only = snaps(fs)
 

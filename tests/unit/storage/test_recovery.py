@@ -40,7 +40,7 @@ from tests.unit.storage.logs import (
 )
 from tests.unit.storage.snaps import at
 
-# --- test_recovery
+# --- Recovery ---------------------------------------------------------------------------
 
 
 def test_a_new_log_is_empty() -> None:
@@ -122,7 +122,7 @@ def test_empty_newest_segment_is_continued() -> None:
 
 
 def test_missing_seal_is_made_up_for() -> None:
-    """A crash between the new segment and the seal of the old one."""
+    """The crash came between creating the new segment and sealing the old one."""
     fs = new_log(many())
     last, newest = segments(fs)[-2:]
     unsealed = overwritten(fs.read(last), SECTOR_BYTES, bytes(12))
@@ -147,7 +147,7 @@ def test_damaged_seal_of_the_newest_is_refused() -> None:
 # Content
 
 
-# Behind a snapshot
+# After a snapshot
 
 
 # What was read is durable before it is used
@@ -167,7 +167,7 @@ def test_what_is_returned_was_synced_first() -> None:
 
 
 def after_a_failed_sync() -> MemoryFileSystem:
-    """Record 4 is in the page cache, and nowhere else; its process ended."""
+    """Return the state after a process exit with record 4 only in the page cache."""
     fs = new_log(THREE)
     recovered = recover(fs, WAL)
     fs.fault = failing_sync
@@ -192,7 +192,7 @@ def test_after_a_failed_sync_nothing_is_built_on_the_page_cache() -> None:
 
 
 def test_pages_that_stay_in_memory_are_not_built_on_either() -> None:
-    """Dropping them is only advice: the next record would take them to the disk with it."""
+    """Dropping pages is only advisory, and the next record would flush them to disk."""
     fs = after_a_failed_sync()
     fs.in_use.add(FIRST)
     before = fs.after_crash(lambda: False).read(FIRST)
@@ -214,8 +214,8 @@ def test_what_cannot_be_made_durable_is_not_read() -> None:
     assert said(recover(fs, WAL)) == contents(THREE)[-1]
 
 
-# --- test_damage:
-# Records that are torn, damaged or misplaced: what is cut, and what refuses to start.
+# --- Damage -----------------------------------------------------------------------------
+# Torn, corrupt or misplaced records, and whether they are truncated or prevent a start.
 
 
 def test_every_flip_in_an_older_segment_is_refused() -> None:
@@ -272,7 +272,7 @@ def test_unwritten_sector_before_the_last_record_is_refused() -> None:
 
 
 def test_stale_record_is_refused() -> None:
-    """An older record, complete in itself, where the next one would be."""
+    """An intact older record lies where the next one should be."""
     fs = new_log(THREE)
     begin, second, *_, end = offsets(THREE)
     data = fs.read(FIRST)
@@ -297,7 +297,7 @@ def test_absurd_length_is_refused() -> None:
 
 
 def header(length: int, *, chain: int, sequence: int) -> bytes:
-    """Sound in itself."""
+    """Return a record header with a valid checksum."""
     head = struct.pack("<IIQIII", length, chain, sequence, 0, 0, 0)
     return head + struct.pack("<I", crc32c(head))
 
@@ -345,7 +345,7 @@ def test_data_that_look_like_records_do_not_make_a_torn_one_damage(copied: bytes
 
 
 class CountedContent(bytes):
-    """Knows how many of its bytes were read."""
+    """Bytes that count how many of them are read."""
 
     read_bytes = 0
 
@@ -373,7 +373,7 @@ def test_torn_record_with_something_behind_it_is_refused() -> None:
 
 
 def test_every_flip_in_the_last_record_is_refused() -> None:
-    """All of it had been written: so it may have been acknowledged."""
+    """The record was written completely, so it may have been acknowledged."""
     batches = [*THREE, LONG]
     begin, end = offsets(batches)[-2:]
     fs = new_log(batches, segment_bytes=8192)
@@ -391,7 +391,7 @@ def test_something_in_the_sector_of_a_missing_header_is_refused() -> None:
 
 
 def test_shortened_newest_segment_is_refused() -> None:
-    """Acknowledged records may be gone with its end: a node without them must not vote."""
+    """The missing end may have held acknowledged records, and without them it must not vote."""
     fs = new_log(THREE)
     fs.replace(FIRST, fs.read(FIRST)[: offsets(THREE)[-1]])
     assert "the file was truncated" in refused(fs).reason
@@ -406,8 +406,8 @@ def test_of_a_last_copy_what_is_left_is_used() -> None:
     assert len(fs.read(FIRST)) == SEGMENT_BYTES
 
 
-# --- test_replay:
-# What the batches of a log add up to, alone and behind a snapshot.
+# --- Replay -----------------------------------------------------------------------------
+# The state that a log's batches produce, with and without a snapshot.
 
 
 @pytest.mark.parametrize(
@@ -434,7 +434,7 @@ def released(batches: list[Batch], index: int) -> MemoryFileSystem:
 
 
 def committed(until: int, *, commit: int) -> list[Batch]:
-    """One entry a record, with a hard state each."""
+    """Return batches with one entry and a hard state each."""
     return [
         batch(entry(i, data=b"d" * 100), state=state(1, "n", min(i, commit)))
         for i in range(1, until + 1)

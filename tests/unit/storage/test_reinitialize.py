@@ -1,4 +1,4 @@
-"""A data directory that begins anew for another member, and what it held before."""
+"""Reinitializing a data directory for a new member ID, while keeping its old data aside."""
 
 from pathlib import Path
 from random import Random
@@ -85,7 +85,7 @@ async def test_what_somebody_else_put_there_stays() -> None:
 
 
 def keeping(seed: int) -> Keep:
-    """0: nothing that was not synced, 1: everything; otherwise some of it."""
+    """Choose which unsynced data survives: none for seed 0, all for 1, otherwise random."""
     if seed < 2:
         return lambda: bool(seed)
     random = Random(seed)
@@ -178,7 +178,7 @@ async def test_a_full_disk_is_told_and_can_be_tried_again() -> None:
 
 
 async def test_former_data_are_not_mixed_with_those_of_another_copy() -> None:
-    """Somebody put the old directory back after it had begun anew."""
+    """An operator has restored the old identity after the directory was reinitialized."""
     fs = await former_member()
     reinitialize(fs)
     storage = await opened(fs)

@@ -1,4 +1,4 @@
-"""Records: the bytes that the package's docstring specifies, and what is refused."""
+"""Log records have the layout in the package's docstring, and invalid ones are rejected."""
 
 import struct
 

@@ -1,4 +1,4 @@
-"""The store of snapshots: taken, received, read, dropped."""
+"""The snapshot store: creating, receiving, reading and deleting snapshots."""
 
 import errno
 from pathlib import Path
@@ -40,7 +40,7 @@ from tests.unit.storage.snaps import (
     written,
 )
 
-# --- test_store
+# --- Local snapshots --------------------------------------------------------------------
 
 # --- copied --------------------------------------------------------------------------------
 
@@ -259,7 +259,7 @@ async def test_damage_found_while_loading_makes_it_unknown() -> None:
 
 
 async def test_damage_found_while_loading_what_was_received_makes_it_unknown() -> None:
-    """It came between verifying and loading."""
+    """The damage occurs between verification and loading."""
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     await received(store, snapshot, content)
@@ -316,8 +316,8 @@ async def test_a_disk_that_cannot_be_read_is_not_a_damaged_snapshot(operation: s
     assert store.newest == snapshot
 
 
-# --- test_opened_snapshots:
-# Snapshots on disk when a node starts: what counts, what goes, what is refused.
+# --- Start-up ---------------------------------------------------------------------------
+# Which snapshots on disk are used, removed or rejected.
 
 
 async def test_leftovers_go_when_it_is_tidied() -> None:
@@ -338,7 +338,7 @@ async def test_leftovers_go_when_it_is_tidied() -> None:
 
 
 async def test_a_third_one_goes_when_it_is_tidied() -> None:
-    """A crash came before the removal of the oldest was durable."""
+    """The node crashed before the removal of the oldest snapshot was durable."""
     fs = new_fs()
     store = opened(fs)
     first = await taken(store, at(1))
@@ -437,8 +437,8 @@ async def test_tidying_after_the_next_snapshot_finds_nothing_to_do() -> None:
     assert len(snaps(fs)) == 2
 
 
-# --- test_received_snapshots:
-# Snapshots that come from another node, piece by piece.
+# --- Received snapshots -----------------------------------------------------------------
+# Snapshots that arrive from another node in chunks.
 
 
 async def test_bytes_of_another_node_become_the_newest() -> None:
@@ -578,7 +578,7 @@ async def test_more_bytes_than_announced_are_refused() -> None:
 
 
 async def test_sound_bytes_under_a_wrong_name_are_refused() -> None:
-    """Whole and sound, but not what the leader announced."""
+    """The file is intact, but is not the snapshot that the leader announced."""
     snapshot, content = THEIRS
     claims = [
         Snapshot(at(51, term=3), snapshot.membership, len(content), snapshot.checksum),
@@ -616,7 +616,7 @@ async def test_a_full_disk_gets_its_space_back() -> None:
 
 
 async def test_what_was_received_goes_when_its_sync_fails() -> None:
-    """It is still readable, and the next sync would succeed, but not write it."""
+    """The data is still readable, and another sync would succeed without writing it."""
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     await received(store, snapshot, content)
@@ -631,7 +631,7 @@ async def test_what_was_received_goes_when_its_sync_fails() -> None:
 
 
 async def test_a_killed_node_goes_on_receiving_with_what_is_on_the_disk() -> None:
-    """It died between a sync that failed and the removal of what that had not written."""
+    """The node died after a failed sync, before it could remove the unwritten file."""
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     await received(store, snapshot, content)
@@ -652,7 +652,7 @@ async def test_a_killed_node_goes_on_receiving_with_what_is_on_the_disk() -> Non
 
 
 async def test_a_snapshot_that_is_used_has_its_name_durably() -> None:
-    """A node may end between the new name and the sync of the directory."""
+    """A node may die between renaming the file and syncing the directory."""
     store = opened(fs := new_fs())
     fs.fault = fails_with(errno.EIO, "sync_directory")
     with pytest.raises(OSError, match="EIO"):
@@ -682,7 +682,7 @@ async def completed(store: Snapshots, snapshot: Snapshot) -> None:
 
 
 async def test_one_that_is_complete_can_be_loaded_and_takes_no_place_before_it_is_adopted() -> None:
-    """Nobody has seen yet whether this release can read the state in it."""
+    """It is not yet known whether this release can read the state in it."""
     store = opened(fs := new_fs())
     own = [await taken(store, at(index)) for index in (1, 2)]
     snapshot, content = THEIRS

@@ -1,4 +1,4 @@
-"""A directory remembers that its state is wrong, for as long as its member lives there."""
+"""A data directory durably records that its member's state has diverged."""
 
 import errno
 from pathlib import Path

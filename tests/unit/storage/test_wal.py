@@ -101,7 +101,7 @@ async def test_new_segment_is_durable_before_it_is_used(worker: Worker) -> None:
 
 
 def test_zeros_go_ahead_of_small_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A block that was written before takes the disk less to sync."""
+    """Syncing a block that was already written is cheaper."""
     fs = OsFileSystem()
     ends: list[int] = []
     create_log(fs, tmp_path, segment_bytes=1 << 20)
@@ -286,12 +286,12 @@ async def filled(fs: MemoryFileSystem, worker: Worker, until: int) -> Wal:
 
 
 def first_entry_of(fs: MemoryFileSystem, path: Path) -> int:
-    """Each record holds one entry, so it has the record's number."""
+    """Return a segment's first index, which is its record number with one entry per record."""
     return int(path.stem, 16)
 
 
 async def test_segments_are_removed_one_after_the_other(worker: Worker) -> None:
-    """Each durably before the next: a crash must not leave a gap."""
+    """Each removal is synced before the next, so that a crash cannot leave a gap."""
     fs = new_log()
     wal = await filled(fs, worker, 12)
     names = [path.name for path in segments(fs)]

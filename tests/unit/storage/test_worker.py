@@ -1,4 +1,4 @@
-"""The thread beside the event loop."""
+"""The worker thread that runs blocking jobs for the event loop."""
 
 import asyncio
 import threading

@@ -1,4 +1,4 @@
-"""The audit log: nobody waits for it, nothing is lost silently."""
+"""The audit log never blocks requests and never loses lines silently."""
 
 import errno
 import json

@@ -1,4 +1,4 @@
-"""Log lines of a traced request say which trace they belong to."""
+"""Log lines of a traced request include its trace ID."""
 
 import io
 import json

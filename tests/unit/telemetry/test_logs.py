@@ -1,4 +1,4 @@
-"""Log lines for people and for machines."""
+"""The human-readable and JSON log formats."""
 
 import io
 import json
@@ -121,7 +121,7 @@ def test_libraries_speak_through_us_from_warning_on(name: str) -> None:
 
 
 def test_requests_that_are_no_http_are_not_logged() -> None:
-    """Whoever reaches the port can send any number of them."""
+    """Any client that can reach the port could flood the log with them."""
     stream = io.StringIO()
     configure_logs("debug", "human", stream)
     library = logging.getLogger("uvicorn.error")

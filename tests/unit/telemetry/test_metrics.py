@@ -1,4 +1,4 @@
-"""Metrics: what is counted arrives in a scrape, under names that follow the conventions."""
+"""Recorded metrics appear in a scrape, with names that follow the Prometheus conventions."""
 
 import asyncio
 import gc
@@ -100,7 +100,7 @@ def value(registry: CollectorRegistry, name: str, **labels: str) -> float | None
 
 
 def everything(registry: CollectorRegistry) -> ServiceMetrics:
-    """One of each metric, with every label set at least once."""
+    """Return metrics in which every family has at least one sample."""
     metrics = ServiceMetrics(registry, version="1.2.3")
     metrics.member.node.sample_from(lambda: SAMPLE)
     metrics.member.store.sample_from(lambda: STORE)
@@ -221,7 +221,7 @@ def test_requests_by_route_method_and_status(registry: CollectorRegistry) -> Non
     assert value(registry, "kvorum_http_requests_total", status="200", **post) == 2
     assert value(registry, "kvorum_http_requests_total", status="503", **post) == 1
     duration = "kvorum_http_request_duration_seconds"
-    assert value(registry, f"{duration}_bucket", le="0.002", **post) == 1  # the end belongs to it
+    assert value(registry, f"{duration}_bucket", le="0.002", **post) == 1  # Buckets are inclusive.
     assert value(registry, f"{duration}_bucket", le="8.0", **post) == 2
     assert value(registry, f"{duration}_bucket", le="+Inf", **post) == 3
     assert value(registry, f"{duration}_count", **post) == 3
@@ -326,7 +326,7 @@ def test_peers_of_a_leader(registry: CollectorRegistry) -> None:
     assert value(registry, "kvorum_peer_match_lag_entries", peer="Node-2") == 3
     assert value(registry, "kvorum_peer_in_flight_messages", peer="Node-2") == 2
     assert value(registry, trips, peer="Node-2") == 1
-    assert value(registry, trips, peer="c:1") is None  # it is no member any more
+    assert value(registry, trips, peer="c:1") is None  # No longer a member.
     metrics.sample_from(lambda: ReplicationSample({"c:1": "Node-3"}, ()))
     assert value(registry, trips, peer="Node-3") is None  # and was forgotten
     assert value(registry, "kvorum_peer_match_lag_entries", peer="Node-2") is None
@@ -367,7 +367,7 @@ def test_grpc_calls(registry: CollectorRegistry) -> None:
 
 
 def test_grpc_calls_of_two_servers(registry: CollectorRegistry) -> None:
-    """Both have the health service."""
+    """Both servers have the health service, so their counts must be added."""
     metrics = GrpcMetrics(registry)
     metrics.count_too(lambda: Counter({("a.B/C", "OK"): 2, ("e.F/G", "INTERNAL"): 3}))
     metrics.completed("a.B/C", "OK", 0.003)
@@ -400,7 +400,7 @@ def test_the_descriptions_name_all_values_that_code_uses(registry: CollectorRegi
 
 
 class Steps:
-    """A clock that moves with each reading; at the end it sets ``done`` and stands still."""
+    """A clock that returns ``times_s`` in order, and then sets ``done`` and stops."""
 
     def __init__(self, *times_s: float) -> None:
         self._times_s = list(times_s)

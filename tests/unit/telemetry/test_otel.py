@@ -1,4 +1,4 @@
-"""Which requests are sampled, under which ids, and what their spans become."""
+"""Request sampling, trace IDs and the export of spans."""
 
 import logging
 import threading
@@ -56,7 +56,7 @@ SAMPLED, UNSAMPLED = (
 
 
 class Traced:
-    """A tracing whose spans are kept; ``sent`` closes it."""
+    """A tracer that keeps its spans in memory. ``sent`` closes it and returns them."""
 
     def __init__(self, sampler: SamplerName = "parentbased_always_on") -> None:
         self._exporter = InMemorySpanExporter()
@@ -244,7 +244,7 @@ def test_spans_are_counted() -> None:
 
 
 def test_nothing_global_is_set() -> None:
-    """Several nodes in one process each have a provider of their own."""
+    """Each node in a process has its own provider."""
     with traced() as one, traced() as two:
         one.tracing.start("x", PARENT, 1).end(2)
         assert not two.sent()
@@ -314,7 +314,7 @@ def test_tls_where_the_collector_has_none(span: ReadableSpan) -> None:
 
 
 class Collector(SpanExporter):
-    """Takes spans while ``works``; answers nothing while ``hangs``, until it is shut down."""
+    """An exporter that succeeds if ``works``, and blocks until shutdown if ``hangs``."""
 
     def __init__(self) -> None:
         self.batches: list[int] = []

@@ -1,4 +1,4 @@
-"""Files of certificates: what stops a start, and what a renewal changes."""
+"""Certificate files: validation at start-up, and reloading after a renewal."""
 
 import logging
 import shutil
@@ -75,7 +75,7 @@ async def test_a_new_pair_is_in_force_for_connections_from_then_on(tmp_path: Pat
 
 
 def test_a_certificate_ends_with_the_authority_that_signed_it(tmp_path: Path) -> None:
-    """Not with another one beside it, nor with an older certificate of the same."""
+    """Unrelated CAs in the bundle and older certificates of the same CA do not count."""
     own, other = Authority(tmp_path, "own"), Authority(tmp_path, "other")
     authorities = tmp_path / "authorities.crt"
     named = files(own.node(days=365), authorities)._replace(mutual=True)
@@ -319,7 +319,7 @@ def test_an_intermediate_ca_alone_is_trusted_but_not_its_sibling(
 async def test_nodes_may_have_other_authorities_than_their_certificates(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """Then it matters what the others have, which this node does not know."""
+    """What matters then is the peers' CA files, which this node cannot see."""
     own, others = Authority(tmp_path, "own"), Authority(tmp_path, "others")
     found = Certificates(files(own.node(), others.ca)._replace(mutual=True), [("h2",)])
     assert ["is not signed by a CA" in told for told in caplog.messages] == [True]

@@ -16,13 +16,13 @@ from kvorum.tls.connection import EVERY_S, SHARE_S, Gate, Handshakes, Rules, dia
 from kvorum.tls.peer_certificate import certificate_of
 from tests.support.certificates import Authority
 
-# --- test_gate
+# --- TLS and plain text on one port -----------------------------------------------------
 
 REFUSAL = b"speak TLS"
 
 
 class Echo(asyncio.Protocol):
-    """Answers in capitals; ``slow`` ones pause after each piece."""
+    """A server protocol that echoes in upper case, and can pause after each piece."""
 
     def __init__(self, made: list["Echo"]) -> None:
         made.append(self)
@@ -46,7 +46,7 @@ class Echo(asyncio.Protocol):
 
 
 class Client(asyncio.Protocol):
-    """Waits for one answer."""
+    """A client protocol that waits for one response."""
 
     def __init__(self) -> None:
         self.transport: Any = None
@@ -240,14 +240,14 @@ async def test_a_node_that_dials_plain_text_is_told(authority: Authority) -> Non
     await server.wait_closed()
 
 
-# --- test_handshakes:
-# How the event loop is shared out among handshakes.
+# --- Handshake scheduling ---------------------------------------------------------------
+# How handshakes share the event loop.
 
 STEP_S = 0.01
 
 
 class Loop:
-    """Time passes when a step takes some."""
+    """A fake event loop whose time advances by the cost of each step."""
 
     def __init__(self) -> None:
         self.now_s = 0.0
@@ -266,7 +266,7 @@ class Loop:
         return work
 
     def go_on(self) -> None:
-        """Until the next renewal."""
+        """Advance to the next scheduled callback and run it."""
         at_s, callback = self.later.pop(0)
         self.now_s = max(self.now_s, at_s)
         callback()

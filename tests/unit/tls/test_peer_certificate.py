@@ -1,4 +1,4 @@
-"""For which hosts a certificate was made."""
+"""Matching a host against the names in a peer certificate."""
 
 import pytest
 

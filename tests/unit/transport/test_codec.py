@@ -197,7 +197,7 @@ notes = st.builds(StatusNote, term=terms, report=st.binary(max_size=200), **ends
 
 @given(st.lists(messages, max_size=3), st.lists(notes, min_size=1, max_size=3))
 def test_status_notes_are_a_separate_field(batch: list[Message], told: list[Message]) -> None:
-    """Releases that do not know them see the messages alone."""
+    """Releases that do not know the field see only the Raft messages."""
     raw = encode_batch([*told, *batch])
     assert decode_batch(raw, SENDER, TO) == [*batch, *told]
     assert len(pb.PeerFrame.FromString(raw).batch.messages) == len(batch)
@@ -248,7 +248,7 @@ def test_a_unary_vote_request_names_its_sender(message: RequestVote) -> None:
 
 
 def test_the_contracts_field_names_are_on_the_wire() -> None:
-    """Tools written for the original call by these names (grpcurl, JSON)."""
+    """Tools written for the original API use these names (grpcurl, JSON)."""
     names = {
         name: [field.name for field in message.fields]
         for name, message in pb.DESCRIPTOR.message_types_by_name.items()
@@ -291,7 +291,7 @@ def append_of(**fields: object) -> bytes:
 
 
 def install_of(**changes: object) -> bytes:
-    """Four bytes from the tenth on, of a snapshot as wrong as asked for."""
+    """Encode a four-byte chunk at offset 10, with ``changes`` to its snapshot."""
     fields = {
         "lastTerm": 1,
         "lastIndex": 7,
@@ -407,7 +407,7 @@ PATH = "/stream"
 
 
 async def test_the_largest_message_fits_in_the_flow_control_window() -> None:
-    """Heartbeats wait behind it."""
+    """Otherwise heartbeats would queue behind it."""
     options = TransportOptions(
         self_address="a:1",
         listen_address="a:1",
@@ -440,7 +440,7 @@ async def test_the_largest_message_fits_in_the_flow_control_window() -> None:
     call = client.begin(PATH, (), None)
     while not server.streams:
         await round_trip()
-    await round_trip()  # the client hears of the windows
+    await round_trip()  # The client learns the window sizes.
     call.push(bytes(options.message_bytes_max - 5))
     await round_trip()
     assert received == [options.message_bytes_max - 5]
@@ -448,7 +448,7 @@ async def test_the_largest_message_fits_in_the_flow_control_window() -> None:
 
 
 def taken(outgoing: Outgoing) -> bytes:
-    """All that may leave now."""
+    """Return all bytes that flow control allows to be sent now."""
     found = b""
     while part := outgoing.take():
         found += part if isinstance(part, bytes) else b"".join(part)

@@ -16,7 +16,7 @@ from tests.support.wait import soon
 
 
 class Names:
-    """A name server that answers when it is told to."""
+    """A fake resolver that blocks until the test lets it respond."""
 
     def __init__(self) -> None:
         self.asked = 0
@@ -86,7 +86,7 @@ async def _give_up_before_it_fails(names: Names) -> None:
 
 
 class Choosy(PeerConnector):
-    """Plain text works, TLS fails at the addresses in ``failures``."""
+    """A connector where plain text works and TLS fails for the addresses in ``failures``."""
 
     allows_plaintext = True
 

@@ -320,7 +320,7 @@ def member() -> Party:
 
 
 def replica(*, asks_to_join: bool = True) -> Party:
-    """Its initial members include itself, which gives it a different cluster id."""
+    """Return a new read replica, whose own initial member list gives it another cluster ID."""
     return Party(
         FOUR,
         (*FIRST, FOUR),

@@ -57,7 +57,7 @@ def test_an_optional_certificate_for_another_host_is_ignored() -> None:
 def test_a_verified_node_has_a_certificate_for_this_host_too(
     authenticator: PeerAuthenticator, shown: PeerCertificate | None, is_proven: bool
 ) -> None:
-    """Unless everybody is let in anyway, or it knows the secret."""
+    """This is not required if all callers are accepted or the caller knows the secret."""
     assert authenticator.verifies_node(shown, ADDRESS) is is_proven
 
 

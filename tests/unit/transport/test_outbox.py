@@ -86,7 +86,7 @@ def chunk(size: int, offset: int = 0) -> InstallSnapshot:
 
 
 async def test_snapshot_chunks_alternate_with_other_frames(outbox: Outbox) -> None:
-    """A heartbeat waits for one frame of them at most, and they wait for one frame of others."""
+    """Heartbeats and chunks each wait for at most one frame of the other kind."""
     assert outbox.offer(chunk(4_000)) is None
     for ticket in range(3):
         assert outbox.offer(read(ticket)) is None

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 
 class FakeNode(Struct):
-    """``offered`` are the revisions that its backups have, one a request, the last for ever."""
+    """A fake node. ``offered`` has the revision of each backup in turn, and the last repeats."""
 
     backup: bytes
     present: int = 5
@@ -78,7 +78,7 @@ def _handler(
 ) -> type[BaseHTTPRequestHandler]:
     class Handler(BaseHTTPRequestHandler):
         protocol_version = "HTTP/1.1"
-        disable_nagle_algorithm = True  # it makes each answer wait 40 ms for the body
+        disable_nagle_algorithm = True  # Nagle's algorithm delays each response body by 40 ms.
 
         def handle_one_request(self) -> None:
             try:

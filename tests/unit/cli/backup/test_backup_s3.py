@@ -14,7 +14,7 @@ NAME = "kvorum-20261123T030000Z-r5.snapshot"
 
 
 class FakeBucket:
-    """Keeps everything; ``fails`` names the operations that do, after they were done."""
+    """An in-memory bucket. The operations in ``fails`` take effect and then raise an error."""
 
     def __init__(self, *fails: str, etag: str = "") -> None:
         self.objects: dict[str, bytes] = {}
@@ -64,7 +64,7 @@ def test_it_is_kept(backup: bytes) -> None:
 
 @pytest.mark.parametrize("operation", ["put", "read"])
 def test_an_answer_that_is_lost_leaves_nothing_unverified(backup: bytes, operation: str) -> None:
-    """The object may be there all the same: nobody has verified it."""
+    """The object may exist despite the error, and has not been verified."""
     bucket = FakeBucket(operation)
     with pytest.raises(ObjectStoreError, match="the connection was lost"):
         keep(bucket, backup)

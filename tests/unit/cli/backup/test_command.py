@@ -19,7 +19,7 @@ def node(backup: bytes) -> Iterator[FakeNode]:
 
 @pytest.fixture
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Nodes that lag are asked again at once."""
+    """Retry lagging nodes almost immediately."""
     monkeypatch.setattr("kvorum.cli.backup._REST_S", 0.01)
 
 
@@ -82,7 +82,7 @@ def test_what_is_damaged_on_its_way(node: FakeNode, tmp_path: Path, offset: int)
 
 
 class Busy(FakeNode):
-    """Another backup is complete before this one has begun to come."""
+    """A node during whose request another backup completes."""
 
     other: Path = Path()
 
@@ -96,7 +96,7 @@ class Busy(FakeNode):
 def test_of_two_at_a_time_neither_removes_the_other(
     backup: bytes, tmp_path: Path, year: int
 ) -> None:
-    """Else both would, if each is to keep one."""
+    """Otherwise two backups with `--keep 1` would delete each other."""
     older = tmp_path / "kvorum-20000101T000000Z-r1.snapshot"
     other = tmp_path / f"kvorum-{year}0101T000000Z-r5.snapshot"
     older.write_bytes(backup)
@@ -151,7 +151,7 @@ def test_a_proxy_that_leaves_the_length_out(node: FakeNode, tmp_path: Path) -> N
 )
 def test_wrong_usage(words: list[str], told: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as caught:
-        CommandLine("http://localhost")("backup", *words)  # it asks nobody
+        CommandLine("http://localhost")("backup", *words)  # No request is sent.
     assert caught.value.code == 2
     err = capsys.readouterr().err
     assert told in err

@@ -48,7 +48,7 @@ def test_the_new_one_need_not_be_listed_yet() -> None:
 
 
 def test_backups_of_a_lost_cluster_stay_when_an_empty_one_takes_its_place() -> None:
-    """Until somebody removes them: the first one of the new cluster tells them apart."""
+    """The revision drop marks the new cluster, so the old backups stay until removed manually."""
     there = [at(hour, 50 + hour) for hour in range(4)]
     for hour in range(4, 24):
         newest = at(hour, 20 * (hour - 3))

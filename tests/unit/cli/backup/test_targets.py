@@ -24,7 +24,7 @@ UNFINISHED = "kvorum-20261123T030000Z.unfinished"
 
 
 def tell(done: int) -> None:
-    """Nobody watches."""
+    """Ignore a progress report."""
 
 
 @pytest.fixture
@@ -167,7 +167,7 @@ def test_what_it_holds(backup: bytes) -> None:
 
 
 def test_every_read_but_the_last_is_full(backup: bytes) -> None:
-    """A part of an upload must have the size of all others."""
+    """All parts of an upload but the last must have the same size."""
     with VerifyingStream("b.snapshot", parts(backup, 10), len(backup), tell) as stream:
         sizes = []
         while piece := stream.read(100):
@@ -195,7 +195,7 @@ def test_nothing_may_follow(backup: bytes) -> None:
 
 
 def test_what_was_not_announced_is_not_kept(backup: bytes) -> None:
-    """The sender has told a length; more than that is not proven by anything."""
+    """Bytes beyond the announced length are not verified by anything."""
     with pytest.raises(SnapshotDamaged, match="follow"):
         passed(backup + b"!", announced=len(backup))
 

@@ -1,4 +1,4 @@
-"""A directory with env files and run scripts of fake nodes, and the real supervisor on it."""
+"""Fixtures that run the real supervisor on env files and run scripts of fake nodes."""
 
 import asyncio
 import os
@@ -17,7 +17,7 @@ DEADLINE_S = 20.0
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports that nothing listened on a moment ago."""
+    """Return ports that were free a moment ago."""
     with ExitStack() as stack:
         sockets = [stack.enter_context(socket.socket()) for _ in range(count)]
         for one in sockets:
@@ -74,7 +74,7 @@ class Directory:
 
 
 class Supervised:
-    """`kvorum dev` as a user runs it."""
+    """A running `kvorum dev` process and its output so far."""
 
     def __init__(self, process: asyncio.subprocess.Process) -> None:
         self.process = process
@@ -91,7 +91,7 @@ class Supervised:
         return found
 
     async def end(self) -> int:
-        """Its exit code, once it has stopped."""
+        """Wait for the process to exit and return its exit code."""
         assert self.process.stdout
         async with asyncio.timeout(DEADLINE_S):
             self.seen += (await self.process.stdout.read()).decode()

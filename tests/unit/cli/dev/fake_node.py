@@ -1,8 +1,8 @@
-"""Stands in for a node: answers /cluster/info as configured, logs its start, stops on SIGTERM.
+"""A fake node that logs its start, serves a fixed /cluster/info, and stops on SIGTERM.
 
 Usage: fake_node.py REST_PORT LEADER_ID [SOCKET]
 
-With a socket only that answers; whoever comes by the port is not signed in.
+If SOCKET is given, only it serves requests, and the port rejects them as unauthenticated.
 """
 
 import json

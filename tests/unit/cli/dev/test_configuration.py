@@ -37,7 +37,7 @@ def test_an_empty_directory_is_as_good_as_none(tmp_path: Path) -> None:
 
 def test_one_may_stand_in_the_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    (tmp_path / ".unfinished").mkdir()  # of one that was killed
+    (tmp_path / ".unfinished").mkdir()  # left by a killed run
     files, is_new = generated_files(Path(), 2, lambda _: False, has_users=True)
     assert is_new
     assert [file.name for file in files] == ["1.env", "2.env"]

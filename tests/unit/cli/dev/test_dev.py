@@ -27,7 +27,7 @@ def is_alive(pid: int) -> bool:
 
 @pytest.fixture
 def fakes(directory: Directory) -> Directory:
-    """Only the third one knows who leads."""
+    """Set up three fake nodes, of which only the third knows the leader."""
     for number, leader in ((1, ""), (2, ""), (3, "Node-2")):
         directory.serve(number, leader)
     return directory

@@ -79,7 +79,7 @@ def dead(number: int, former_name: str = "") -> NodeSample:
 
 
 def three(**changes: object) -> ClusterSample:
-    """All well; ``changes`` are of the leader."""
+    """Return a healthy three-node sample. ``changes`` apply to the leader."""
     members = [member(number) for number in (1, 2, 3)]
     leader = node(1, members, **changes)  # type: ignore[arg-type]  # as node takes them
     return ClusterSample((leader, node(2, members), node(3, members)))

@@ -206,7 +206,7 @@ async def test_failures_are_counted_and_the_first_is_told() -> None:
 
 
 def clock_of(step_s: float) -> Callable[[], float]:
-    """Each look at it takes so long."""
+    """Return a clock that advances by ``step_s`` on each call."""
     ticks = itertools.count()
     return lambda: next(ticks) * step_s
 

@@ -11,7 +11,7 @@ from tests.unit.client.steps.fake_cluster import FakeCluster
 
 
 class Cluster(FakeCluster):
-    """Asks ``instead`` first, which answers None to what it leaves alone."""
+    """A fake cluster that tries ``instead`` first, and falls through if it returns None."""
 
     instead: Callable[[httpx.Request], httpx.Response | None] = staticmethod(lambda _: None)
 

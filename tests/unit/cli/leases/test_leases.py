@@ -44,7 +44,7 @@ def waiting(monkeypatch: pytest.MonkeyPatch) -> Waiting:
 
 
 def answering(cluster: Cluster, *answers: httpx.Response) -> None:
-    """To keepalives, the last one for ever."""
+    """Respond to keepalives with ``answers`` in order, repeating the last."""
     left: Iterator[httpx.Response] = iter(answers)
 
     def answer(request: httpx.Request) -> httpx.Response | None:
@@ -75,7 +75,7 @@ def test_an_outage_is_sat_out_for_longer_than_the_lease_lasts(
     kvorum: CommandLine, cluster: Cluster, waiting: Waiting
 ) -> None:
     away = refusal(503, "no-leader")
-    away.headers["retry-after"] = "30"  # longer than a call may take: each asks once
+    away.headers["retry-after"] = "30"  # Longer than a call's timeout, so each tries once.
     answering(cluster, RENEWED, *[away] * 20, RENEWED, ENDED)
     kvorum(*KEEPALIVE, code=3)
     assert sum(waiting.pauses[:-1]) > 9.0

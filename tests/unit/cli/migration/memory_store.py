@@ -19,7 +19,7 @@ LONGEST_KEY = 20
 
 
 class MemoryStore:
-    """It refuses keys that are longer than 20 bytes."""
+    """An in-memory store that rejects keys longer than 20 bytes."""
 
     operations_max = 4
 
@@ -47,7 +47,7 @@ class MemoryStore:
 
     @property
     def values(self) -> dict[bytes, bytes | None]:
-        """Without the marks of moves."""
+        """Return the values by key, without migration markers."""
         state = self.state().values()
         return {entry.key: entry.value for entry in state if not entry.key.startswith(b"_moves/")}
 

@@ -12,7 +12,7 @@ from tests.unit.client.scripted import make_client, refusal
 @pytest.mark.parametrize(
     ("answer", "error"),
     [
-        (refusal(403, "permission-denied"), WriteRejected),  # it may be one key of them
+        (refusal(403, "permission-denied"), WriteRejected),  # It may concern only one key.
         (refusal(401, "unauthenticated"), NotSignedIn),
     ],
 )

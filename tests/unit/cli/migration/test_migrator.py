@@ -339,7 +339,7 @@ async def test_leases_are_kept_as_long_as_at_the_source() -> None:
         await move.level()
         assert move.new.state()[b"a"].lease == "7"
         assert move.new.leases == {"7": 9.0}
-        await move.new.end("7")  # nobody could renew it in time
+        await move.new.end("7")  # It could not be renewed in time.
         await soon(lambda: b"a" in move.new.values)
         await move.old.end("7")
         await move.level()
@@ -347,7 +347,7 @@ async def test_leases_are_kept_as_long_as_at_the_source() -> None:
 
 
 class Refreshed(MemoryStore):
-    """A program keeps ``a`` alive by puts, each with a lease of its own: the former one ends."""
+    """A store in which a client keeps rewriting ``a`` under a new lease, as the old one ends."""
 
     def __init__(self, name: str, *, after_pages: int = 0, after_gets: int = 0) -> None:
         super().__init__(name)
@@ -386,7 +386,7 @@ class Refreshed(MemoryStore):
 async def test_a_key_that_is_put_again_under_another_lease_is_there(
     after_pages: int, after_gets: int, *, follows: bool
 ) -> None:
-    """Whether its former lease ends before the key is copied or afterwards."""
+    """The old lease may expire before or after the key is copied."""
     move = Move()
     move.old = old = Refreshed("old", after_pages=after_pages, after_gets=after_gets)
     move.again()
@@ -412,7 +412,7 @@ async def test_a_key_that_its_lease_is_about_to_delete_is_not_put() -> None:
 
 
 class Far(MemoryStore):
-    """Each renewal takes a while; ``longest_s`` is the longest time that a lease had to wait."""
+    """A store with slow renewals. ``longest_s`` is the longest gap between a lease's renewals."""
 
     operations_max = 100
 
@@ -431,7 +431,7 @@ class Far(MemoryStore):
 
 @in_virtual_time
 async def test_many_short_leases_are_renewed_in_time() -> None:
-    """One after the other they would take 10 s."""
+    """Sequential renewals would take 10 s."""
     move = Move()
     move.new = Far("new")
     move.again()
@@ -479,7 +479,7 @@ async def test_refused_keys_cost_the_target_hardly_any_writes() -> None:
 
 
 class Closed(MemoryStore):
-    """It lets nobody write."""
+    """A store that denies every write."""
 
     asked = 0
 

@@ -68,7 +68,7 @@ def dumped(
 
 
 def a_directory() -> MemoryFileSystem:
-    """Three entries: the term's first, two commands, a membership."""
+    """Return a data directory with three entries: a no-op, two commands, and a membership."""
 
     async def make() -> MemoryFileSystem:
         fs = MemoryFileSystem()
@@ -146,7 +146,7 @@ def test_a_damaged_log_says_where_and_fails() -> None:
 
 
 def test_wrong_data_are_told_of_in_the_verdict() -> None:
-    """The steps after a quorum loss choose a survivor by this line."""
+    """The quorum loss procedure uses this line to choose a survivor."""
     fs = asyncio.run(with_entries(until=9))
     write_file(fs, DATA / "mismatch.json", b'{"member_id": "localhost:8001", "index": 7}')
     (line,) = [line for line in dumped(fs).out.splitlines() if line.startswith("a node would")]

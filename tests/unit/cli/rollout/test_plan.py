@@ -158,7 +158,7 @@ def test_one_that_runs_is_waited_for_if_nobody_could_be_spared_otherwise() -> No
 
 
 def test_voters_leave_only_after_those_that_stay_can_vote() -> None:
-    """Else the only voter's disk would be the only one that counts."""
+    """Otherwise the cluster would depend on the disk of a single voter."""
     view = a_view(3, *voters(0, 3, 4), a_learner(1), a_learner(2, lag=500))
     assert brief(before(view)) == "PromoteMember kv-1"
     view = a_view(3, *voters(0, 3, 4), a_learner(1, lag=500), a_learner(2, lag=500))
@@ -226,7 +226,7 @@ def test_after_says_who_is_waited_for() -> None:
 
 
 class Model:
-    """The real rules of membership, with all nodes well as soon as they run."""
+    """A cluster with the real membership rules, whose nodes are healthy as soon as they run."""
 
     def __init__(self, replicas: int) -> None:
         self.membership = Membership(tuple(NodeId(ORDINALS.address(n)) for n in range(replicas)))
@@ -289,7 +289,7 @@ def test_every_size_leads_to_every_other(now: int, then: int) -> None:
 
 
 def test_read_replicas_only_leave() -> None:
-    """They join by themselves, and none of them is made a voter."""
+    """They join automatically and are never promoted."""
     learners = [a_learner(number) for number in range(3)]
     assert brief(next_of_readers(a_view(1, *learners))) == "RemoveMember kv-2"
     assert next_of_readers(a_view(3, *learners)) == Finished("read replicas: kv-0, kv-1, kv-2")

@@ -44,10 +44,10 @@ Look = Members | CommandFailed
 
 
 class FakeCluster:
-    """``states``: each change that is asked for leads to the next.
+    """A fake cluster that moves to the next of ``states`` on each requested change.
 
-    ``at_first`` is what the first looks show; ``refusals`` is what the first changes meet, and
-    with ``happens`` they are made all the same.
+    ``at_first`` has the results of the first polls, and ``refusals`` the errors of the first
+    changes. With ``happens``, those changes take effect despite the error.
     """
 
     def __init__(self, states: Sequence[Members]) -> None:
@@ -189,7 +189,7 @@ def test_nobody_waits_for_nodes_that_are_down_or_know_no_drain() -> None:
 
 
 def test_nothing_is_done_before_all_have_been_well_for_a_while() -> None:
-    """A leader takes one that died a moment ago for active."""
+    """A leader briefly reports a member that has just died as active."""
     run = Run(an_answer(*voters(0, 1), silent(2)), replicas=4)
     run.cluster.at_first = [THREE] * 5
     failed = run.fails(run.before)
@@ -203,7 +203,7 @@ def test_nothing_is_done_before_all_have_been_well_for_a_while() -> None:
 
 
 def test_nobody_is_asked_to_lead_who_refuses_requests() -> None:
-    """It would not, and each attempt holds up writes."""
+    """The transfer would fail, and each attempt blocks writes."""
     run = Run(an_answer(*voters(0, 1, 2, leader=1)))
     run.cluster.told = {ORDINALS.address(0): "rejects requests: its state differs"}
     failed = run.fails(run.before)
@@ -220,7 +220,7 @@ def test_it_is_silent_about_what_passes_at_once_and_tells_the_rest_now_and_then(
 
 
 def test_the_patience_with_one_trouble_does_not_count_for_the_next() -> None:
-    """A member that the leader takes for silent for a moment, again and again."""
+    """The leader repeatedly reports a member as unresponsive for a moment."""
     run = Run(THREE)
     a_moment: list[Members | CommandFailed] = [an_answer(*voters(0, 1), silent(2)), *[THREE] * 30]
     run.cluster.at_first = a_moment * 4

@@ -1,4 +1,4 @@
-"""What tests of leases and claims ask."""
+"""Fixtures for the tests of leases, locks and elections."""
 
 import pytest
 

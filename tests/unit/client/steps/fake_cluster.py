@@ -1,4 +1,4 @@
-"""A small model of a cluster: leases and queues of claims."""
+"""A small fake cluster with leases and queues for locks and elections."""
 
 import asyncio
 import json
@@ -14,7 +14,7 @@ from tests.unit.client.scripted import (
 
 
 class FakeCluster:
-    """Leases without time, and queues; counts what is asked."""
+    """A fake with leases that never expire and with lock queues, which counts requests."""
 
     def __init__(self) -> None:
         self.leases: dict[str, int] = {}  # id → keepalives

@@ -1,4 +1,4 @@
-"""Locks and leaderships of both clients over a small model of a cluster."""
+"""Locks and elections of both clients against a fake cluster."""
 
 import asyncio
 import inspect
@@ -111,7 +111,7 @@ async def test_a_waiter_who_is_cancelled_leaves_nothing_behind(cluster: FakeClus
 
 
 async def test_so_does_one_whose_first_call_it_is(cluster: FakeCluster) -> None:
-    """The lease is another client's, and lives on."""
+    """The lease belongs to another client and stays alive."""
     async with make_client("async", cluster) as client, client.lock("l"), client.lease(60) as lent:
         other = make_client("async", cluster)
         waiting = asyncio.create_task(other.lock("l", lease=lent.id).acquire())
@@ -136,7 +136,7 @@ async def test_a_client_that_closes_leaves_the_queue(kind: str, cluster: FakeClu
 
 
 async def test_nobody_holds_what_closing_took_back(cluster: FakeCluster) -> None:
-    """The node has granted it, and the client closes before it hears of that."""
+    """The node has granted the lock, but the client closes before it gets the response."""
 
     def node(request: httpx.Request) -> httpx.Response:
         answer = cluster(request)
@@ -189,7 +189,7 @@ async def test_locks_can_share_a_lease(kind: str, cluster: FakeCluster) -> None:
 
 
 async def test_holders_of_one_lease_exclude_each_other(kind: str, cluster: FakeCluster) -> None:
-    """The cluster knows only the lease, and takes the second for a repetition of the first."""
+    """The cluster sees only the lease, and would treat the second holder as a retry."""
     async with entered(make_client(kind, cluster)) as client, entered(client.lease(60)) as lease:
         first, second = client.lock("l", lease=lease), client.lock("l", lease=lease.id)
         await settled(first.acquire())
@@ -209,7 +209,7 @@ async def test_nobody_waits_for_the_same_lease_in_silence(
     caplog: pytest.LogCaptureFixture,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """It may be for itself."""
+    """The caller may be waiting for itself."""
     monkeypatch.setattr(leasing, "_POLLS_BEFORE_WARNING", 1)
     async with entered(make_client(kind, cluster)) as client, entered(client.lease(60)) as lease:
         await settled((first := client.lock("l", lease=lease)).acquire())
@@ -225,7 +225,7 @@ async def test_nobody_waits_for_the_same_lease_in_silence(
 async def test_a_block_within_another_one_does_not_get_the_same_lock(
     kind: str, cluster: FakeCluster
 ) -> None:
-    """The stack may be handed to a worker, and the next job begun, by the same thread or task."""
+    """The same thread or task may hand the stack to a worker and start the next job."""
     async with (
         entered(make_client(kind, cluster)) as client,
         entered(client.lease(60)) as lease,
@@ -289,7 +289,7 @@ async def test_a_lock_knows_by_its_clock_that_it_may_have_ended(
 ) -> None:
     async with entered(make_client(kind, cluster)) as client, entered(client.lock("l")) as lock:
         assert lock.is_held
-        later_s = lease_clock() + 60  # nobody ran meanwhile: the machine was suspended, say
+        later_s = lease_clock() + 60  # As if the machine had been suspended.
         with monkeypatch.context() as patch:
             patch.setattr(leasing, "_CLOCK", lambda: later_s)
             assert not lock.is_held
@@ -320,7 +320,7 @@ async def test_a_lease_that_was_lost_does_not_come_back(
 
 
 def unanswered(cluster: FakeCluster, is_out: threading.Event) -> Handler:
-    """Locks are out of reach meanwhile, and leases are renewed."""
+    """Return a handler that fails lock requests while ``is_out`` is set, but renews leases."""
 
     def node(request: httpx.Request) -> httpx.Response:
         if is_out.is_set() and request.url.path.startswith("/locks/"):

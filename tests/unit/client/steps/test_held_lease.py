@@ -1,4 +1,4 @@
-"""Leases of both clients over a small model of a cluster."""
+"""Leases of both clients against a fake cluster."""
 
 import asyncio
 import json
@@ -119,13 +119,13 @@ async def test_one_who_fails_keeps_nobody_from_being_told(kind: str, cluster: Fa
 async def test_a_loss_is_told_soon_after_the_machine_was_suspended(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The next renewal is ten seconds away, on a clock that stood still meanwhile."""
+    """The next renewal is ten seconds away, on a clock that stopped during the suspension."""
     now, told = leasing._CLOCK, threading.Event()
     async with (
         entered(make_client(kind, cluster)) as client,
         entered(client.lease(30, on_lost=told.set)) as lease,
     ):
-        await asyncio.sleep(0)  # the task that renews it begins its pause
+        await asyncio.sleep(0)  # Let the renewal task start its sleep.
         monkeypatch.setattr(leasing, "_CLOCK", lambda: now() + 60)
         assert await is_set(told, 5)
         assert cluster.leases[lease.id] == 0, "it was renewed after its end"
@@ -138,7 +138,7 @@ async def test_a_lease_out_of_reach_is_lost_when_its_time_is_over(
         async with entered(client.lease(0.6)) as lease:
             cluster.is_out = True
             assert await is_set(lease.lost)
-        assert lease.id in cluster.leases  # nobody could tell the cluster: its own time ends it
+        assert lease.id in cluster.leases  # The revoke failed, so the lease has to expire.
 
 
 async def test_a_lost_lease_names_the_refusal_only_if_that_was_the_last_answer(
@@ -317,7 +317,7 @@ async def test_a_lease_is_granted_once(kind: str, cluster: FakeCluster) -> None:
 async def test_a_lease_that_waited_for_the_cluster_is_alive(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch, *, has_ended: bool
 ) -> None:
-    """Its first attempt was applied, and the answer came after its time to live."""
+    """The first attempt was applied, but the response arrived after the TTL had passed."""
     now = leasing._CLOCK
 
     def node(request: httpx.Request) -> httpx.Response:

@@ -1,4 +1,4 @@
-"""Time of leases, and the way to a lock, without I/O."""
+"""Lease timing and the steps of acquiring a lock, without I/O."""
 
 import json
 from typing import Any
@@ -39,7 +39,7 @@ def test_a_keepalive_that_is_late_is_tried_often_and_never_after_the_end() -> No
 
 def test_time_counts_from_when_the_keepalive_was_sent() -> None:
     keeper = Keeper("l", 9.0, 100.0)
-    keeper.renewed(103.0, 9.0)  # whenever the answer came
+    keeper.renewed(103.0, 9.0)  # Regardless of when the response came.
     assert keeper.remaining_s(105.0) == pytest.approx(7.0)
     assert not keeper.has_ended(111.9)
     assert keeper.has_ended(112.0)
@@ -53,7 +53,7 @@ def test_an_answer_to_an_earlier_keepalive_takes_nothing_back() -> None:
 
 
 class Cluster:
-    """Answers a plan's calls; virtual time passes while the node holds them."""
+    """A fake that responds to a plan's calls, and advances virtual time while they wait."""
 
     def __init__(self, *claims: Claim | Exception) -> None:
         self.now_s = 0.0
@@ -189,7 +189,7 @@ def test_a_lease_that_ended_meanwhile_is_replaced() -> None:
     cluster.run(wanted, None)
     assert cluster.asked.count("lease_grant") == 2
     first, second = cluster.granted
-    assert first != second  # an id that has ended may not be free yet
+    assert first != second  # An expired ID may not be reusable yet.
     assert wanted.lease == second
 
 
@@ -203,7 +203,7 @@ def test_a_grant_that_was_not_answered_does_not_stand_in_the_way() -> None:
 
 @pytest.mark.parametrize("answer", [HELD, Taken("the claim is gone")])
 def test_an_answer_that_outlasts_its_lease_costs_the_place(answer: Claim | Exception) -> None:
-    """Another one may hold the lock by then."""
+    """Another client may hold the lock by then."""
     cluster = Cluster(answer, HELD)
     cluster.delays = [10.0]
     wanted = plan(cluster)
@@ -219,7 +219,7 @@ def test_a_claim_that_somebody_released_is_not_made_again() -> None:
 
 
 def test_a_claim_that_went_with_its_lease_is_made_under_another() -> None:
-    """No time has passed here: a virtual machine was suspended, or somebody revoked the lease."""
+    """No local time has passed, because a VM was suspended or the lease was revoked."""
     cluster = Cluster(Taken("the claim is gone"), HELD)
     wanted = plan(cluster)
     flow = wanted.acquire("me", None)
@@ -284,7 +284,7 @@ def test_what_cannot_pass_ends_the_wait_at_once(
 
 
 def test_a_claim_that_may_come_later_is_withdrawn_under_its_own_id() -> None:
-    """The node takes it for a repetition then, and claims nothing."""
+    """The node then treats the late request as a retry and acquires nothing."""
     wanted = plan(Cluster(), "mine")
     flow = wanted.acquire(None, None)
     asked = [asked_by(next(flow)), asked_by(flow.throw(WriteUnconfirmed("silence")))]
@@ -314,7 +314,7 @@ def asked_by(step: CallStep | Pause) -> Call[Any]:
 def test_an_outage_costs_five_seconds_more_than_it_may_wait(
     wait_s: float, answers: int, lease: str
 ) -> None:
-    """Nodes that hang use all the time that a call has; ``answers`` come before that."""
+    """After ``answers`` responses, the nodes hang for the whole timeout of each call."""
     cluster = Cluster(WAITS)
     wanted = ClaimPlan(Kind.LOCK, "name", ttl_s=60.0, lease=lease, clock=cluster.clock)
     flow = wanted.acquire(None, wait_s)
@@ -336,7 +336,7 @@ def hang(cluster: Cluster, flow: Flow[Claim], step: CallStep | Pause) -> None:
 
 
 def time_of(step: CallStep | Pause) -> float:
-    """All that the client gives it."""
+    """Return the longest time that the client allows for the step."""
     assert isinstance(step, CallStep)
     timeout_s = 15.0 if step.timeout_s is None else step.timeout_s
     return min(timeout_s, step.timeout_cap_s) + step.call.long_poll_s

@@ -55,7 +55,7 @@ TOKEN_ID = "0123456789abcdef"
 
 
 class CountingPasswords(Passwords):
-    """The hash is the password itself."""
+    """A fake hasher that counts calls and uses the password as its own hash."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -71,7 +71,7 @@ class LoginBench(UsersBench):
         super().__init__()
         self.clock = FakeClock()
         self.passwords = CountingPasswords()
-        self.later: list[object] = []  # changes that only catching up brings here
+        self.later: list[object] = []  # Changes that arrive only by catching up.
         self.caught_up = 0
         self.verifier = CredentialVerifier(self.machine, self.passwords, self.clock, self._catch_up)
         self.do(AddUser("ann", "secret"))
@@ -178,7 +178,7 @@ async def sign_in(bench: LoginBench, password: str, address: str = "10.0.0.1") -
 
 
 async def test_a_trusted_password_is_exempt_from_throttling() -> None:
-    """Behind a proxy all have one address."""
+    """Behind a proxy, all clients share one address."""
     bench = LoginBench()
     assert await sign_in(bench, "secret") == "in"
     bench.clock.advance(PASSWORD_CACHE_S)
@@ -292,7 +292,7 @@ async def test_a_password_matches_only_its_own_hash() -> None:
 
 
 async def test_the_hash_is_as_costly_as_owasp_wants() -> None:
-    """The least that it recommends for argon2id: 19 MiB, two passes, one lane."""
+    """OWASP's minimum for argon2id is 19 MiB, two passes and one lane."""
     passwords = Passwords()
     assert "$m=19456,t=2,p=1$" in await passwords.hash("x")
 

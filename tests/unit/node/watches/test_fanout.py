@@ -38,7 +38,7 @@ async def kit() -> HubKit:
 
 
 def counted(kit: HubKit, monkeypatch: pytest.MonkeyPatch) -> Callable[[], int]:
-    """How many events were looked up since the last time."""
+    """Return a function that counts the event lookups since its last call."""
     looks = 0
     matching = kit.hub._feeds.matching
 
@@ -155,7 +155,7 @@ class TestLargeRevision:
 
 
 async def take(watch: Watch, revision: int) -> list[Change]:
-    """Everything up to ``revision``, which must concern the watch."""
+    """Read all changes up to ``revision``, which must match the watch."""
     changes = list[Change]()
     while not changes or changes[-1].revision < revision:
         more = await watch.next(LONG_S)
@@ -196,7 +196,7 @@ class TestRanges:
     async def test_only_so_many_at_once(self, kit: HubKit, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(fanout, "RANGES_MAX", 3)
         watches = [kit.hub.open(pair(number)) for number in range(3)]
-        kit.hub.open(pair(0))  # what is watched already may be watched by more
+        kit.hub.open(pair(0))  # An existing range does not count against the limit.
         kit.put(b"a")
         for from_revision in (None, 1):
             with pytest.raises(Overloaded, match="3 different"):
@@ -239,7 +239,7 @@ class TestRanges:
     async def test_a_prefix_stays_where_it_was_put(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        """Although a place that would be cheaper becomes free."""
+        """It is not moved when a slot in the cheaper index becomes free."""
         monkeypatch.setattr(fanout, "LENGTHS_MAX", 1)
         short, long = kit.hub.open(prefix_range(b"a")), kit.hub.open(prefix_range(b"ab"))
         short.close()

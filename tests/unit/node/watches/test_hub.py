@@ -20,7 +20,7 @@ async def kit() -> HubKit:
 
 
 def write_large(kit: HubKit, prefix: bytes) -> None:
-    """200 kB in one revision."""
+    """Write 200 kB in one revision."""
     kit.write(*((prefix + b"%d" % number, b"x" * 10_000) for number in range(20)))
 
 
@@ -264,7 +264,7 @@ class TestCosts:
         assert kit.history.slices_read == 0
 
     async def test_few_readers_run_per_step(self, kit: HubKit) -> None:
-        """A hundred readers of much data, and yet others get their turns in between."""
+        """A hundred readers with large backlogs do not starve other tasks."""
         watches = [kit.hub.open(ALL) for _ in range(100)]
         most, reads = 0, 0
 

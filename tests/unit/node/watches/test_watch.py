@@ -29,7 +29,7 @@ class TestDelivery:
 
     async def test_undelivered_earlier_changes_are_skipped(self, kit: HubKit) -> None:
         first = kit.hub.open(ALL)
-        kit.put(b"a")  # the turn that hands it out has not come yet
+        kit.put(b"a")  # It has not been delivered yet.
         second = kit.hub.open(ALL)
         kit.put(b"b")
         assert revisions(await take(first, 2)) == [1, 2]
@@ -158,7 +158,7 @@ class TestDelivery:
         assert revisions(await far_behind.next(LONG_S)) == [65, 66]
 
     async def test_what_was_taken_is_not_kept(self, kit: HubKit) -> None:
-        """A portion that others may be given must not hold on to all that comes after it."""
+        """A batch that is shared between readers must not keep all later changes alive."""
         watch = kit.hub.open(ALL)
         kit.put(b"a")
         await take(watch, 1)
@@ -191,7 +191,7 @@ class TestWaiting:
     @pytest.mark.parametrize("then_s", [LONG_S, LONG_S / 4, LONG_S * 2])
     @pytest.mark.parametrize("woken_s", [0, LONG_S / 3])
     def test_each_call_waits_its_own_time(self, woken_s: float, then_s: float) -> None:
-        """However long an earlier one would have waited, that was woken."""
+        """The timeout of an earlier call that was woken has no effect."""
 
         @in_virtual_time
         async def waits() -> None:
@@ -209,7 +209,7 @@ class TestWaiting:
     async def test_no_timer_outlives_a_watch(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        """It would keep the watch, and thousands of them, for as long as a heartbeat takes."""
+        """Timers would keep thousands of closed watches alive for a heartbeat interval."""
         loop = asyncio.get_running_loop()
         set_timer, timers = loop.call_later, list[asyncio.TimerHandle]()
 

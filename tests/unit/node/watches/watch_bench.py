@@ -1,4 +1,4 @@
-"""What ten thousand watches cost: to open, at each event, to read, to close.
+"""Benchmark ten thousand watches: opening, matching events, reading and closing.
 
 python -m tests.unit.node.watches.watch_bench
 """
@@ -83,7 +83,7 @@ async def measure(what: str, keys: Callable[[int], KeyRange], events: int = EVEN
 
 
 async def with_readers(kit: HubKit, watches: list[Watch], events: int) -> None:
-    """Every watch has a reader that waits."""
+    """Measure events while every watch has a waiting reader."""
 
     async def read(watch: Watch) -> None:
         while True:
@@ -106,7 +106,7 @@ async def with_readers(kit: HubKit, watches: list[Watch], events: int) -> None:
 
 
 async def herd(what: str, keys: Callable[[int], KeyRange]) -> None:
-    """All come at once, each from a past of its own."""
+    """Measure watches that all open at once, from different past revisions."""
     print(f"{WATCHES} watches {what}, which begin {EVENTS} revisions ago")
     kit = HubKit(watchers_max=WATCHES)
     for number in range(EVENTS):

@@ -1,4 +1,4 @@
-"""Reading a watch until something has come, or the end."""
+"""Helpers that read a watch until a revision arrives or the watch ends."""
 
 from collections.abc import Sequence
 
@@ -17,7 +17,7 @@ def revisions(changes: Sequence[Change]) -> list[int]:
 
 
 async def take(watch: Watch, revision: int) -> list[Change]:
-    """Everything up to ``revision``, which must concern the watch."""
+    """Read all changes up to ``revision``, which must match the watch."""
     changes = list[Change]()
     while not changes or changes[-1].revision < revision:
         more = await watch.next(LONG_S)
