@@ -153,7 +153,7 @@ async def test_transactions(client: Any, area: str) -> None:
     assert result.results[0].more
     assert result.results[0].item.value == b"\x00"
     assert result.results[1].deleted == 2
-    with pytest.raises(InvalidRequest, match="already"):
+    with pytest.raises(InvalidRequest, match="only once"):
         await settled(client.txn(then=[put(name, 1), delete(name)]))
     with pytest.raises(LeaseNotFound):
         await settled(client.txn(then=[put(name, 1, lease="nobody")]))

@@ -126,7 +126,7 @@ async def test_a_node_that_lacks_less_than_the_store_has_gets_entries() -> None:
         before = cluster.disks[leader].snapshots.newest
         await cluster.crash(late)
         await fill(cluster, leader, KEYS - 2, tag="away")
-        cluster[leader].member._taker.take_another(cluster[leader].applied)
+        cluster[leader].member._taker.request_snapshot(cluster[leader].applied)
         await cluster.until(lambda: cluster.disks[leader].snapshots.newest != before)
         cluster.start(late)
         await assert_same_state(cluster)
@@ -149,7 +149,7 @@ async def test_a_snapshot_that_the_log_has_left_behind_is_followed_by_another(
         leader = await cluster.leader()
         await overwrite(cluster, leader, 1)
         monkeypatch.setattr(MemorySink, "finish", finish_later)
-        cluster[leader].member._taker.take_another(Index(1))
+        cluster[leader].member._taker.request_snapshot(Index(1))
         await asyncio.sleep(0)
         await overwrite(cluster, leader, 30, tag="while")
         await cluster[leader].service.change_members(AddLearner("n9"))
