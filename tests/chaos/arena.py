@@ -63,7 +63,7 @@ class Arena(Struct):
 
 
 Step = Callable[[Arena], Awaitable[None]]
-"""Injects a fault, waits for what must still work, and heals it."""
+"""A function that injects a fault, waits for what must still work, and heals it."""
 
 
 class Need(Enum):
@@ -86,7 +86,7 @@ class Scenario(Struct, frozen=True):
 
 
 FAILURES = (AssertionError, CommandFailed, NotSent, Broken, OSError)
-"""What a step may end with. It becomes a problem of the row, and the next scenario is played."""
+"""Errors of a step that are recorded as problems, so that the next scenario still runs."""
 
 
 class Row(Struct, frozen=True):

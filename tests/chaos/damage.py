@@ -14,7 +14,7 @@ from tests.chaos.arena import Arena, Scenario, Step
 from tests.chaos.waiting import eventually
 
 Damage = Callable[[Path, Random], None]
-"""Changes the files below a data directory."""
+"""A function that corrupts the files in a data directory."""
 
 
 def log_files(data: Path) -> list[Path]:

@@ -15,7 +15,7 @@ from tests.chaos.workload import Habits
 
 Member = Mapping[str, Any]
 Members = Mapping[str, Member]
-"""By address."""
+"""Members by address."""
 
 
 async def members(arena: Arena, node: int) -> Members:

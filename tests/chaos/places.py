@@ -14,7 +14,7 @@ from tests.chaos.commands import LINK_PREFIX, NAMESPACE_PREFIX, attempt, missing
 from tests.support.ports import free_port
 
 NODES = (1, 2, 3, 4, 5)
-"""The first members, and the ones that clients ask."""
+"""The initial members, which are also the nodes that clients use."""
 SPARE = 6
 """A node that may join."""
 MACHINES = (*NODES, SPARE)

@@ -14,7 +14,7 @@ from tests.chaos.workload import Habits
 
 SEGMENT_BYTES = 4 << 20
 UNDER_WAY_BYTES = 256 << 10
-"""More than a node may be writing just when it is paused."""
+"""More than a node can be writing at the moment when it is paused."""
 SIZE_MIB = 96
 SEGMENT_SETTING = "WAL_SEGMENT_BYTES"
 

@@ -48,7 +48,7 @@ LONG = {
     *("bad network", "damaged files", "full disk", "membership", "pauses"),
     *("rolling restart", "slow disk", "snapshots", "storm"),
 }
-"""Simulated clusters and other tests have these faults, too."""
+"""Scenarios marked as long, whose faults the simulator and other tests also cover."""
 
 
 @pytest.fixture

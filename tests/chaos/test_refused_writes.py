@@ -25,7 +25,7 @@ from tests.support.wait import eventually
 
 SEGMENT_BYTES = 4 << 20
 BEGIN_BYTES = 1 << 20
-"""So much of each log can be written again."""
+"""The size of the start of each log segment that stays writable."""
 OLD, NEW = b"o" * BLOCK_BYTES, b"n" * BLOCK_BYTES
 
 

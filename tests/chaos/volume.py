@@ -18,7 +18,7 @@ from tests.support.wait import eventually
 BLOCK_BYTES = 4096
 PROGRAMS = ("mkfs.ext4", "filefrag", "fallocate", "findmnt", "losetup", "mount", "umount")
 EXTENT = re.compile(r"^ *\d+: +(\d+)\.\. +(\d+): +(\d+)\.\.", re.MULTILINE)
-"""First and last block in the file, first on the disk."""
+"""An extent's first and last block in the file, and its first block on the disk."""
 
 
 class Volume:

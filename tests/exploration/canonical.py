@@ -17,7 +17,7 @@ from kvorum.raft.membership import decode_membership
 from kvorum.raft.types import Entry, EntryKind
 
 Names = Mapping[str, str]
-"""Every member and what it is to be called."""
+"""A mapping from each member's ID to its new ID."""
 
 Form = object
 _ATOMS = (int, float, bytes, type(None))

@@ -11,7 +11,7 @@ from tests.exploration.numbering import Numbers
 from tests.exploration.symmetry import Symmetry
 
 Forms = tuple[int, ...]
-"""What something is called, for each way to rename the nodes."""
+"""The number of a value's form under each renaming of the nodes."""
 
 
 class Naming:

@@ -50,7 +50,7 @@ USE_OF_LIBRARIES = (
     "tests/integration/rest/test_http.py",
     "tests/integration/transport",
 )
-"""Tests of what stands on httptools, uvicorn, Litestar, gRPC, pydantic and Prometheus' client."""
+"""The tests of code that uses httptools, uvicorn, Litestar, gRPC, pydantic and Prometheus."""
 
 USE_OF_THE_CLIENT = (
     "tests/unit/client",

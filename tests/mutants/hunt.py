@@ -17,7 +17,7 @@ SEED_LIMIT_S = 40
 LONG_LIMIT_S = 1200
 LONG_KITS = frozenset({"explorer", "figure"})
 SEEDS_OF = {"explorer": len(SMALL_BOUNDS), "figure": 1, "rules": len(RULES)}
-"""Of kits that know only a few."""
+"""The number of seeds for kits that have only a few cases."""
 
 
 class Endless(AssertionError):

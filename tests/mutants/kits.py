@@ -37,7 +37,7 @@ SMALL_BOUNDS = (
     Bounds(terms=2, ticks=0, entries=0, messages=2, crashes=0, transfers=1, changes=1, led=1),
 )
 FIGURE_BOUNDS = Bounds(terms=3, ticks=3, entries=0, messages=2, crashes=0)
-"""Enough for the overwritten entry of Figure 3.7; takes minutes."""
+"""Bounds that reach the overwritten entry of Figure 3.7. Exploring them takes minutes."""
 
 
 class Found(AssertionError):

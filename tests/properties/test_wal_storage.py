@@ -27,7 +27,7 @@ SEGMENT_BYTES = 2048
 OPERATIONS_MAX = 60
 
 Terms = tuple[int, ...]
-"""A history: the term of each entry, from entry 1 on. It is the state that snapshots hold, too."""
+"""The term of each entry from index 1, which is also the state that snapshots store."""
 
 
 class Append(Struct, frozen=True):

@@ -9,7 +9,7 @@ import sys
 from kvorum.mvcc.state_machine import StateMachine
 
 FIRST_LEVEL = 3
-"""Its program knows of no levels."""
+"""The format version of the first release, whose program does not define this constant."""
 
 
 def hashes_of(log: list[str]) -> list[int]:

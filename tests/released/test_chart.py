@@ -11,7 +11,7 @@ from tests.released.kept import COMMITS, unpack_documents
 pytestmark = pytest.mark.deploy
 
 IMMUTABLE = ("podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates")
-"""Of a StatefulSet: Kubernetes refuses an upgrade that changes one of them."""
+"""The StatefulSet fields that Kubernetes does not allow an upgrade to change."""
 
 
 @pytest.fixture(scope="module", params=COMMITS, ids=lambda commit: commit.name)

@@ -43,7 +43,7 @@ class Writer:
                 self._client.put(self._key, self.written + 1)
                 assert self._client.value(self._key) == self.written + 1
                 self.written += 1
-        except Exception as error:  # noqa: BLE001 - told at the end
+        except Exception as error:  # noqa: BLE001 - raised on exit
             self._failure = error
 
     def __enter__(self) -> Self:

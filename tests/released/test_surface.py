@@ -75,7 +75,7 @@ def test_every_value_of_the_chart_is_taken(documents: Path) -> None:
 
 
 NEVER_WORKED = ("values.image.repository: pattern",)
-"""Values that no cluster could run: here names that are no image's."""
+"""Values that never worked and may be rejected, such as invalid image names."""
 
 
 def _given() -> set[str]:

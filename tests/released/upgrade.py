@@ -21,7 +21,7 @@ from tests.released.kept import Released
 
 NODES = (1, 2, 3)
 LAST = NODES[-1]
-"""Of the members, to be upgraded by :func:`one_by_one`."""
+"""The member that :func:`one_by_one` upgrades last."""
 
 
 def former_data(processes: Processes) -> Path:

@@ -43,7 +43,7 @@ FIRST: tuple[Change, ...] = (
     SetMode(Mode.OPTIONAL),
 )
 LATER: tuple[Change, ...] = (RotateToken(TOKEN_ID, b"\3" * 32, 1 << 40), AddUser("later"))
-"""These are still in the log when snapshots have the others."""
+"""Changes that are only in the log, whereas the earlier ones are in snapshots."""
 
 
 def change_users(data_dir: Path, changes: tuple[Change, ...]) -> None:

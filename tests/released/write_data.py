@@ -30,7 +30,7 @@ from tests.support.wait import eventually
 ADDRESS = "localhost:8001"  # a member's address is part of its log
 DAY_S = 86400
 SMALL = {"WAL_SEGMENT_BYTES": "65536", "SNAPSHOT_ENTRIES": "30", "SNAPSHOT_KEEP_ENTRIES": "10"}
-"""So that there are snapshots, and a log behind them."""
+"""Settings that produce snapshots and a log after them."""
 
 
 def use(client: Client) -> None:

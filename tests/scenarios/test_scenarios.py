@@ -1,4 +1,4 @@
-"""Every script in this directory still tells the same story (see README.md)."""
+"""Every script in this directory still produces its recorded trace (see README.md)."""
 
 from pathlib import Path
 

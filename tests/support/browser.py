@@ -23,7 +23,7 @@ FLAGS = (
 )
 _NAMES = "MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.*"
 BLANK = {"session": {"restore_on_startup": 4, "startup_urls": ["about:blank"]}}
-"""Preferences without a start page: it would ask a search engine, and write into our logs."""
+"""Preferences without a start page, which would contact a search engine and clutter the logs."""
 
 
 def program(name: str) -> str:

@@ -8,4 +8,4 @@ import ssl
 from typing import Final
 
 NO_TLS: Final = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-"""It trusts nobody."""
+"""A TLS context without any trusted CA."""

@@ -29,7 +29,7 @@ class QuietWatch:
         former, record = (Record(Value(size_bytes), 1, at, at) for at in (1, 2))
         self._changes: Changes = (Change(2, (Event(2, b"k", record, former),)),)
         self.is_quiet = asyncio.Event()
-        """The reader has had the change, and waits for the next one."""
+        """Set when the reader has received the change and is waiting for the next."""
 
     async def next(self, _timeout_s: float) -> Changes:
         changes, self._changes = self._changes, ()

@@ -14,7 +14,7 @@ from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index
 
 CHUNK_BYTES = 2
 SNAPSHOT_BYTES = 5
-"""So that a snapshot of the model takes three chunks, the last one smaller."""
+"""A size at which a model snapshot takes three chunks, the last one shorter."""
 
 
 class Recovered(Struct, frozen=True):

@@ -30,7 +30,7 @@ AUTHORITIES: Manifest = {
     "kind": "ConfigMap",
     "metadata": {"name": "kube-root-ca.crt", "namespace": NAMESPACE},
 }
-"""Kubernetes puts it into every namespace."""
+"""The ConfigMap that Kubernetes creates in every namespace."""
 
 
 def _discovery() -> dict[str, Any]:

@@ -13,7 +13,7 @@ from tests.deploy.chart.matrix import FILES
 DIRECTORY = Path(__file__).parent / "golden"
 
 FOREIGN = {"monitoring.rules.enabled": False, "monitoring.dashboards.enabled": False}
-"""Rules and dashboards are files of their own, which change by their own rules."""
+"""Values that omit rules and dashboards, which are separate files with their own tests."""
 
 
 def golden() -> dict[str, str]:

@@ -29,7 +29,7 @@ KUBECTL = """
 kubectl() { case " $* " in *" create -f - "*) cat >>"$MADE"; echo --- >>"$MADE" ;; esac; }
 sleep() { exit 1; }
 """
-"""Keeps what would be created."""
+"""Shell stubs that record the manifests that would be created."""
 
 
 def blocks(text: str) -> list[str]:

@@ -31,7 +31,7 @@ SETTINGS = {
     "MAX_ELECTION_TIMEOUT_MS": "1400",
 }
 WELL_S = 36
-"""Longer than the longest window and the longest ``for`` that a rule for minutes has here."""
+"""Longer than any scaled window or ``for`` of the rules that are measured in minutes."""
 
 pytestmark = [
     pytest.mark.asyncio(loop_scope="module"),

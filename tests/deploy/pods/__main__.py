@@ -35,7 +35,7 @@ STORY = (
     chapters.reinstall,
 )
 CLOSED_STORY = (chapters.selftest, chapters.roll, chapters.reinstall)
-"""Of a release with values-production.yaml."""
+"""The chapters for a release with values-production.yaml."""
 
 
 async def play(rows: list[Row]) -> None:

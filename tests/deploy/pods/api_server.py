@@ -28,7 +28,7 @@ _KINDS: Mapping[str, Mapping[str, str]] = {
     "policy/v1": {"poddisruptionbudgets": "PodDisruptionBudget"},
     "monitoring.coreos.com/v1": {"servicemonitors": "ServiceMonitor"},
 }
-"""What there is, by version of API: resources and their kinds."""
+"""The served resources and their kinds, by API version."""
 
 
 def _discovery() -> dict[str, Any]:
@@ -63,7 +63,7 @@ def _resource(plural: str, kind: str) -> dict[str, Any]:
 _MISSING = {"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound"}
 
 Find = Callable[[str, str, str], Manifest | None]
-"""Kind, namespace and name of an object → the live one."""
+"""A lookup of a live object by kind, namespace and name."""
 
 
 class ApiServer:

@@ -10,7 +10,7 @@ from tests.deploy.pods.cluster import Cluster
 
 REST_PORT = 8081
 Members = dict[str, str]
-"""Role by pod name; an address stands for a member that was never heard of."""
+"""Roles by pod name, or by address for a member whose name is not known yet."""
 
 
 def access(cluster: Cluster, *, user: str = "root", name: str = "kvorum") -> Access:

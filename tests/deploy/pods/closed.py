@@ -25,9 +25,9 @@ VALUES: Mapping[str, Any] = {
     "etcd": {"enabled": True},
     "monitoring": {"serviceMonitor": {"enabled": True}},
 }
-"""With everything that listens."""
+"""The production values with short delays and every listener enabled."""
 SECRETS = ("kvorum-tls", "kvorum-users")
-"""That the chart makes once."""
+"""The Secrets that the chart generates once."""
 _COMMAND = re.compile(r"^  ((?:kubectl|helm|curl) .*)$", re.MULTILINE)
 _PIECE = re.compile(r"go-template=\{\{(?:index )?\.data[ .]\"?([\w.]+)\"? \| base64decode\}\}")
 

@@ -59,7 +59,7 @@ class Cluster:
         self.claims = Claims(self.directory / "claims")
         self._stateful: StatefulSet | None = None
         self.readers: StatefulSet | None = None
-        """Read replicas, where the release has some."""
+        """The StatefulSet of the read replicas, if the release has any."""
         self._tables: dict[str, dict[str, Manifest]] = {"ConfigMap": {}, "Secret": {}}
         self._budgets: Sequence[Manifest] = ()
         self.held: set[int] = set()  # Ordinals of pods that cannot be scheduled.
@@ -76,7 +76,7 @@ class Cluster:
         self.api = ApiServer(self._live, self.directory / "kubeconfig")
         self._controller: asyncio.Task[None] | None = None
         self.access = Access()
-        """Of whoever asks nodes here; a closed release says what it takes."""
+        """The TLS settings and credentials that clients use for this release."""
 
     def _surroundings(self, image: Image) -> Surroundings:
         dns, domain = self.network.dns, self.habits.domain

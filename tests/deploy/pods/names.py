@@ -19,7 +19,7 @@ _RESPONSE, _AUTHORITATIVE, _RECURSION = 0x8000, 0x0400, 0x0180
 _SOA_TYPE = 6
 
 Resolve = Callable[[str], Sequence[str] | None]
-"""A lower-case name without the last dot → its IPv4 addresses; None: there is no such name."""
+"""A lookup from a lower-case name without a trailing dot to IPv4 addresses, or None."""
 
 
 class Names(asyncio.DatagramProtocol):

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 Manifest = dict[str, Any]
-"""A Kubernetes object, or a part of one, as YAML has it."""
+"""A Kubernetes object, or a part of one, as parsed from YAML."""
 
 
 class Refused(Exception):

@@ -9,7 +9,7 @@ from msgspec import Struct
 from tests.deploy.pods.objects import Manifest, Refused
 
 Execute = Callable[[Sequence[str]], Awaitable[int]]
-"""Runs a command in the container; its exit code."""
+"""A function that runs a command in the container and returns its exit code."""
 
 
 class Probe(Struct, frozen=True):

@@ -29,12 +29,12 @@ from tests.integration.etcd.test_rights import ROWS, is_refusal
 from tests.unit.rest.routes import ROUTES
 
 Asked = tuple[str, str]
-"""A method of HTTP and a path."""
+"""An HTTP method and a path."""
 Answers = dict[Asked, tuple[int, str]]
-"""Status and text; 0: the connection ended without an answer."""
+"""The status and body for each request. Status 0 means that no response arrived."""
 
 _LISTENS = {"tcp": "0A", "tcp6": "0A", "udp": "07", "udp6": "07"}
-"""States of sockets that take from anybody (the kernel's include/net/tcp_states.h)."""
+"""The states of listening sockets (the kernel's include/net/tcp_states.h)."""
 METHODS = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE")
 _OURS = (kvorum_pb2.DESCRIPTOR, raft_pb2.DESCRIPTOR)
 _COMMON = (health_pb2.DESCRIPTOR, reflection_pb2.DESCRIPTOR)

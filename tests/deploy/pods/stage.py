@@ -28,7 +28,7 @@ HASTY: Values = {
         "after": {"backoffLimit": 0},
     },
 }
-"""What tests shorten of the chart's own values."""
+"""Chart values with shorter delays for tests."""
 
 
 class Row(Struct, frozen=True):

@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(300)
 RUNBOOKS = ROOT / "docs/runbooks/README.md"
 PEER_PORT, ETCD_PORT = 8001, 2379
 NAMED = {"/livez", "/readyz", "/console", "/console/index.html"}
-"""What REST answers to everybody, beside the login: the console's pages hold no data."""
+"""The REST paths that are public, apart from the login. The console's files contain no data."""
 NAMED_OF_ETCD = {"/health", "/livez", "/readyz", "/version"}
 NAMED_CALLS = {
     "/etcdserverpb.Auth/Authenticate",

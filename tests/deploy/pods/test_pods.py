@@ -19,7 +19,7 @@ STORIES: dict[str, tuple[chapters.Play, ...]] = {
     "power cut": (chapters.kill_all,),
     "moving": (chapters.drain, chapters.kill_leader),
 }
-"""What every release goes through; `make pods` plays the rarer chapters too."""
+"""The common operations on a release. `make pods` also runs the rarer chapters."""
 LONG = {"reading", "power cut", "moving"}
 
 

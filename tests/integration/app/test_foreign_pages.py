@@ -15,14 +15,14 @@ from tests.support.nodes import NodeProcess
 pytestmark = pytest.mark.deploy
 
 RENAMED = "rebound.example"
-"""A name of somebody else's that leads to this machine by now."""
+"""A third party's host name that now resolves to this machine (DNS rebinding)."""
 ASK = """
 const [url, method, done] = arguments;
 const body = method === "GET" ? undefined : new Blob(['{"value": "foreign"}']);  // of no type
 const mode = method === "POST" ? "no-cors" : "cors";
 fetch(url, {method, mode, body}).then(answer => answer.text()).then(done, error => done("blocked"));
 """
-"""A POST in the manner of old forms is sent without asking first; a page cannot read its answer."""
+"""A script for one request. A form-style POST needs no preflight, but its response is opaque."""
 FRAMED = """
 const [script, url, method, done] = arguments;
 const frame = document.createElement("iframe");
@@ -34,7 +34,7 @@ frame.srcdoc = `<script>
 <` + "/script>";
 document.body.append(frame);
 """
-"""The same from a frame that has no origin."""
+"""The same request from a frame without an origin."""
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from tests.support.nodes import LocalCluster
 LOGINS = 1000
 PASSWORD, ANNS = "correct horse battery", "incorrect donkey battery"
 ANSWERS_MIN = 10
-"""Which everybody else gets meanwhile, one after the other."""
+"""The fewest sequential responses that every other client must get during the failed logins."""
 
 
 class Place:

@@ -15,7 +15,7 @@ from tests.support.virtual_time import in_virtual_time
 
 EDGES = (b"a", b"ab", b"b", b"c", b"cc", b"d")
 KEYS = sorted((b"\0", b"\xff" * 9, *EDGES, *(edge + b"\0" for edge in EDGES)))
-"""One on each side of every edge: for all that is asked here, they stand for all keys."""
+"""One key on each side of every range boundary, which together represent all keys."""
 USERS, REQUESTS = 12, 40
 READ, WRITE = Access.READ, Access.WRITE
 

@@ -19,7 +19,7 @@ from tests.unit.etcd.node_services import node_services
 CLIENTS = 5
 CHANGES = 5
 TTL_S = 600
-"""Longer than the test: nobody loses the lock unasked."""
+"""Longer than the test, so that no lock is lost through expiry."""
 
 _Answer = TypeVar("_Answer", bound=Message)
 

@@ -166,7 +166,7 @@ def test_every_method_has_a_row() -> None:
     assert set(ROWS) == set(METHODS)
 
 
-# --- everybody ---------------------------------------------------------------------------------
+# --- all users ---------------------------------------------------------------------------------
 
 
 async def is_refused(node: ClosedNode, name: str, user: str, request: Message) -> bool:

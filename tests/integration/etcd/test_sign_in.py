@@ -210,7 +210,7 @@ async def test_who_cannot_sign_in_just_now_tries_again(
 
 @in_virtual_time
 async def test_a_token_may_come_twice() -> None:
-    """With TLS, PyPI's etcd3 sends the token twice, and the server joins the two headers."""
+    """PyPI's etcd3 sends the token twice over TLS, and the server joins the two headers."""
     async with closed_node() as node:
         node.tokens["twice"] = f"{node.tokens['root']},{node.tokens['root']}"
         await node.ask("Put", "twice", PUT)
@@ -263,7 +263,7 @@ async def test_users_are_told_of_themselves_and_of_their_roles() -> None:
 
 @in_virtual_time
 async def test_all_keys_are_granted_as_by_rest() -> None:
-    r"""In etcd, a permission for all keys uses the key ``\0``."""
+    r"""Clients of etcd request a permission for all keys with the key ``\0``."""
     all_keys = pb.Permission(permType=pb.Permission.READWRITE, key=b"\0", range_end=b"\0")
     async with closed_node() as node:
         await node.add_user("ann", [JOBS])

@@ -21,9 +21,9 @@ from tests.support.virtual_time import in_virtual_time
 COUNT = 20
 JOBS = prefix_range(b"jobs/")
 DISTANT: Final = {"heartbeat_ticks": 20, "election_ticks_min": 100, "election_ticks_max": 140}
-"""As nodes are set up by default, whose messages may take some 20 ms."""
+"""The default timeouts, which allow for a message latency of about 20 ms."""
 PAUSE_S = 0.25
-"""Between changes that take rights away, then."""
+"""The pause between two revocations under these timeouts."""
 
 
 async def by_token(bench: Bench, name: str) -> tuple[str, KvService]:

@@ -92,7 +92,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "revoke_lease": (None, lambda s: s.revoke_lease("l", "none")),
     "catch_up": (None, lambda s: s.catch_up()),
 }
-"""What it takes to do it with the key ``k``: an access, a role, or None for any user."""
+"""The access or role that each method needs for the key ``k``, or None for any user."""
 OF_ANY_USER = frozenset(
     (
         *(
@@ -107,7 +107,7 @@ OF_ANY_USER = frozenset(
         *("check_age", "members", "new_request_id", "staleness", "store_info"),
     )
 )
-"""They tell nothing of keys, or only what is the user's own."""
+"""Methods that reveal no keys, or only the user's own data."""
 ELSEWHERE = frozenset(("previous", "txn_result"))
 """``previous`` is authorized before the write, and ``txn_result`` by ``submit``."""
 

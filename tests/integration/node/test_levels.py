@@ -17,7 +17,7 @@ from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 LONG_S = 10.0
-"""In which an idle cluster would have done all that it is going to do."""
+"""Long enough for an idle cluster to finish all background work."""
 
 
 def levels(cluster: NodeCluster) -> set[int]:

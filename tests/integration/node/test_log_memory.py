@@ -175,7 +175,7 @@ async def test_a_node_without_data_makes_no_backup() -> None:
 
 @in_virtual_time
 async def test_without_a_leader_there_is_a_backup_of_what_a_node_has() -> None:
-    """That node's data may be all that is left."""
+    """The node's data may be all that is left."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await write(cluster, leader, b"k", b"1", "w")

@@ -258,7 +258,7 @@ async def test_everyone_forgets_the_same_outcomes() -> None:
 
 @in_virtual_time
 async def test_an_answer_to_a_former_start_of_a_node_does_not_serve_a_later_read() -> None:
-    """A follower asks for a read index, restarts and asks again; the first answer comes late."""
+    """A follower requests a read index, restarts and retries. The first response is late."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         follower, _ = cluster.others(leader)

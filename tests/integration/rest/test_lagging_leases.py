@@ -20,7 +20,7 @@ from tests.unit.rest.asgi import call
 async def test_nobody_ends_or_renews_a_lease_of_keys_that_they_may_not_write(
     method: str, target: bytes, is_known: bool
 ) -> None:
-    """With ``is_known``, the node has the lease but not its key."""
+    """The node has the lease, but not its key, if ``is_known`` is set."""
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
         root, ann = await bench.service(ROOT), await bench.service(ANN)

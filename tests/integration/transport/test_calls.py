@@ -269,7 +269,7 @@ async def test_nonsense_on_a_stream_ends_only_that_stream(
 async def test_tools_may_ask_for_several_things_on_one_connection(
     node: Node, channel: aio.Channel
 ) -> None:
-    """For example, grpcurl uses reflection to learn a stream's message types."""
+    """A tool such as grpcurl uses reflection to learn a stream's message types."""
     health: Any = health_pb2_grpc.HealthStub(channel)
     asked = health_pb2.HealthCheckRequest()
     for _ in range(2):

@@ -41,9 +41,9 @@ from tests.unit.transport.fakes import FakeOwnFacts
 PUTS = 1000
 NEVER_S = 3600.0
 SLACK = 4
-"""Batches more than answers that clients wait for: one that began without some of them."""
+"""Extra batches allowed, because a batch may start before all clients have returned."""
 TURNS_PER_BATCH = 5
-"""It is proposed, two followers acknowledge it, our own disk does; one may come between."""
+"""One each for the proposal, the two followers' acks and the local sync, and one spare."""
 
 
 async def nobody_watches(

@@ -9,7 +9,7 @@ from typing import Any
 Described = Mapping[str, Any]
 
 WIDER: Mapping[object, str] = {None: "?+*", "?": "*", "+": "*"}
-"""How many values an argument took (as for argparse) → how many it may take by now."""
+"""The wider argparse ``nargs`` values that are compatible with each released one."""
 
 
 def lost_names(then: Described, now: Described) -> Iterator[str]:

@@ -39,7 +39,7 @@ MODULES = (
     "kvorum.testing",
 )
 OF_CLIENTS = ("client", "lease", "leases", "claims", "cluster", "backup", "streams")
-"""What a client hands out is of these, in ``sync`` and ``aio``."""
+"""The modules in ``sync`` and ``aio`` that define the objects that a client returns."""
 PROTOCOLS = frozenset(
     f"__{name}__"
     for name in (

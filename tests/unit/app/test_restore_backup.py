@@ -37,7 +37,7 @@ MEMBERS = ("a:1", "b:1", "c:1")
 NOW_US = 1_800_000_000_000_000
 RESTORE = new_restore_id(NOW_US, 1)
 FIRST = 3_277_440_000_000
-"""Tens of microseconds from 2026 to then."""
+"""The time since the start of 2026, in tens of microseconds."""
 STAMP = Stamp(1000, 1000, 3600, 1000, 3600, 1 << 20)
 
 

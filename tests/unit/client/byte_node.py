@@ -26,7 +26,7 @@ class ByteNode:
         self._listening = socket.create_server(("127.0.0.1", 0))
         self.url = f"http://127.0.0.1:{self._listening.getsockname()[1]}"
         self.pause_s = 0.0
-        """Before each piece."""
+        """The delay before each piece."""
         self.connections = 0
         self._open: socket.socket | None = None
         self.requests: list[bytes] = []

@@ -21,7 +21,7 @@ class Node(ThreadingHTTPServer):
         super().__init__(("localhost", 0), _Handler)
         self.cluster = FakeCluster()
         self.asked: list[tuple[int, str]] = []
-        """The client's port, and the request."""
+        """The client port and the request line of each request."""
 
     @property
     def url(self) -> str:

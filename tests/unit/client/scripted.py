@@ -95,7 +95,7 @@ class Log:
         self._handler = handler
         self.requests: list[httpx.Request] = []
         self.refuses = False
-        """Whether no token is valid."""
+        """Whether every token is rejected."""
 
     def __call__(self, request: httpx.Request) -> httpx.Response:
         self.requests.append(request)

@@ -105,7 +105,7 @@ async def test_an_answer_that_trickles_in_does_not_outlast_its_time(kind: str) -
 async def test_no_write_is_repeated_after_a_long_sleep_of_the_machine(
     kind: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """By then, the cluster may treat the retry as a new write."""
+    """The cluster may treat such a late retry as a new write."""
 
     def node(request: httpx.Request) -> httpx.Response:
         later_s = lease_clock() + 20

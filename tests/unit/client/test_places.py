@@ -48,7 +48,7 @@ def in_fork(work: Callable[[], Any]) -> Any:
     if child == 0:
         try:
             said = work()
-        except BaseException as error:  # noqa: BLE001  # told to the test, which fails
+        except BaseException as error:  # noqa: BLE001  # passed to the test, which fails
             said = repr(error)
         os.write(writing, json.dumps(said).encode())
         os._exit(0)

@@ -10,7 +10,7 @@ from kvorum.client import AsyncClient, Client
 from tools.generate_client import CLIENT, MODULES, derived
 
 INTERNAL = {"run", "open", "follow", "each", "adopt", "disown", "finish", "run_or_undo", "settled"}
-"""Of the shells: for the parts of a client, not for its users."""
+"""Methods for the client's own components, which are not part of its public API."""
 
 
 def public(kind: type) -> set[str]:

@@ -172,7 +172,7 @@ async def test_a_release_during_a_renewal_is_not_missed() -> None:
     waiting = clients.lock(0)
     await asyncio.sleep(19.5)
     node.held = []  # Hold the next renewal.
-    while not node.held:  # noqa: ASYNC110 - nobody tells
+    while not node.held:  # noqa: ASYNC110 - no event to await
         await asyncio.sleep(0.1)
     gates, node.held = node.held, None
     node.append(Delete("unlock", held.key))

@@ -555,7 +555,7 @@ async def test_a_cancelled_transaction_is_not_retried(monkeypatch: pytest.Monkey
     calls = [FakeUnaryCall(path) for _ in range(2)]
     for call in calls:
         handlers.unary[path](call, request)
-    while node.rivals:  # noqa: ASYNC110 - nobody tells when they have lost
+    while node.rivals:  # noqa: ASYNC110 - no event signals a lost race
         await asyncio.sleep(0)
     calls[1].give_up()
     await calls[0].result

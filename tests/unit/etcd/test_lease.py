@@ -234,7 +234,7 @@ async def test_a_cancelled_lookup_leaves_the_scan_to_the_others() -> None:
     node.append(*(LeaseGrant(name, name, 60_000) for name in names))
     known = LeaseIndex(node)
     first, *others = (asyncio.create_task(known.find(lease_number(name))) for name in names[:5])
-    while not node.looked_at:  # noqa: ASYNC110 - nobody tells when the search begins
+    while not node.looked_at:  # noqa: ASYNC110 - no event signals the scan
         await asyncio.sleep(0)
     first.cancel()
     assert [lease and lease.id for lease in await asyncio.gather(*others)] == names[1:5]

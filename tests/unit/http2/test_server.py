@@ -462,7 +462,7 @@ async def test_an_ended_connection_takes_no_memory() -> None:
         async with listening:
             await talk(listening.sockets[0].getsockname()[1])
             async with asyncio.timeout(10):
-                while connections():  # noqa: ASYNC110 - the collector tells nobody
+                while connections():  # noqa: ASYNC110 - the collector sets no event
                     await asyncio.sleep(0.01)
     finally:
         gc.enable()

@@ -574,7 +574,7 @@ async def test_a_queued_entry_is_not_reported_as_rejected(service: FakeService) 
 async def test_an_abandoned_lease_is_revoked(service: FakeService) -> None:
     service.held = []
     asking = asyncio.create_task(acquire(service))
-    while not service.held:  # noqa: ASYNC110 - nobody tells when it is asked
+    while not service.held:  # noqa: ASYNC110 - no event signals the request
         await asyncio.sleep(0)
     asking.cancel()
     with pytest.raises(asyncio.CancelledError):

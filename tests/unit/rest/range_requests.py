@@ -79,7 +79,7 @@ PLAIN = (
     _keys(503, prepare=failing(NoLeader("none"))),
     _keys(500, prepare=failing(RuntimeError("secret"))),
 )
-"""These ask for nothing special."""
+"""Requests that the fast path handles."""
 
 SPECIAL = (
     _txn(200, {"then": [{"get": {"prefix": "c"}}]}),
@@ -103,4 +103,4 @@ SPECIAL = (
     Case("DELETE", b"/keys?prefix=c", 200, headers=()),
     Case("DELETE", b"/keys", 400, headers=()),
 )
-"""These go the general way."""
+"""Requests that take the regular path."""

@@ -311,7 +311,7 @@ def test_no_object_hides_its_members_from_generators() -> None:
 # --- Duplicate fields -----------------------------------------------------------------
 
 VALUES = ("value", "oldValue", "newValue")
-"""What they hold is stored as it was sent."""
+"""Fields whose content is stored as it was sent."""
 
 
 def repeated(part: Any, place: str = "") -> Iterator[tuple[str, str]]:

@@ -26,7 +26,7 @@ from tests.unit.rest.stream_client import StreamClient, StreamEvent, streaming
 # --- Watches --------------------------------------------------------------------------
 
 HISTORY_AGE_S = 3600
-"""After which the node forgets."""
+"""The age at which the node compacts its history."""
 
 
 def put(service: FakeService, key: str, value: bytes = b"1", **more: object) -> None:

@@ -74,7 +74,7 @@ def test_an_open_file_can_be_read_after_its_name_is_gone(tmp_path: Path) -> None
 
 
 CONTENT = random.Random(1).randbytes(3_000_001)
-"""Longer than what is read at once, and no multiple of anything."""
+"""Longer than a single read, and not a multiple of any buffer size."""
 
 
 def check_reads(path: Path) -> None:

@@ -125,7 +125,7 @@ async def test_a_snapshot_that_is_loaded_gives_its_room_to_the_log(
     blocks = snapshots.load(snapshot)
     await anext(blocks)
     filled = asyncio.create_task(_fill(log, range(1, 40)))
-    while await snapshots.received(snapshot):  # noqa: ASYNC110 - nobody tells when it is removed
+    while await snapshots.received(snapshot):  # noqa: ASYNC110 - no event signals the removal
         await asyncio.sleep(0)
     with pytest.raises(OSError, match="needed for the log"):
         _ = [block async for block in blocks]

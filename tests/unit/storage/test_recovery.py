@@ -329,7 +329,7 @@ def test_torn_last_record_is_cut_with_a_warning(keep: slice) -> None:
 
 FOREIGN = frames([batch(entry(9))], sequence=1000)[0]
 ALIGNED = b"-" * 11
-"""At the beginning of an entry's data: what follows lies where a record could begin."""
+"""Padding at the start of an entry's data, so that what follows is aligned like a record."""
 
 
 @pytest.mark.parametrize(

@@ -319,7 +319,7 @@ def test_an_intermediate_ca_alone_is_trusted_but_not_its_sibling(
 async def test_nodes_may_have_other_authorities_than_their_certificates(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """What matters then is the peers' CA files, which this node cannot see."""
+    """The peers' CA files decide then, and this node cannot see them."""
     own, others = Authority(tmp_path, "own"), Authority(tmp_path, "others")
     found = Certificates(files(own.node(), others.ca)._replace(mutual=True), [("h2",)])
     assert ["is not signed by a CA" in told for told in caplog.messages] == [True]

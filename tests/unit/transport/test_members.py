@@ -632,7 +632,7 @@ def test_a_node_resumes_if_its_removal_is_rolled_back() -> None:
 def test_a_lagging_peer_cannot_undo_a_committed_removal(
     commits: tuple[int, ...],
 ) -> None:
-    """With two removed and emptied initial members, the peer would form a majority of five."""
+    """The peer and two removed, emptied initial members would be a majority of five."""
     two = fresh(TWO)
     for commit in commits:
         dial(two, member_one(members=(ONE, THREE), index=0x0A, commit=commit, uids={}))

@@ -24,7 +24,7 @@ for file in *; do stat -c "%n %s" "$file"; done >"$TOLD"
 exit $code
 """
 LARGE_BYTES = 200_000
-"""More than there is room for, in whatever form."""
+"""More than fits on the small disk, in any encoding."""
 
 
 class Left(Struct):

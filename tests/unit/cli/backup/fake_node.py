@@ -16,7 +16,7 @@ class FakeNode(Struct):
     present: int = 5
     offered: tuple[int, ...] = (5,)
     sends: int = 1 << 40
-    """Bytes, after which the connection breaks."""
+    """The number of bytes after which the connection breaks."""
     tells_length: bool = True
     has_leader: bool = True
     downloads: int = 0

@@ -97,7 +97,7 @@ def test_a_size_that_may_not_be_read_costs_no_backup(
     backup: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     bucket = FakeBucket("size_bytes")
-    with pytest.raises(ObjectStoreError):  # nobody knows why
+    with pytest.raises(ObjectStoreError):  # The cause is unknown.
         keep(bucket, backup, reads_back=False)
     assert bucket.objects == {}
 

@@ -27,11 +27,11 @@ class MemoryStore:
         self.name = name
         self.history: list[Change] = []
         self.oldest = 0
-        """States before this revision are forgotten."""
+        """States before this revision are compacted."""
         self.leases: dict[str, float] = {}
         self.is_out_of_reach = False
         self.loses_answers = 0
-        """Of so many writes, which are made."""
+        """The number of writes that are applied but get no response."""
         self.pages_read = 0
         self.compacts_after_pages = 0
         self._changed = asyncio.Condition()

@@ -63,9 +63,9 @@ class Cluster:
         self.granted: list[str] = []
         self.ended: set[str] = set()
         self.lost_grants = 0
-        """So many are made without an answer."""
+        """The number of grants that are applied but get no response."""
         self.delays: list[float] = []
-        """Of answers to claims, in turn."""
+        """The delays of the next responses to lock requests, in order."""
         self.may_wait = True
         self._claims = list(claims)
 
