@@ -1833,7 +1833,7 @@ paths:
       summary: Acquire a lock
       description: Waiters are served in order of arrival. The lock is released when the lease expires,
         so keep the lease alive, and pass `token` to the resource that the lock protects. Returns 409
-        if the claim is removed while it waits.
+        if the lock waiter is removed from the queue.
       operationId: acquireLock
       parameters:
       - name: name
@@ -1868,7 +1868,7 @@ paths:
         required: true
       responses:
         '200':
-          description: A claim and its position. Check `held`.
+          description: A lock waiter or candidate, and its position. Check `held`.
           content:
             application/json:
               schema:
@@ -1911,7 +1911,7 @@ paths:
       tags:
       - locks
       summary: Release a lock
-      description: Removes the lease's claim, whether it holds the lock or is waiting. The lease is kept.
+      description: Gives up the lock, or removes the lock waiter from the queue. The lease is kept.
       operationId: releaseLock
       parameters:
       - name: name
@@ -1926,7 +1926,7 @@ paths:
       - name: lease
         in: query
         required: true
-        description: The lease of the claim.
+        description: The lease of the lock waiter or candidate.
         example: worker-7
         schema:
           type: string
@@ -1944,7 +1944,7 @@ paths:
           minLength: 1
       responses:
         '200':
-          description: The lease no longer has a claim.
+          description: The lease is no longer a holder, lock waiter or candidate.
           content:
             application/json:
               schema:
@@ -2145,7 +2145,7 @@ paths:
         required: true
       responses:
         '200':
-          description: A claim and its position. Check `held`.
+          description: A lock waiter or candidate, and its position. Check `held`.
           content:
             application/json:
               schema:
@@ -2224,7 +2224,7 @@ paths:
         required: true
       responses:
         '200':
-          description: A claim and its position. Check `held`.
+          description: A lock waiter or candidate, and its position. Check `held`.
           content:
             application/json:
               schema:
@@ -2282,7 +2282,7 @@ paths:
       - name: lease
         in: query
         required: true
-        description: The lease of the claim.
+        description: The lease of the lock waiter or candidate.
         example: worker-7
         schema:
           type: string
@@ -2300,7 +2300,7 @@ paths:
           minLength: 1
       responses:
         '200':
-          description: The lease no longer has a claim.
+          description: The lease is no longer a holder, lock waiter or candidate.
           content:
             application/json:
               schema:
@@ -4760,7 +4760,7 @@ components:
           type: integer
           format: int64
         value:
-          description: The JSON value given with the claim, or null.
+          description: The JSON value given by the lock waiter or candidate, or null.
           examples:
           - w7
       required:
@@ -4770,7 +4770,7 @@ components:
       - value
     ClaimAnswer:
       title: ClaimAnswer
-      description: A claim and its position. Check `held`.
+      description: A lock waiter or candidate, and its position. Check `held`.
       type: object
       properties:
         isLeader:
@@ -4793,7 +4793,7 @@ components:
           - reports/daily
           type: string
         held:
-          description: Whether the claim holds the lock or is the leader.
+          description: Whether the lease holds the lock or is the leader.
           type: boolean
         lease:
           description: 'Lease id: 1 to 64 letters, digits, dots, underscores or dashes.'
@@ -4815,7 +4815,7 @@ components:
           type: integer
           format: int64
         value:
-          description: The JSON value given with the claim, or null.
+          description: The JSON value given by the lock waiter or candidate, or null.
           examples:
           - w7
       required:
@@ -6169,7 +6169,7 @@ components:
       - revision
     LockBody:
       title: LockBody
-      description: A claim. Give either an existing `lease`, or `ttlSeconds` to create one.
+      description: A lock or campaign request. Give an existing `lease`, or `ttlSeconds` to create one.
       type: object
       properties:
         lease:
@@ -6191,7 +6191,7 @@ components:
           examples:
           - colour: green
         waitSeconds:
-          description: How long to wait to become the holder. After that, the claim stays queued while
+          description: How long to wait to become the holder. After that, the waiter stays queued while
             its lease lives, and repeating the request with that lease keeps its position. A new lease
             is renewed during the wait.
           minimum: 0
@@ -7470,7 +7470,7 @@ components:
       - version
     ReleaseAnswer:
       title: ReleaseAnswer
-      description: The lease no longer has a claim.
+      description: The lease is no longer a holder, lock waiter or candidate.
       type: object
       properties:
         isLeader:

@@ -225,7 +225,7 @@ class UnreadResponses:
                 "node, or retry later"
             )
 
-    async def wait_for_room(self, heartbeat_s: float) -> AsyncGenerator[None, None]:
+    async def wait_for_capacity(self, heartbeat_s: float) -> AsyncGenerator[None, None]:
         """Wait until the write buffers have room for a large chunk of a streaming response.
 
         Yields every ``heartbeat_s`` meanwhile. Streams are served in order of arrival. The caller

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.raft.compaction import first_kept
+from kvorum.raft.compaction import first_retained_index
 from kvorum.raft.log import ENTRY_OVERHEAD_BYTES, RaftLog, memory_of
 from kvorum.raft.membership import (
     Membership,
@@ -62,7 +62,7 @@ def test_what_stays_behind_a_snapshot_is_within_its_limits(
     log.compact(Index(data.draw(st.integers(0, len(datas)))))
     last = Index(data.draw(st.integers(0, len(datas))))
     count_max, bytes_max = data.draw(st.integers(0, 14)), data.draw(st.integers(0, 1500))
-    first = first_kept(log, last, count_max=count_max, bytes_max=bytes_max)
+    first = first_retained_index(log, last, count_max=count_max, bytes_max=bytes_max)
     here = [e for e in log.page(log.first_index, 99) if e.index <= last]
     kept = [e for e in here if e.index >= first]
     assert len(kept) <= count_max

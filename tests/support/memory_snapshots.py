@@ -36,7 +36,7 @@ class MemorySnapshots:
         self.error: OSError | None = None  # If set, writes fail with this error.
         self._parts: dict[Snapshot, bytes] = {}
         self._open: dict[Snapshot, bytes] = {}  # Snapshots being sent, even if no longer kept.
-        self.readers: dict[Snapshot, int] = {}  # The number of pending ``done_with`` calls.
+        self.readers: dict[Snapshot, int] = {}  # The number of pending ``release_snapshot`` calls.
 
     @property
     def newest(self) -> Snapshot | None:
@@ -78,7 +78,7 @@ class MemorySnapshots:
         self._open |= {kept: data for kept, data in self.kept if kept == snapshot}
         return done(self._open[snapshot][offset : offset + size_bytes])
 
-    def done_with(self, snapshot: Snapshot) -> None:
+    def release_snapshot(self, snapshot: Snapshot) -> None:
         left = self.readers.pop(snapshot, 0) - 1
         if left > 0:
             self.readers[snapshot] = left
@@ -110,7 +110,7 @@ class MemorySnapshots:
         self._parts.pop(snapshot, None)
         return done(None)
 
-    def distrust(self, snapshot: Snapshot) -> "Future[None]":
+    def mark_corrupt(self, snapshot: Snapshot) -> "Future[None]":
         self.kept = [(one, data) for one, data in self.kept if one != snapshot]
         return done(None)
 

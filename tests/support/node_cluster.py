@@ -18,7 +18,7 @@ from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit import Audit
-from kvorum.node.member import Member, Ports, show_member
+from kvorum.node.member import Member, Ports, register_member_metrics
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.node.ports import Origin
 from kvorum.node.tracing import NodeTracing
@@ -308,7 +308,7 @@ class RunningNode:
             ),
             metrics := MemberMetrics(registry := CollectorRegistry()),
         )
-        show_member(self.member, metrics, str)
+        register_member_metrics(self.member, metrics, str)
         member, self._registry = self.member, registry
         self.core, self.machine, self.driver = member.core, member.machine, member.driver
         self.leadership, self.service = member.leadership, member.service

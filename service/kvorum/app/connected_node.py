@@ -10,13 +10,13 @@ from kvorum.errors import Unauthenticated
 from kvorum.mvcc.types import KeyRange
 from kvorum.node.audit import Audit
 from kvorum.node.auth.login import Caller
-from kvorum.node.member import Member, Ports, show_member
+from kvorum.node.member import Member, Ports, register_member_metrics
 from kvorum.node.monitoring import labels_of
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import HostSample, LogStore, Origin, SnapshotStore, StateMark
-from kvorum.node.status import Assignment, OwnFacts
+from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.node.tracing import NodeTracing
-from kvorum.node.types import reach_present
+from kvorum.node.types import wait_until_caught_up
 from kvorum.node.watches.watch import Watch
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.spans import Spans
@@ -72,7 +72,7 @@ class Node:
         must restart. ``host`` samples the machine's resources. ``spans`` enables tracing, and
         ``audit`` enables the audit log.
         """
-        own_facts = OwnFacts(assigned)
+        own_facts = LocalNodeState(assigned)
         tracing = None if spans is None else NodeTracing(spans, self._name_of)
         self.transport = Transport(
             transport_options,
@@ -107,7 +107,7 @@ class Node:
         self.service = self.member.service
         self.has_been_ready = asyncio.Event()  # set by report_readiness()
         metrics.peers.name_by(lambda members: labels_of(members, self._name_of))
-        show_member(self.member, metrics.member, self._name_of)
+        register_member_metrics(self.member, metrics.member, self._name_of)
 
     def etcd_address_of(self, member: str) -> str:
         """Return the address at which a member serves etcd's API, or "" if that is unknown.
@@ -150,7 +150,7 @@ class Node:
             raise Unauthenticated("a client certificate is required; watch at ETCD_ADDRESS")
         service = await self.member.auth.service_for(caller)
         if from_revision is None:
-            await reach_present(service)
+            await wait_until_caught_up(service)
         return service.watch(keys, from_revision=from_revision, puts=puts, deletes=deletes)
 
     def _name_of(self, member: str) -> str:

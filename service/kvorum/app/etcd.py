@@ -107,7 +107,7 @@ class EtcdServer:
             self._server.set_handshakes(Handshakes.COMPLETE)
         elif state is Serving.FENCED:
             self._server.set_handshakes(Handshakes.REJECT)
-            self.send_away()
+            self.shed_clients()
         else:
             self._server.set_handshakes(Handshakes.HOLD)
             self._go_away(spared=self._server.handlers.stream.keys() - {_KEEP_ALIVE})
@@ -165,17 +165,17 @@ class EtcdServer:
                 self._go_away(spared=self._server.handlers.stream)
             await asyncio.sleep(_DRAIN_POLL_S)  # polled, because a drain can also expire
 
-    def send_away(self, spared: Collection[str] = _SHORT_CALLS) -> None:
+    def shed_clients(self, spared: Collection[str] = _SHORT_CALLS) -> None:
         """Ask all clients to reconnect, and end the streams of methods not in ``spared``."""
         self._go_away(spared)
-        self._web.send_away()
+        self._web.shed_clients()
 
     def send_to_leader(self) -> None:
         """Disconnect clients while this node has no leader, so that they try another node.
 
         Snapshot downloads need no leader, so they continue.
         """
-        self.send_away(spared=_SHORT_CALLS | {METHODS["Snapshot"].path})
+        self.shed_clients(spared=_SHORT_CALLS | {METHODS["Snapshot"].path})
 
     async def stop(self, *, grace_s: float) -> None:
         """Stop the server. Streams and lock waits end at once; other calls get ``grace_s``."""
@@ -183,6 +183,6 @@ class EtcdServer:
             listener.close()
         if self.gate is not None:
             self.gate.close()
-        self._web.send_away()
+        self._web.shed_clients()
         await self._server.stop(_STOPPED, grace_s=grace_s, spared=_SHORT_CALLS)
         await self._web.cut_off()

@@ -112,7 +112,7 @@ def error_response(status: HTTPStatus, why: str) -> bytes:
     ) % (status.value, status.phrase.encode("ascii"), len(body), body)
 
 
-class ExplainingProtocol(HttpToolsProtocol):
+class DetailedErrorProtocol(HttpToolsProtocol):
     """uvicorn's HTTP protocol, with specific messages instead of one generic parse error."""
 
     def send_400_response(self, msg: str) -> None:

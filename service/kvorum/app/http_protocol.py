@@ -16,7 +16,7 @@ from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
 
 from kvorum.app.http_limits import (
     ConnectionLimiter,
-    ExplainingProtocol,
+    DetailedErrorProtocol,
     UpgradeOffers,
     error_response,
 )
@@ -95,7 +95,7 @@ class PipelineFlow(FlowControl):
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class HttpProtocol(ExplainingProtocol):
+class HttpProtocol(DetailedErrorProtocol):
     """uvicorn's protocol, with the fast path and these additions.
 
     - A request that is incomplete after ``REQUEST_TIMEOUT_S`` gets 408 (RFC 9110 §15.5.9). One
@@ -115,20 +115,20 @@ class HttpProtocol(ExplainingProtocol):
         *arguments: Any,
         fast_path: FastPath | None = None,
         is_draining: Callable[[], bool] = bool,
-        is_owners: bool = False,
+        is_admin_socket: bool = False,
         requires_certificate: bool = False,
         limiter: ConnectionLimiter,
         **options: Any,
     ) -> None:
         """Create the HTTP/1.1 protocol for one client connection.
 
-        While ``is_draining`` returns true, each response closes its connection. ``is_owners`` marks
-        the admin socket. With ``requires_certificate``, other clients that have no certificate get
-        only probes and metrics.
+        While ``is_draining`` returns true, each response closes its connection. With
+        ``requires_certificate``, clients that have no certificate get only probes and metrics,
+        except on the admin socket.
         """
         super().__init__(*arguments, **options)
         self._limiter = limiter
-        self._requires_certificate = requires_certificate and not is_owners
+        self._requires_certificate = requires_certificate and not is_admin_socket
         self.unread = limiter.unread
         self._is_late = False  # Accepted above the connection limit.
         self._fast_path = fast_path
@@ -137,7 +137,7 @@ class HttpProtocol(ExplainingProtocol):
         self._responded_s = 0.0  # When the last fast path response was sent.
         self._idle_timer: asyncio.TimerHandle | None = None
         self.admission: Admission | None = None
-        self.caller = self._origin = Caller(is_owner=is_owners)
+        self.caller = self._origin = Caller(is_owner=is_admin_socket)
         self._deadline: asyncio.TimerHandle | None = None
         self._in_head = False
         self._in_message = False

@@ -432,11 +432,11 @@ class _Process:
         )
         node.member.availability.on_change = etcd.set_serving
         etcd.set_serving(node.member.availability.state)
-        node.member.periodic.cut_off.send_away = partial(_send_to_leader, web, etcd)
+        node.member.periodic.cut_off.shed_clients = partial(_send_to_leader, web, etcd)
         self._metrics.clients.sample_from("rest", web.sample)
         if self._sockets.etcd:
             self._metrics.clients.sample_from("etcd", etcd.sample)
-            self._metrics.grpc.count_too(etcd.ended)
+            self._metrics.grpc.add_call_source(etcd.ended)
         web.gate = self._tls.gate("rest", web.free)
         etcd.gate = self._tls.gate("etcd", etcd.free)
         pauses = self._metrics.gc_pauses
@@ -475,7 +475,7 @@ class _Process:
             is_draining=node.service.drain.is_on,
             requires_certificate=self._settings.tls_client_cert_required,
         )
-        node.member.fence.when_raised(web.send_away)  # idle clients reconnect to another node
+        node.member.fence.when_raised(web.shed_clients)  # idle clients reconnect to another node
         return web
 
     def _background(self, node: Node, tasks: TaskGroup) -> list[Task[None]]:
@@ -492,7 +492,7 @@ class _Process:
         auth, requires_certificate = node.member.auth, self._settings.tls_client_cert_required
         admin = serve_admin_socket(
             self._settings.data_dir,
-            lambda: web.protocol(is_owners=True),
+            lambda: web.protocol(is_admin_socket=True),
             lambda: requires_certificate or auth.has_users,
         )
         directory = self._settings.auth_setup_dir
@@ -549,7 +549,7 @@ async def _trim_when_settled(node: Node) -> None:
 
 def _send_to_leader(web: WebServer, etcd: EtcdServer) -> None:
     """Disconnect clients, so that a load balancer can route them to a node that has a leader."""
-    web.send_away()
+    web.shed_clients()
     etcd.send_to_leader()
 
 
@@ -568,7 +568,7 @@ async def _stop(
     ending = [serving, asyncio.create_task(etcd.stop(grace_s=_GRACE_S), name="etcd")]
     await asyncio.wait(ending, timeout=_REQUESTS_END_S)
     # Respond to the remaining requests before the servers close their connections.
-    node.member.give_up_requests()
+    node.member.fail_pending_requests()
     await asyncio.gather(*ending)
     await node.transport.stop()
     for task in others:

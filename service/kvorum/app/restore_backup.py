@@ -123,14 +123,14 @@ class BackupLoader:
         """Load the next block and return it, or return None at the end of the file."""
         block = self._scan.next_block()
         if block is not None:
-            with self._naming_the_file():
+            with self._errors_with_path():
                 self._restore.add(block)
             self._digest.update(hashlib.sha256(block).digest())
         return block
 
     def finish(self) -> Backup:
         """Return the loaded backup. Call this after ``step`` has returned None."""
-        with self._naming_the_file():
+        with self._errors_with_path():
             machine = self._restore.finish()
         head = self._scan.head
         if machine.applied_index != head.last.index:
@@ -144,7 +144,7 @@ class BackupLoader:
         self._scan.close()
 
     @contextmanager
-    def _naming_the_file(self) -> Iterator[None]:
+    def _errors_with_path(self) -> Iterator[None]:
         try:
             yield
         except SnapshotDamaged as damage:

@@ -124,15 +124,15 @@ class WebServer(uvicorn.Server):
     def capture_signals(self) -> Generator[None]:
         yield
 
-    def send_away(self) -> None:
+    def shed_clients(self) -> None:
         """Close idle connections now and busy ones after their response. Keep accepting."""
         for connection in tuple(self.server_state.connections):
             connection.shutdown()
 
-    def protocol(self, *, is_owners: bool = False) -> HttpProtocol:
+    def protocol(self, *, is_admin_socket: bool = False) -> HttpProtocol:
         """Create the protocol for a plain HTTP connection that another server has accepted.
 
-        ``is_owners`` marks the admin socket, which only the owner of the data directory can open.
+        ``is_admin_socket`` marks the socket that only the owner of the data directory can open.
         """
         if not self.config.loaded:
             self.config.load()
@@ -140,7 +140,7 @@ class WebServer(uvicorn.Server):
             config=self.config,
             server_state=self.server_state,
             app_state={},
-            is_owners=is_owners,
+            is_admin_socket=is_admin_socket,
         )
 
     async def cut_off(self) -> None:

@@ -100,7 +100,7 @@ def token_table(tokens: Sequence[Token]) -> str:
     return "\n".join(columns(rows))
 
 
-def shorter_text(ends_in_s: float, asked_s: float) -> str:
+def early_expiry_text(ends_in_s: float, asked_s: float) -> str:
     """Explain why a token expires early. ``asked_s`` is infinite if no expiry was requested."""
     asked = "never" if asked_s == inf else f"in {_time(asked_s)}"
     return (
@@ -278,7 +278,7 @@ def _keys(arguments: Namespace) -> _Keys:
 def run_create_token(client: Client, arguments: Namespace, console: Console) -> int:
     lasts_s = _whole_seconds(arguments.lasts)
     made = client.users.tokens.create(arguments.name, user=arguments.owner or "", lasts_s=lasts_s)
-    _warn_of_end(made, lasts_s or _LASTS_S, console)
+    _warn_of_early_expiry(made, lasts_s or _LASTS_S, console)
     return _done(made, arguments, console, made.text)
 
 
@@ -290,7 +290,7 @@ def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> 
     if former is not None:
         if former.has_two_secrets and overlap_s:
             console.warn(f"kvorum: {_ONE_FORMER}")
-        _warn_of_end(made, lasts_s or former.ends_in_s or inf, console)
+        _warn_of_early_expiry(made, lasts_s or former.ends_in_s or inf, console)
     return _done(made, arguments, console, made.text)
 
 
@@ -328,10 +328,10 @@ def _token(client: Client, token_id: str) -> Token | None:
     return next((token for token in tokens if token.id == token_id), None)
 
 
-def _warn_of_end(made: NewToken, asked_s: float, console: Console) -> None:
+def _warn_of_early_expiry(made: NewToken, asked_s: float, console: Console) -> None:
     """Warn if a token expires earlier than requested."""
     if made.ends_in_s is not None and made.ends_in_s < asked_s - _SPARE_S:
-        console.warn(f"kvorum: {shorter_text(made.ends_in_s, asked_s)}")
+        console.warn(f"kvorum: {early_expiry_text(made.ends_in_s, asked_s)}")
 
 
 # --- Helpers ---------------------------------------------------------------------------------

@@ -46,7 +46,7 @@ class S3Target:
             else:
                 self._verify_metadata(name, stream.content, etag, upload.etag)
         except BaseException as reason:
-            if upload.may_be_there:
+            if upload.may_be_stored:
                 self._discard(name, reason)
             raise
         return stream.content
@@ -60,7 +60,7 @@ class S3Target:
             raise
         except ObjectStoreError as error:
             if error.store_code in _ACCESS_ERRORS:
-                upload.may_be_there = False
+                upload.may_be_stored = False
             raise
         upload.check()
         return etag
@@ -112,7 +112,7 @@ class _Upload:
         self._stream = stream
         self._etag = _Etag() if counts_etag else None
         self._interrupted: Interrupted | None = None
-        self.may_be_there = False
+        self.may_be_stored = False
         """Whether the object may exist, which is possible only after the last byte was read."""
 
     @property
@@ -125,7 +125,7 @@ class _Upload:
         part = self._stream.read(size_bytes)
         if self._etag is not None:
             self._etag.add(part)
-        self.may_be_there = not part
+        self.may_be_stored = not part
         return part
 
     def interrupt(self, number: int, _frame: FrameType | None) -> None:
@@ -150,22 +150,22 @@ class _Etag:
     def __init__(self) -> None:
         self._parts: list[bytes] = []
         self._digest = hashlib.md5(usedforsecurity=False)
-        self._room_bytes = PART_BYTES
+        self._part_left_bytes = PART_BYTES
 
     def add(self, part: bytes) -> None:
         view = memoryview(part)
         while view:
-            if not self._room_bytes:
+            if not self._part_left_bytes:
                 self._end_part()
-            fitting = view[: self._room_bytes]
+            fitting = view[: self._part_left_bytes]
             self._digest.update(fitting)
-            self._room_bytes -= len(fitting)
+            self._part_left_bytes -= len(fitting)
             view = view[len(fitting) :]
 
     def _end_part(self) -> None:
         self._parts.append(self._digest.digest())
         self._digest = hashlib.md5(usedforsecurity=False)
-        self._room_bytes = PART_BYTES
+        self._part_left_bytes = PART_BYTES
 
     @property
     def text(self) -> str:

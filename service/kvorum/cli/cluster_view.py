@@ -210,7 +210,7 @@ def take_sample(
             return [silent(endpoint, f"not a kvorum node: {error}")]
 
     results = client.each(ask, client.router.endpoints)
-    sample = ClusterSample(tuple(each_once(node for nodes in results for node in nodes)))
+    sample = ClusterSample(tuple(unique_samples(node for nodes in results for node in nodes)))
     if auth_errors and not sample.reachable:
         raise auth_errors[0]
     return sample
@@ -259,11 +259,11 @@ def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
             )
         )
     if not any(each.name == status.node_id for each in status.members):
-        found.append(_outsider(status, endpoint))
+        found.append(_non_member_sample(status, endpoint))
     return found
 
 
-def _outsider(status: ClusterStatus, endpoint: str) -> NodeSample:
+def _non_member_sample(status: ClusterStatus, endpoint: str) -> NodeSample:
     """Build a status sample for a responding node that is not a member of the cluster."""
     return NodeSample(
         endpoint,
@@ -308,7 +308,7 @@ def _process(reported: MemberStatusItem) -> Process:
     )
 
 
-def each_once(nodes: Iterable[NodeSample]) -> Iterator[NodeSample]:
+def unique_samples(nodes: Iterable[NodeSample]) -> Iterator[NodeSample]:
     """Yield the samples of directly queried nodes, then one sample for each other member."""
     nodes = list(nodes)
     yield from (node for node in nodes if node.endpoint)

@@ -62,7 +62,7 @@ class Console(NamedTuple):
         with _printing():
             print(text, file=self.stdout)
 
-    def say_exactly(self, text: str) -> None:
+    def print_verbatim(self, text: str) -> None:
         """Print a line without escaping, or raise if stdout's encoding cannot represent it."""
         encoding = self.stdout.encoding or "utf-8"
         try:

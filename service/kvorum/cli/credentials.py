@@ -84,7 +84,7 @@ def admin_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None
     """
     directory = environ.get("DATA_DIR")
     has_credentials = arguments.as_user or arguments.token_file or arguments.is_by_certificate
-    if not directory or has_credentials or _names_others(arguments.endpoint, environ):
+    if not directory or has_credentials or _may_be_remote(arguments.endpoint, environ):
         return None
     if arguments.command in _SIGNING_IN or Logins().token(arguments.endpoint):
         return None
@@ -92,7 +92,7 @@ def admin_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None
     return socket_path(socket) if os.access(socket, os.W_OK) else None
 
 
-def _names_others(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool:
+def _may_be_remote(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool:
     """Return whether the endpoints may lead to a node other than the local one.
 
     Another local port counts too, because it may be a tunnel to a different cluster.
@@ -175,7 +175,7 @@ class Logins:
         kept = self._read()
         found = {kept.get(endpoint, "") for endpoint in endpoints}
         if cert_file:
-            shown = {kept.get(_shown_to(endpoint), "") for endpoint in endpoints}
+            shown = {kept.get(_certificate_login_key(endpoint), "") for endpoint in endpoints}
             if not all(_is_same(cert_file, other) for other in shown):
                 return ""
         return found.pop() if len(found) == 1 else ""
@@ -184,7 +184,7 @@ class Logins:
         """Save a token for the endpoints. An empty token deletes the saved one."""
         shown = str(Path(cert_file).absolute()) if cert_file and token else ""
         kept = self._read() | dict.fromkeys(endpoints, token)
-        kept |= dict.fromkeys(map(_shown_to, endpoints), shown)
+        kept |= dict.fromkeys(map(_certificate_login_key, endpoints), shown)
         text = json.dumps({name: value for name, value in kept.items() if value})
         unfinished = self._file.with_name(f"{self._file.name}.{os.getpid()}")
         try:
@@ -203,7 +203,7 @@ class Logins:
         return tokens if isinstance(tokens, dict) else {}
 
 
-def _shown_to(endpoint: str) -> str:
+def _certificate_login_key(endpoint: str) -> str:
     """Return the key under which the login file stores the client certificate for an endpoint.
 
     Older releases ignore such keys.

@@ -184,7 +184,7 @@ class Child:
         with suppress(ProcessLookupError):  # it has exited, but asyncio has not noticed yet
             os.killpg(self._process.pid, number)
 
-    def how_it_ended(self) -> str:
+    def exit_description(self) -> str:
         code = self._process.returncode or 0
         return (
             f"was killed by {signal.Signals(-code).name}"
@@ -587,7 +587,8 @@ class Supervisor:
             return
         running = sum(other.is_running for other in self._children)
         self._say(
-            f"{child.plan.name} {child.how_it_ended()}; {running} of {self._size} nodes are running"
+            f"{child.plan.name} {child.exit_description()}; "
+            f"{running} of {self._size} nodes are running"
         )
         for line in tail(child.plan.log_file):
             self._say(f"  {child.plan.name} | {line}")

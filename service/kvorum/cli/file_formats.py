@@ -219,7 +219,7 @@ def read_stream(source: TextIO) -> Iterator[Entry | InvalidEntry]:
             yield from read_array(text + source.read(), number)
             return
         is_first = False
-        if partial.is_cut_by(text):
+        if partial.is_interrupted_by(text):
             yield from partial.entries()
             partial = _PartialEntry()
         entry = _entry(number, text) if partial.is_empty else None
@@ -310,7 +310,7 @@ class _PartialEntry:
         else:
             self._depth += sum(map(bare.count, "{[")) - sum(map(bare.count, "}]"))
 
-    def is_cut_by(self, text: str) -> bool:
+    def is_interrupted_by(self, text: str) -> bool:
         """Return whether the line ``text`` starts a new JSON entry while this one is unfinished."""
         if self.is_empty or not text.startswith("{"):
             return False
@@ -360,7 +360,7 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
         return InvalidEntry(line, f"invalid entry: {error}")
     if fields.of_etcd is not None:
         return _entry_of_etcd(line, fields)
-    if reason := _not_understood(fields):
+    if reason := _unsupported_reason(fields):
         return InvalidEntry(line, reason)
     if isinstance(fields.value, Raw):
         if type(fields.flags) is int:  # any other type is not Consul's field
@@ -372,7 +372,7 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
     )
 
 
-def _not_understood(fields: _Fields) -> str:
+def _unsupported_reason(fields: _Fields) -> str:
     """Return the reason why an entry cannot be imported, or "". Unknown fields are ignored."""
     if (fields.value is UNSET) == (fields.value_base64 is UNSET):
         return 'invalid entry: exactly one of "value" and "valueBase64" is required'
@@ -435,7 +435,7 @@ def format_of(name: str) -> str:
             return "env" if is_env else "jsonl"
 
 
-def is_named_by(name: str) -> bool:
+def has_known_extension(name: str) -> bool:
     """Return whether a file name implies a format."""
     return format_of(name) != "jsonl" or PurePath(name.lower()).suffix in _JSON_LINES
 
@@ -486,11 +486,11 @@ def _env_entries(text: str) -> Iterator[Entry | InvalidEntry]:
             )
         elif binding.key is not None:
             assert binding.value is not None
-            value = _as_in_a_shell(original) or binding.value
+            value = _decode_shell_escapes(original) or binding.value
             yield Entry(line, binding.key, as_string(value))
 
 
-def _as_in_a_shell(assignment: str) -> str:
+def _decode_shell_escapes(assignment: str) -> str:
     r"""Decode a double-quoted value that has a shell-only escape such as ``\$``, else return ""."""
     quoted = _DOUBLE_QUOTED.match(assignment)
     if quoted is None or not _SHELL_ESCAPE.search(quoted[1]):

@@ -26,7 +26,7 @@ from kvorum.cli.file_formats import (
     Unreadable,
     content_of,
     format_of,
-    is_named_by,
+    has_known_extension,
     read_entries,
 )
 from kvorum.cli.new_file import written
@@ -100,7 +100,9 @@ class Source:
         with self._open() as raw:
             start = raw.read(MARK_BYTES)
             self._reject_compressed(start)
-            text = TextIOWrapper(_Rejoined(start, raw), encoding=encoding_of(start), newline="")
+            text = TextIOWrapper(
+                _PrefixedStream(start, raw), encoding=encoding_of(start), newline=""
+            )
             try:
                 yield from map(self._placed, self._read(text))
             except (Unreadable, UnicodeError) as error:
@@ -129,7 +131,11 @@ class Source:
         if not self._is_guessed or self.form == "env":
             return read_entries(text, self.form)
         entries = read_entries(text, self.form)
-        return entries if self.is_stream or is_named_by(self.name) else _first_is_valid(entries)
+        return (
+            entries
+            if self.is_stream or has_known_extension(self.name)
+            else _first_is_valid(entries)
+        )
 
     def _by_content(self, text: str) -> Iterator[Entry | InvalidEntry]:
         content = content_of(text)
@@ -189,7 +195,7 @@ def _first_is_valid(entries: Iterator[Entry | InvalidEntry]) -> Iterator[Entry |
         yield entry
 
 
-class _Rejoined(BufferedIOBase):
+class _PrefixedStream(BufferedIOBase):
     """A stream that returns already-read bytes and then the rest of the underlying stream."""
 
     name = ""
@@ -435,7 +441,7 @@ class _Import:
         self._left_out = Skipped()
         self._remembered = 0
         """The position saved in the state file, from which a rerun would resume."""
-        self._has_complained = False
+        self._has_warned_of_state_file = False
 
     def run(self) -> int:
         if self._arguments.batch > OPERATIONS_MAX or self._arguments.parallel > PARALLEL_MAX:
@@ -460,7 +466,7 @@ class _Import:
             if isinstance(entry, InvalidEntry):
                 failed += 1
                 self._report_failure(Failure(entry.line, entry.reason))
-            elif not self._leaves_out(entry):
+            elif not self._should_skip(entry):
                 good += 1
         return self._conclude("would import", good, failed, [])
 
@@ -489,7 +495,7 @@ class _Import:
         """Yield the valid entries not yet imported, with their positions. Report invalid ones."""
         done = importer.state.done
         for number, entry in enumerate(self._source.entries()):
-            if isinstance(entry, Entry) and self._leaves_out(entry):
+            if isinstance(entry, Entry) and self._should_skip(entry):
                 continue
             if number < done:
                 continue
@@ -498,7 +504,7 @@ class _Import:
             else:
                 yield number, entry
 
-    def _leaves_out(self, entry: Entry) -> bool:
+    def _should_skip(self, entry: Entry) -> bool:
         """Return whether to skip an entry as leased or internal, and count it if so."""
         self._left_out.leased += entry.had_lease
         self._left_out.records += entry.is_record
@@ -561,12 +567,12 @@ class _Import:
 
     def _complain(self, verb: str, error: OSError) -> None:
         """Warn once about a state file error. The import continues."""
-        if not self._has_complained:
+        if not self._has_warned_of_state_file:
             self._console.warn(
                 f"kvorum: {self._state_file}, which stores the position of the import, cannot be "
                 f"{verb}: {error.strerror}"
             )
-        self._has_complained = True
+        self._has_warned_of_state_file = True
 
     def _resume_hint(self, state: ImportState) -> str:
         if self._source.is_stream:

@@ -39,11 +39,11 @@ DELETED_AT_ONCE = 10_000
 """The largest number of keys that a node deletes in one request."""
 
 
-def no_such(key: str, *, hint: str = "") -> CommandFailed:
+def key_not_found_error(key: str, *, hint: str = "") -> CommandFailed:
     return CommandFailed(Exit.NOT_FOUND, f"key not found: {printable(key)}", hint=hint, key=key)
 
 
-def not_below(key: str) -> str:
+def prefix_hint(key: str) -> str:
     """Return a hint to use --prefix if the key ends in a slash, else ""."""
     if not key.endswith("/"):
         return ""
@@ -75,7 +75,7 @@ def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
     try:
         written = client.cas(arguments.key, expected, value, request_id=arguments.request_id)
     except NotFound as error:
-        raise no_such(arguments.key) from error
+        raise key_not_found_error(arguments.key) from error
     except ValueMismatch as error:
         raise CommandFailed(
             Exit.CONFLICT,
@@ -150,7 +150,9 @@ def _delete_each(client: Client, arguments: Namespace, console: Console) -> int:
         except NotFound as error:
             warn_of_replay(error, arguments, console)
             code = report(
-                no_such(key, hint=not_below(key)), console, as_json=arguments.output == "json"
+                key_not_found_error(key, hint=prefix_hint(key)),
+                console,
+                as_json=arguments.output == "json",
             )
         except ClientError as error:
             is_unknown = isinstance(error, OutcomeUnknown)
@@ -311,7 +313,7 @@ def run_get(client: Client, arguments: Namespace, console: Console) -> int:
     try:
         item = client.get(arguments.key, revision=arguments.revision or 0, stale=arguments.stale)
     except NotFound as error:
-        raise no_such(arguments.key, hint=not_below(arguments.key)) from error
+        raise key_not_found_error(arguments.key, hint=prefix_hint(arguments.key)) from error
     match arguments.output:
         case "json":
             console.say(json_block(as_fields(item)))
@@ -358,7 +360,7 @@ def _show_value(item: KeyValue, console: Console) -> None:
     if is_terminal:
         console.say(printable_lines(text))
     else:
-        console.say_exactly(text)
+        console.print_verbatim(text)
 
 
 @with_client
@@ -449,7 +451,7 @@ def run_watch(client: Client, arguments: Namespace, console: Console) -> int:
     if sum(choice is not None for choice in choices) != 1:
         raise usage_error("give exactly one of: KEY, --prefix, or --start and --end")
     with graceful_termination():
-        if hint := not_below(arguments.key or ""):
+        if hint := prefix_hint(arguments.key or ""):
             _warn_if_missing(client, arguments.key, hint, console)
         for revision, event in islice(_events(client, arguments), arguments.changes):
             _show(revision, event, arguments, console)

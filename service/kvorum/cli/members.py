@@ -184,11 +184,12 @@ def voters_of(response: Members) -> str:
     return f"{counted(count, 'voter')}, of which {spare} may fail"
 
 
-def after_adding(member: Member, response: Members) -> str:
+def learner_instructions(member: Member, response: Members) -> str:
     """Return the instructions to print after adding a learner."""
     return (
         f"added {member.id} as a learner\n"
-        f"{_out_of_reach(member, response)}Next, start the node with SELF_ADDRESS={member.address} "
+        f"{_loopback_warning(member, response)}"
+        f"Next, start the node with SELF_ADDRESS={member.address} "
         "and the other members in OTHER_NODES.\n"
         "A previously removed node moves its old data aside automatically.\n"
         f"When `member list` shows LAG 0, run `member promote {member.address}`.\n"
@@ -196,7 +197,7 @@ def after_adding(member: Member, response: Members) -> str:
     )
 
 
-def _out_of_reach(member: Member, response: Members) -> str:
+def _loopback_warning(member: Member, response: Members) -> str:
     """Return a warning if a new remote member cannot reach members on loopback, or ""."""
     local = [one.address for one in response.members if _is_local(one.address)]
     if not local or _is_local(member.address):
@@ -244,7 +245,7 @@ def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[
     body, members = cluster.ask(calls.add_member(arguments.address))
     if members.member is None:
         return body, (f"{arguments.address} was added, but has since been removed")
-    return body, after_adding(members.member, members)
+    return body, learner_instructions(members.member, members)
 
 
 @_member_command

@@ -163,7 +163,7 @@ class Leases:
                 return Entry(key, None)
             seen = entry.lease
 
-    def may_have_lapsed(self) -> bool:
+    def may_have_expired(self) -> bool:
         """Return whether a lease has expired in the target, or was not renewed in time."""
         now_s = asyncio.get_running_loop().time()
         return self.lapsed.is_set() or any(held.ends_s <= now_s for held in self._held.values())
@@ -238,7 +238,7 @@ class Writer:
         self._leases = leases
         self._on_failure = on_failure
         self._run = uuid4().hex
-        self._is_let_in = False  # until a write succeeds, a rejection may be fatal
+        self._has_write_succeeded = False  # until a write succeeds, a rejection may be fatal
         self._number = 0
         self._waiting: list[Entry] = []
         self._surplus: set[bytes] = set()
@@ -306,7 +306,7 @@ class Writer:
                 await self._write(entries[middle:], revision)
                 return
             self._record_rejection(entries[0], str(error))
-            if revision or not self._is_let_in:
+            if revision or not self._has_write_succeeded:
                 await self._write((), revision)
         else:
             for entry in entries:
@@ -328,7 +328,7 @@ class Writer:
             mark = Mark(self._mark, value, self.marked_revision)
             made = await self._target.write(entries, mark)
             if made is not None:
-                self.marked_revision, self._is_let_in = made, True
+                self.marked_revision, self._has_write_succeeded = made, True
                 return
             found = await self.mark()
             if self._run.encode() not in (found.value or b""):
@@ -385,7 +385,7 @@ class Migrator:
     async def confirm(self) -> None:
         """Check that the target still has all migrated keys. If unsure, zero ``revision``."""
         revision, self.revision = self.revision, 0
-        if self._leases.may_have_lapsed():
+        if self._leases.may_have_expired():
             return
         with suppress(TargetRolledBack):
             await self._writer.mark()
@@ -437,10 +437,10 @@ class Migrator:
                 if entry.lease and is_text(entry.key):
                     leased[entry.key] = entry.lease
             await self._writer.flush(first.revision)
-            await self._put_again(leased, first.revision)
+            await self._recopy_leased(leased, first.revision)
         self.revision = first.revision
 
-    async def _put_again(self, leased: dict[bytes, str], revision: int) -> None:
+    async def _recopy_leased(self, leased: dict[bytes, str], revision: int) -> None:
         """Recopy keys whose lease expired during the copy. They may have a new lease by now."""
         while ended := [key for key, lease in leased.items() if self._leases.lacks(lease)]:
             async for entry in self._leases.present(ended):

@@ -24,10 +24,10 @@ from kvorum.storage.layout import (
     FormerIdentity,
     Identity,
     lock_directory,
+    read_diverged_index,
     read_identity,
-    wrong_state_at,
 )
-from kvorum.storage.recover_cluster import RescueReport, rescue
+from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
 
 # --- snapshot restore ------------------------------------------------------------------------
 
@@ -210,10 +210,12 @@ def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console
         console.warn(
             _WARNING.format(node=identity.node_id, directory=data_dir, cluster=identity.cluster_id)
         )
-        _warn_of_wrong_state(fs, data_dir, identity, console)
+        _warn_of_divergence(fs, data_dir, identity, console)
         if not confirmed and not _confirms(identity.node_id, console):
             return Exit.USAGE
-        report = rescue(fs, data_dir, cluster_id=secrets.token_hex(8), uid=secrets.token_hex(8))
+        report = force_new_cluster(
+            fs, data_dir, cluster_id=secrets.token_hex(8), uid=secrets.token_hex(8)
+        )
     except KvorumError as error:
         console.warn(f"kvorum: {error}")
         return Exit.FAILED
@@ -238,12 +240,12 @@ def _identity(fs: FileSystem, data_dir: Path) -> Identity | FormerIdentity:
         ) from error
 
 
-def _warn_of_wrong_state(
+def _warn_of_divergence(
     fs: FileSystem, data_dir: Path, identity: Identity | FormerIdentity, console: Console
 ) -> None:
     if not isinstance(identity, Identity):
         return
-    wrong_at = wrong_state_at(fs, data_dir, identity.member_id)
+    wrong_at = read_diverged_index(fs, data_dir, identity.member_id)
     if wrong_at is not None:
         console.warn(
             f"kvorum: WRONG DATA: the state of {identity.node_id} differed from the majority's at "
@@ -261,7 +263,7 @@ def _confirms(name: str, console: Console) -> bool:
     return True
 
 
-def _described(name: str, report: RescueReport) -> str:
+def _described(name: str, report: RecoveryReport) -> str:
     base = ""
     if report.snapshot is not None:
         base = f"the snapshot up to entry {report.snapshot.index}, and "

@@ -40,7 +40,7 @@ from kvorum.cli.rollout_plan import (
     kubectl_hints,
     next_after,
     next_before,
-    next_of_readers,
+    next_replica_step,
     paragraphs,
     remarks,
     short_name,
@@ -83,7 +83,7 @@ class LeaderView:
         if leader is None:
             raise CommandFailed(Exit.UNAVAILABLE, "no leader: a majority of the voters is down")
         if "socket_file" in self._access:
-            raise _lone_socket(f"{short_name(leader.address)} is the leader")
+            raise _admin_socket_error(f"{short_name(leader.address)} is the leader")
         endpoints = self._endpoints_of(leader.address)
         try:
             _, own = Cluster(endpoints, self._access, _DIRECT_S).members()
@@ -118,7 +118,7 @@ class LeaderView:
     def drain(self, address: str, member: str, seconds: float) -> None:
         """Make the node at ``address`` report that it is not ready, so that clients move away."""
         if "socket_file" in self._access:
-            raise _lone_socket(f"{short_name(address)} must be drained")
+            raise _admin_socket_error(f"{short_name(address)} must be drained")
         nearest = Cluster(self._endpoints_of(address), self._access, _DIRECT_S)
         nearest.ask(calls.drain_member(member, seconds))
 
@@ -127,7 +127,7 @@ class LeaderView:
         return tuple(f"{scheme}://{where}" for scheme in self._schemes)
 
 
-def _lone_socket(why: str) -> CommandFailed:
+def _admin_socket_error(why: str) -> CommandFailed:
     return failed(
         f"{why}, but the admin socket in DATA_DIR reaches only the local node. Pass --user NAME "
         "to contact other nodes"
@@ -241,7 +241,7 @@ class Rollout:
         self._changes = 0
         self._drained: set[str] = set()  # members for which a drain was attempted
 
-    def carry_out(self, plan: Plan, *, removes: bool) -> None:
+    def execute_plan(self, plan: Plan, *, removes: bool) -> None:
         """Make the changes that ``plan`` derives from the member list until it is finished.
 
         Raises CommandFailed if the plan aborts or a time limit is reached.
@@ -294,7 +294,7 @@ class Rollout:
                     f"the cluster is unavailable: {error}",
                     NO_QUORUM,
                     NO_SUCH_NAME,
-                    self._so_far(),
+                    self._changes_summary(),
                     self._limits.way_out,
                     self._limits.no_cluster,
                 )
@@ -305,7 +305,7 @@ class Rollout:
         message = paragraphs(
             f"not ready in time: {step.why}",
             kubectl_hints(step.pods),
-            self._so_far(),
+            self._changes_summary(),
             self._limits.way_out,
         )
         wait_s = self._limits.timeout_s if step.may_wait else self._limits.wait_s
@@ -328,7 +328,7 @@ class Rollout:
             self._progress.report("wait", f"waiting: {_on_one_line(why)}")
         self._pause(_PAUSE_S)
 
-    def _so_far(self) -> str:
+    def _changes_summary(self) -> str:
         if not self._changes:
             return "Nothing was changed."
         return "The changes made so far remain in effect."
@@ -340,7 +340,7 @@ class Rollout:
         try:
             kind, message, member = self._change(step)
         except CommandFailed as error:
-            failure = CommandFailed(error.code, paragraphs(str(error), self._so_far()))
+            failure = CommandFailed(error.code, paragraphs(str(error), self._changes_summary()))
             self._hold(REJECTED, str(error), self._limits.timeout_s, failure)
             return
         self._progress.report(kind, message, member=member)
@@ -453,13 +453,13 @@ def _run(
     cluster = LeaderView(arguments.endpoint, arguments.rest_port, access_of(arguments))
     progress = ProgressLines(console, as_json=arguments.output == "json")
 
-    def carry_out(plan: Plan, own: Ordinals, replicas: int, beside: Ordinals | None) -> None:
+    def execute_plan(plan: Plan, own: Ordinals, replicas: int, beside: Ordinals | None) -> None:
         rollout = Rollout(cluster, own, replicas, limits=limits, progress=progress, beside=beside)
-        rollout.carry_out(plan, removes=removes)
+        rollout.execute_plan(plan, removes=removes)
 
-    carry_out(plan, ordinals, arguments.replicas, readers)
+    execute_plan(plan, ordinals, arguments.replicas, readers)
     if readers is not None:
-        carry_out(next_of_readers, readers, arguments.read_replicas, ordinals)
+        execute_plan(next_replica_step, readers, arguments.read_replicas, ordinals)
     return Exit.DONE
 
 

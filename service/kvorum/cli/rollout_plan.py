@@ -235,11 +235,11 @@ def next_before(view: View, *, may_move_lead: bool, force: bool) -> Step:
     """Return the next step before pods change: check health, move leadership, remove, add."""
     return (
         _unreadable_format(view)
-        or _untouchable(view)
+        or _blocking_step(view)
         or _unhealthy(view, force=force)
         or _unfinished(view)
         or _leading(view, may_move_lead=may_move_lead)
-        or _leave_and_come(view)
+        or _next_membership_step(view)
         or Finished(
             f"the pods can now be changed: {voters_of(view.members)}{_ignored_problems(view)}"
         )
@@ -248,7 +248,7 @@ def next_before(view: View, *, may_move_lead: bool, force: bool) -> Step:
 
 def next_after(view: View) -> Step:
     """Return the next step after pods have changed: add missing nodes and promote learners."""
-    if untouchable := _untouchable(view):
+    if untouchable := _blocking_step(view):
         return untouchable
     if view.missing:
         return AddMember(view.missing[0])
@@ -266,7 +266,7 @@ def next_after(view: View) -> Step:
     )
 
 
-def next_of_readers(view: View) -> Step:
+def next_replica_step(view: View) -> Step:
     """Return the next rollout step for read replicas: remove a surplus one, or finish.
 
     Read replicas join automatically, so none is added.
@@ -292,7 +292,7 @@ def _unreadable_format(view: View) -> Abort | None:
     )
 
 
-def _untouchable(view: View) -> Step | None:
+def _blocking_step(view: View) -> Step | None:
     """Return Wait during a membership change, or Abort if no member matches --members, or None."""
     if any(replica.number is not None for replica in view.nodes):
         return Wait("a membership change is in progress") if view.members.is_joint else None
@@ -378,7 +378,7 @@ def _leading(view: View, *, may_move_lead: bool) -> Step | None:
     return TransferLeadership(first) if may_move_lead or view.leaves(leader) else None
 
 
-def _leave_and_come(view: View) -> Step | None:
+def _next_membership_step(view: View) -> Step | None:
     if view.leaving:  # remove failed members first, because they count toward the quorum
         return RemoveMember(next((s for s in view.leaving if not s.is_healthy), view.leaving[0]))
     return AddMember(view.missing[0]) if view.missing else None

@@ -83,8 +83,8 @@ class SmokeTest:
 
     async def _get(self) -> str:
         found = await self._client.get(self._key)
-        _demand(found.value == _FIRST, f"get: read {found.value!r}, expected {_FIRST!r}")
-        _demand(
+        _fail_unless(found.value == _FIRST, f"get: read {found.value!r}, expected {_FIRST!r}")
+        _fail_unless(
             found.mod_revision == self._begun,
             f"get: read at revision {found.mod_revision}, put at {self._begun}",
         )
@@ -92,7 +92,7 @@ class SmokeTest:
 
     async def _swap(self) -> str:
         written = await self._client.cas(self._key, _FIRST, _SECOND)
-        _demand(
+        _fail_unless(
             written.revision > self._begun,
             f"compare-and-set: revision {written.revision} does not follow {self._begun}",
         )
@@ -104,19 +104,21 @@ class SmokeTest:
 
     async def _list(self) -> str:
         found = [(item.key, item.value) async for item in self._client.range(prefix=self._prefix)]
-        _demand(found == [(self._key, _SECOND)], f"list: got {found}, expected only the test key")
+        _fail_unless(
+            found == [(self._key, _SECOND)], f"list: got {found}, expected only the test key"
+        )
         return "returned the key and its value"
 
     async def _watch(self) -> str:
         """Check that a watch replays the two earlier writes and then delivers a new one."""
         async with self._client.watch(prefix=self._prefix, from_revision=self._begun) as changes:
             past = [await _next(changes) for _ in range(2)]
-            _demand(
+            _fail_unless(
                 past == [_FIRST, _SECOND], f"watch: got {past}, expected the two earlier values"
             )
             await self._client.put(self._key, _THIRD, lease=self._lease)
             now = await _next(changes)
-            _demand(now == _THIRD, f"watch: got {now!r}, expected the value just written")
+            _fail_unless(now == _THIRD, f"watch: got {now!r}, expected the value just written")
         return "received all three writes in order"
 
     async def _delete(self) -> str:
@@ -154,7 +156,7 @@ async def _next(changes: Watch) -> object:
     return None if event.item is None else event.item.value
 
 
-def _demand(holds: bool, otherwise: str) -> None:
+def _fail_unless(holds: bool, otherwise: str) -> None:
     if not holds:
         raise failed(otherwise)
 

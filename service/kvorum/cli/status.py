@@ -84,15 +84,15 @@ def rows_of(sample: ClusterSample) -> list[Row]:
     committed = max((node.number("commitIndex") for node in sample.reachable), default=0)
     rows = []
     for member in sample.members:
-        found = next((node for node in left if _is_one(node, member, sample)), None)
+        found = next((node for node in left if _is_sample_of(node, member, sample)), None)
         if found is not None:
             left.remove(found)
         rows.append(Row(member, found, _lag(member, found, committed)))
-    rows = _with_the_lost(rows, left)
+    rows = _merge_unreachable(rows, left)
     return [*rows, *(Row(None, node, _lag(None, node, committed)) for node in left)]
 
 
-def _with_the_lost(rows: list[Row], left: list[NodeSample]) -> list[Row]:
+def _merge_unreachable(rows: list[Row], left: list[NodeSample]) -> list[Row]:
     """Merge the rows of an inactive member and an unreachable endpoint, if there is one of each.
 
     They are assumed to be the same node. The endpoint is removed from ``left``.
@@ -106,7 +106,7 @@ def _with_the_lost(rows: list[Row], left: list[NodeSample]) -> list[Row]:
     return [found if row is lost[0] else row for row in rows]
 
 
-def _is_one(node: NodeSample, member: Member, sample: ClusterSample) -> bool:
+def _is_sample_of(node: NodeSample, member: Member, sample: ClusterSample) -> bool:
     """Return whether a node's status sample belongs to ``member``, by node name and cluster ID.
 
     Addresses cannot be compared: a sample has a REST address, and a member has a peer address.
@@ -155,7 +155,7 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
     ]
     releases = [node.process.release for node in sample.reachable if node.process.release]
     found = [
-        *_of_clusters(sample),
+        *_check_cluster_ids(sample),
         *health_issues.check_leadership(has_leader=bool(sample.leader_id)),
         *health_issues.check_releases(releases),
         *health_issues.check_stores(stores),
@@ -165,7 +165,7 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
     return health_issues.worst_first(found)
 
 
-def _of_clusters(sample: ClusterSample) -> Iterator[HealthIssue]:
+def _check_cluster_ids(sample: ClusterSample) -> Iterator[HealthIssue]:
     clusters = sorted({str(node.info.get("clusterId", "")) for node in sample.reachable})
     if len(clusters) > 1:
         message = f"the endpoints belong to several clusters: {', '.join(clusters)}"

@@ -98,7 +98,7 @@ class _Line:
         """Consume the rest of the line as a value, and return it as JSON text."""
         if not self.rest:
             raise ValueError("the value is missing")
-        if _is_json_and_more(self.rest):
+        if _starts_with_json(self.rest):
             raise ValueError(
                 "unexpected text after the value; quote a value with spaces as a JSON string"
             )
@@ -116,7 +116,7 @@ def _is_json(text: str) -> bool:
     return False
 
 
-def _is_json_and_more(text: str) -> bool:
+def _starts_with_json(text: str) -> bool:
     """Return whether ``text`` starts with a JSON value followed by whitespace.
 
     This holds for ``5 and b = 9``, but not for ``2026-01-01 10:00``.

@@ -331,7 +331,7 @@ def dump(
         if not fs.exists(path / WAL):
             console.warn(f"kvorum: {path} is not a kvorum data directory: it has no {WAL}/")
             return Exit.FAILED
-        for fields, lines in _found_in(fs, path, first, last):
+        for fields, lines in _dump_directory(fs, path, first, last):
             for line in [json_line(fields)] if as_json else lines:
                 console.say(line)
     except BrokenPipeError:  # the reader has exited, which is not a read error
@@ -342,7 +342,7 @@ def dump(
     return Exit.DONE if fields["starts"] else Exit.FAILED
 
 
-def _found_in(fs: FileSystem, path: Path, first: int, last: int | None) -> Iterator[Line]:
+def _dump_directory(fs: FileSystem, path: Path, first: int, last: int | None) -> Iterator[Line]:
     """Yield a data directory's dump: identity, snapshots, WAL, and whether a node can start."""
     identity, problem = _identity(fs, path)
     yield directory_line(path, identity, problem)

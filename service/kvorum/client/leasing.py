@@ -169,7 +169,7 @@ class ClaimPlan:
                     raise
                 self.keeper = None
             except ClientError as error:
-                yield from self._wait_out(error, math.inf if give_up_s is None else give_up_s)
+                yield from self._pause_or_raise(error, math.inf if give_up_s is None else give_up_s)
             else:
                 if claim.held:
                     return claim
@@ -194,11 +194,11 @@ class ClaimPlan:
             yield replace(self.release, request_id=request_id)
         yield self.release
 
-    def left_no_trace(self, error: BaseException) -> bool:
+    def created_nothing(self, error: BaseException) -> bool:
         """Return whether acquiring the lock failed before any lease or queue entry was created."""
         return self.owns_lease and self.keeper is None and isinstance(error, Unavailable)
 
-    def _wait_out(self, error: ClientError, give_up_s: float) -> Flow[None]:
+    def _pause_or_raise(self, error: ClientError, give_up_s: float) -> Flow[None]:
         """Pause before a retry, or raise ``error`` if it is permanent or time is up."""
         is_outage = isinstance(error, DeadlineExceeded)  # It has already waited.
         if not is_outage:

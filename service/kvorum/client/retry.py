@@ -125,7 +125,7 @@ class Router:
         """Whether a server has ever been reached at any endpoint, whatever it returned."""
         self._leader_id = ""
         self._endpoint_by_node: dict[str, str] = {}  # At most one entry per endpoint.
-        self._ruled_out: frozenset[str] = frozenset()  # Not the leader, or failing.
+        self._excluded_endpoints: frozenset[str] = frozenset()  # Not the leader, or failing.
 
     @property
     def leader(self) -> str:
@@ -155,7 +155,10 @@ class Router:
             return rotation
         if self.leader:
             return [self.leader, *rotation]
-        return [*(endpoint for endpoint in rotation if endpoint not in self._ruled_out), *rotation]
+        return [
+            *(endpoint for endpoint in rotation if endpoint not in self._excluded_endpoints),
+            *rotation,
+        ]
 
     def served(self, endpoint: str) -> None:
         """Record that ``endpoint`` served a call: reset its backoff and keep using it."""
@@ -166,12 +169,12 @@ class Router:
     def observe_leader(self, endpoint: str, *, is_leader: bool, leader_id: str) -> None:
         """Record what a response from ``endpoint`` said about the leader."""
         if leader_id != self._leader_id:
-            self._leader_id, self._ruled_out = leader_id, frozenset()
+            self._leader_id, self._excluded_endpoints = leader_id, frozenset()
         if is_leader and leader_id:
             others = {node: url for node, url in self._endpoint_by_node.items() if url != endpoint}
             self._endpoint_by_node = others | {leader_id: endpoint}
         else:
-            self._ruled_out |= {endpoint}
+            self._excluded_endpoints |= {endpoint}
             if self._endpoint_by_node.get(leader_id) == endpoint:  # Now a different node.
                 del self._endpoint_by_node[leader_id]
 
@@ -187,7 +190,7 @@ class Router:
             health.failures = min(health.failures + 1, 16)
             backoff_s = max(step_s * (0.5 + self._jitter() / 2), retry_after_s)
         health.backoff_until_s = max(health.backoff_until_s, now_s + backoff_s)
-        self._ruled_out |= {endpoint}
+        self._excluded_endpoints |= {endpoint}
 
 
 def single_endpoint_router(endpoint: str) -> Router:

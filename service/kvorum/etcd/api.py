@@ -269,7 +269,7 @@ def find_member(node: KvService, number: int) -> MemberView:
     raise EtcdError.MEMBER_NOT_FOUND.error()
 
 
-def member_named(node: KvService, number: int) -> str:
+def member_id_from_number(node: KvService, number: int) -> str:
     """Convert etcd's numeric member ID to kvorum's, or to hexadecimal if no member has it."""
     members = (view.member for view in node.members().members)
     return next((one for one in members if member_number(one) == number), f"{number:x}")

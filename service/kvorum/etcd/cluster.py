@@ -15,7 +15,7 @@ from kvorum.etcd.api import (
     Reply,
     async_unary,
     find_member,
-    member_named,
+    member_id_from_number,
     member_number,
     service,
     unary,
@@ -202,7 +202,7 @@ class Cluster:
         return pb.MemberUpdateResponse(header=self._headers.at(0), members=members)
 
     def _asked(self, operation: str, member: int) -> Action:
-        return Action(operation, member_named(self._node, member))
+        return Action(operation, member_id_from_number(self._node, member))
 
     def _to_pb(self, members: Iterable[MemberView], *, is_tls: bool = False) -> list[pb.Member]:
         """Convert members to protobuf. Client URLs use ``https`` if the caller connected by TLS."""

@@ -62,7 +62,14 @@ from kvorum.mvcc.types import Outcome, Record, Status
 from kvorum.node.options import TXN_OPS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.txn_results import Transaction, revision_before
-from kvorum.node.types import Action, KeyQuery, LeaseView, ReadResult, is_present, reach_present
+from kvorum.node.types import (
+    Action,
+    KeyQuery,
+    LeaseView,
+    ReadResult,
+    is_present,
+    wait_until_caught_up,
+)
 
 # --- Retry queues ---------------------------------------------------------------------------------
 
@@ -585,7 +592,7 @@ class KeyValues:
         elif is_present(self._node):
             self._scheduler.start_later(call, read())
         else:
-            self._after(asyncio.ensure_future(reach_present(self._node)), call, read)
+            self._after(asyncio.ensure_future(wait_until_caught_up(self._node)), call, read)
 
     def _get_response(self, key: bytes, result: ReadResult) -> bytes:
         record = result.record

@@ -79,7 +79,7 @@ class LeaseIndex:
         await self._node.catch_up()
         if (lease := self.get(number)) is not None or number <= 0:
             return lease  # hashed numbers are always positive
-        if self._is_missed(number):
+        if self._is_known_missing(number):
             return None
         search = self._next
         search.wanted.add(number)
@@ -92,7 +92,7 @@ class LeaseIndex:
             _cache_put(self._missed, number, search.newest)
         return self.get(number)
 
-    def _is_missed(self, number: int) -> bool:
+    def _is_known_missing(self, number: int) -> bool:
         """Return whether an earlier scan still proves that no lease has this numeric ID."""
         last = self._missed.pop(number, None)
         if last is not None:

@@ -13,7 +13,7 @@ from kvorum.etcd.api import (
     Messages,
     async_unary,
     find_member,
-    member_named,
+    member_id_from_number,
     member_number,
     service,
     stream,
@@ -246,7 +246,7 @@ class Maintenance:
         )
 
     async def _move_leader(self, request: pb.MoveLeaderRequest) -> pb.HeaderResponse:
-        asked = Action("transfer", member_named(self._node, request.targetID))
+        asked = Action("transfer", member_id_from_number(self._node, request.targetID))
         self._node.check_role(OPERATOR, asked)
         if not self._node.leadership().is_leader:
             raise EtcdError.NOT_LEADER.error()

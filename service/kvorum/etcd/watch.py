@@ -33,7 +33,7 @@ from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.http2.calls import CallFailed, Handlers, Status, host_of
 from kvorum.mvcc.types import Event, KeyRange
 from kvorum.node.service import KvService
-from kvorum.node.types import ADDRESS, is_present, reach_present
+from kvorum.node.types import ADDRESS, is_present, wait_until_caught_up
 from kvorum.node.watches.feed import Change, Changes, FrameCache, ProgressNotifier, is_cacheable
 from kvorum.node.watches.watch import Watch
 
@@ -463,7 +463,7 @@ class WatchStream:
 
     # --- progress --------------------------------------------------------------------------
 
-    def keep_resumable(self, fading_revision: int, /) -> None:
+    def keep_resumable(self, compaction_horizon: int, /) -> None:
         """Schedule a progress notification for watches whose resume revision nears compaction.
 
         Watches without ``progress_notify`` get a notification for the whole stream. The Go client
@@ -473,7 +473,7 @@ class WatchStream:
         change and can reread its keys when needed.
         """
         for watch in self._watches.values():
-            if watch.needs_progress(fading_revision):
+            if watch.needs_progress(compaction_horizon):
                 if watch.wants_progress:
                     self._is_progress_due = True
                 elif not isinstance(self._messages.call, JsonCall):
@@ -535,7 +535,7 @@ async def _next_request(messages: Messages[pb.WatchRequest], callers: Callers) -
     try:
         service = await callers.service_for(messages.call, may_wait=True)
         if not (request.create_request.start_revision or is_present(service)):
-            await reach_present(service)
+            await wait_until_caught_up(service)
     except (CallFailed, KvorumError) as error:
         return request, error
     return request, service

@@ -89,7 +89,7 @@ def all_hold(store: Store, compares: Iterable[Compare]) -> bool | None:
     return _Comparing(store).all_hold(compares)
 
 
-class _TooMuch(Exception):
+class _WorkLimitExceeded(Exception):
     pass
 
 
@@ -108,7 +108,7 @@ class _Comparing:
             for compare in compares:
                 if not self._holds(compare):
                     return False
-        except _TooMuch:
+        except _WorkLimitExceeded:
             return None
         return True
 
@@ -120,7 +120,7 @@ class _Comparing:
         if not all(self._holds_of(compare, record) for _, record in page.items):
             return False
         if page.more:
-            raise _TooMuch
+            raise _WorkLimitExceeded
         self._keys_left -= len(page.items)
         return True
 
@@ -143,7 +143,7 @@ class _Comparing:
         if value != operand and (has_order or not differ_trivially(value, operand)):
             self._bytes_left -= len(value) + len(operand)
             if self._bytes_left < 0:
-                raise _TooMuch
+                raise _WorkLimitExceeded
         match relation:
             case Relation.EQUAL:
                 return json_equal(value, operand)
@@ -269,7 +269,7 @@ class Writes:
         if former_id:
             self._detach(former_id, key)
 
-    def put_together(self, puts: Sequence[PutOp]) -> None:
+    def put_in_one_revision(self, puts: Sequence[PutOp]) -> None:
         """Put distinct keys without leases, all at one new revision."""
         for key, lease_id in self._store.put_all(puts, together=True):
             self._detach(lease_id, key)
@@ -416,7 +416,7 @@ class Branch:
         if len(self._changes) >= PUTS_MIN and not self._has_leases:
             puts = [put for put in self._changes.values() if put is not None]
             if len(puts) == len(self._changes):
-                writes.put_together(puts)
+                writes.put_in_one_revision(puts)
                 return len(puts)
         revision = self._store.next_revision()
         own = 0
@@ -564,7 +564,7 @@ class Execution:
             lease = self._leases.get(command.lease, time_ms)
             if lease is None:
                 return self._missing_lease(command, time_ms)
-        if self._is_full_for(command.key, charge_of_put(command)):
+        if self._exceeds_quota_for(command.key, charge_of_put(command)):
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         revision = self._store.next_revision()
         if command.ttl_ms and lease is None:
@@ -580,7 +580,9 @@ class Execution:
         if record.content_type or not json_equal(record.value, command.expected):
             status = Status.VALUE_MISMATCH
             return self._outcome(command, status, MISMATCH_MESSAGE, time_ms)
-        if self._is_full_for(command.key, charge(command.key, command.value, record.lease, "")):
+        if self._exceeds_quota_for(
+            command.key, charge(command.key, command.value, record.lease, "")
+        ):
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         self._store.put(command.key, command.value, record.lease)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
@@ -666,7 +668,7 @@ class Execution:
 
     # --- Helpers --------------------------------------------------------------------------
 
-    def _is_full_for(self, key: bytes, charged_bytes: int) -> bool:
+    def _exceeds_quota_for(self, key: bytes, charged_bytes: int) -> bool:
         """Return whether the storage quota forbids writing ``charged_bytes`` under ``key``."""
         size_bytes = self._store.size_bytes
         if size_bytes + charged_bytes <= self._quota.limit_bytes:

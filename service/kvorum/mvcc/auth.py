@@ -131,7 +131,7 @@ class Counters(Row, frozen=True):
     revoked_index: int = 0
     last_number: int = 0  # the last User.number assigned
 
-    def allows_as(self, other: "Counters") -> bool:
+    def has_same_permissions(self, other: "Counters") -> bool:
         """Return whether the auth mode, users and roles are unchanged since ``other``.
 
         Tokens may have changed.

@@ -226,7 +226,7 @@ def _number_less(x: Number, y: Number) -> bool:
     sign_x, sign_y = _sign(x), _sign(y)
     if sign_x != sign_y:
         return sign_x < sign_y
-    return _nearer_to_zero(x, y) if sign_x > 0 else _nearer_to_zero(y, x)
+    return _magnitude_less(x, y) if sign_x > 0 else _magnitude_less(y, x)
 
 
 def _sign(number: Number) -> int:
@@ -236,7 +236,7 @@ def _sign(number: Number) -> int:
     return -1 if sign else 1
 
 
-def _nearer_to_zero(x: Number, y: Number) -> bool:
+def _magnitude_less(x: Number, y: Number) -> bool:
     """Return whether the normalized JSON number ``x`` has a smaller magnitude than ``y``."""
     _, digits_x, exponent_x = x
     _, digits_y, exponent_y = y

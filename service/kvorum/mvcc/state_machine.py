@@ -357,7 +357,7 @@ class StateMachine(StateReads):
             lease_count=len(self._leases),
             is_full=self._quota.is_full,
             state_hash=self._hash(
-                store.digest if with_past else store.present_digest,
+                store.digest if with_past else store.records_only_digest,
                 outcomes,
                 members,
                 level,

@@ -122,7 +122,7 @@ class Listing:
         pieces = self._keys.pieces(start, self._end)
         while (piece := next(pieces, None)) is not None:
             entry = None
-            for entry in self._of_piece(piece, rank):
+            for entry in self._list_piece(piece, rank):
                 yield entry
                 rank += entry.keys if isinstance(entry, Folder) else len(entry)
             if isinstance(entry, Folder):  # It may continue in later chunks: skip them.
@@ -131,7 +131,7 @@ class Listing:
     def _end_of(self, folder: Folder) -> bytes:
         return folder.prefix[: -len(self._delimiter)] + self._after_delimiter
 
-    def _of_piece(
+    def _list_piece(
         self, piece: tuple[bytes, ...], rank: int
     ) -> Iterator[tuple[bytes, ...] | Folder]:
         if b"".join(piece).count(self._delimiter) == self._depth * len(piece):
@@ -267,7 +267,9 @@ class StoreReads:
         self._check(revision)
         return _count_back(count, keys, self._history.later(revision))
 
-    def narrowed(self, keys: KeyRange, offset: int, *, reverse: bool = False) -> KeyRange | None:
+    def range_after_offset(
+        self, keys: KeyRange, offset: int, *, reverse: bool = False
+    ) -> KeyRange | None:
         """Return the range without its first ``offset`` current keys, or None if none are left."""
         if not reverse:
             first = self._keys.skip(keys.start, keys.end, offset)
@@ -484,7 +486,7 @@ class Store(StoreReads):
         return combine(self._sum % PRIME, history.digest, history.compacted_revision)
 
     @property
-    def present_digest(self) -> int:
+    def records_only_digest(self) -> int:
         """The hash of the current records only: ``digest`` as if all history were compacted."""
         return combine(self._sum % PRIME, 0, self.revision)
 

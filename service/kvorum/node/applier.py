@@ -8,7 +8,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.context import NodeContext
 from kvorum.node.log_time import LogTime
 from kvorum.node.proposals import Proposals
-from kvorum.raft.compaction import first_kept
+from kvorum.raft.compaction import first_retained_index
 from kvorum.raft.core import COMMITTED_MAX
 from kvorum.raft.membership import decode_membership
 from kvorum.raft.messages import Snapshot
@@ -139,7 +139,7 @@ class LogMemory:
 
     def keep_from(self, snapshot: Snapshot) -> Index:
         """Return the first index to keep in the log after taking ``snapshot``."""
-        return first_kept(
+        return first_retained_index(
             self._core.state.log,
             snapshot.last.index,
             count_max=self._options.snapshot_keep_entries,

@@ -90,11 +90,11 @@ class Availability:
         self._stale_since_s = None
         if leadership.is_leader:
             return Serving.YES
-        if leadership.leaderless_s() > self._leader_wait_s and not self._is_outsider():
+        if leadership.leaderless_s() > self._leader_wait_s and not self._is_outside_cluster():
             return Serving.YES
         return self.state
 
-    def _is_outsider(self) -> bool:
+    def _is_outside_cluster(self) -> bool:
         """Return whether this node is not a member, or peers reject it and no leader reached it."""
         if self._core.state.node not in self._core.membership.members:
             return True
@@ -318,7 +318,7 @@ class FullStore:
     def _why(self) -> str:
         if self._machine.alarms:
             return ALARM_RAISED
-        if is_leaders_smaller(self._machine.size_bytes, self._options.quota_bytes):
+        if is_leader_quota_smaller(self._machine.size_bytes, self._options.quota_bytes):
             return f"the store is full: {LEADERS_IS_SMALLER}"
         return (
             "the store is full. Delete keys until a tenth of the quota is free, or raise "
@@ -335,7 +335,7 @@ LEADERS_IS_SMALLER: Final = (
 )
 
 
-def is_leaders_smaller(size_bytes: int, quota_bytes: int) -> bool:
+def is_leader_quota_smaller(size_bytes: int, quota_bytes: int) -> bool:
     """Return whether the store is full only because the leader's quota is below this node's.
 
     That is so if this node has no quota (0), or ``size_bytes`` is within ``RELIEF_PERCENT`` of it.
@@ -372,7 +372,7 @@ class StateComparison:
         self._peers = context.peers
         self._fence = context.fence
         self._mark = mark
-        self._wrong_at = None if mark is None else mark.wrong_at
+        self._diverged_index = None if mark is None else mark.wrong_at
         self._metrics = context.metrics.state
         self._name_of = context.name_of
         self._interval_ms = int(context.options.state_check_interval_s * 1000)
@@ -383,8 +383,8 @@ class StateComparison:
 
     def recall(self) -> None:
         """Stop serving at startup if an earlier run recorded a state hash mismatch on disk."""
-        if self._wrong_at is not None:
-            self._fence.raise_for(_reason(self._wrong_at))
+        if self._diverged_index is not None:
+            self._fence.raise_for(_reason(self._diverged_index))
 
     def applied(self, index: Index, _size_bytes: int) -> None:
         """Send the state hash to peers if entry ``index`` started a new check interval."""
@@ -468,7 +468,7 @@ class StateComparison:
             "replicas differ: a node's state hash does not match the others",
             extra={"peer": self._name_of(node), "index": index, "majority": has_majority},
         )
-        if has_majority and node == self._core.state.node and self._wrong_at is None:
+        if has_majority and node == self._core.state.node and self._diverged_index is None:
             self._fence.raise_for(_reason(index))
             self._persist_mark(index)
 
@@ -477,12 +477,12 @@ class StateComparison:
 
         A late check from before the mismatch does not clear it.
         """
-        if self._wrong_at is not None and index > self._wrong_at:
-            self._fence.lower(_reason(self._wrong_at))
+        if self._diverged_index is not None and index > self._diverged_index:
+            self._fence.lower(_reason(self._diverged_index))
             self._persist_mark(None)
 
     def _persist_mark(self, wrong_at: Index | None) -> None:
-        self._wrong_at = wrong_at
+        self._diverged_index = wrong_at
         if self._mark is not None:
             self._mark.keep(wrong_at).add_done_callback(_log_failure)
 

@@ -197,7 +197,7 @@ class Member:
         """Pass messages from peers to the driver."""
         self.driver.deliver(messages)
 
-    def give_up_requests(self) -> None:
+    def fail_pending_requests(self) -> None:
         """Fail all pending requests and watches, and reject new ones."""
         self.proposals.close()
         self.reads.close()
@@ -239,7 +239,7 @@ class Member:
 
     def _on_fence_raised(self) -> None:
         self.eligibility.update()
-        self.give_up_requests()
+        self.fail_pending_requests()
 
     def _on_fence_lowered(self) -> None:
         self.eligibility.update()
@@ -382,7 +382,9 @@ BACKUP_KEY = b"_backups/last"
 _backup_decoder = msgspec.json.Decoder(BackupSample)
 
 
-def show_member(member: Member, metrics: MemberMetrics, name_of: Callable[[str], str]) -> None:
+def register_member_metrics(
+    member: Member, metrics: MemberMetrics, name_of: Callable[[str], str]
+) -> None:
     """Register ``member`` as the source of the node, store and replication metrics.
 
     ``name_of`` maps a member id to its name.

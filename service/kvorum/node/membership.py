@@ -364,7 +364,7 @@ class LeadershipTransfer:
             return
         leader, state = self._leadership.leader, self._core.state
         if leader is not None and leader != self._from:
-            self._end(self._not_the_target(leader))
+            self._end(self._wrong_leader_error(leader))
         elif leader == state.node and state.transfer is None:
             self._end(
                 Rejected("the leadership transfer failed; try again, or choose another voter")
@@ -385,7 +385,7 @@ class LeadershipTransfer:
         latency = self._leadership.latency
         return latency.extra_request_s() + 3 * latency.extra_election_s()
 
-    def _not_the_target(self, leader: NodeId) -> Rejected | None:
+    def _wrong_leader_error(self, leader: NodeId) -> Rejected | None:
         """Return an error if the new leader is not the requested one.
 
         This can happen because a follower is not notified when the leader rejects its request in

@@ -104,7 +104,7 @@ class CommitTimes:
         while appended and commit > self._counted:
             end, appended_s = appended[0]
             committed = min(end, commit)
-            self._durations.observe_alike(now_s - appended_s, committed - self._counted)
+            self._durations.observe_repeated(now_s - appended_s, committed - self._counted)
             self._counted = committed
             if committed == end:
                 appended.popleft()

@@ -256,7 +256,7 @@ class Reports:
         self._started_s = self._clock.monotonic_s()
         self._late = self._awaited
         connected = [peer for peer in peers if self.is_connected(peer)]
-        asked = [peer for peer in connected if not self.is_of_old_release(peer)]
+        asked = [peer for peer in connected if not self.runs_old_release(peer)]
         self._awaited = set(asked)
         for peer in asked:
             self._send(peer)
@@ -268,7 +268,7 @@ class Reports:
     def is_connected(self, peer: NodeId) -> bool:
         return self._peers.level_max_of(peer) > 0
 
-    def is_of_old_release(self, peer: NodeId) -> bool:
+    def runs_old_release(self, peer: NodeId) -> bool:
         """Return whether the peer is connected, but its release is too old to report its status."""
         return self.is_connected(peer) and not self._peers.release_of(peer)
 
@@ -341,7 +341,7 @@ class Overviews:
         if member == self._reports.node:
             return with_report(status, own, age_ms=0), own
         if follower is None:
-            status = replace(status, answers=self._reports.is_of_old_release(member))
+            status = replace(status, answers=self._reports.runs_old_release(member))
         else:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
@@ -382,7 +382,7 @@ class Overviews:
 
     def _release(self, status: MemberStatusItem) -> str | None:
         member = NodeId(status.id)
-        is_old = member != self._reports.node and self._reports.is_of_old_release(member)
+        is_old = member != self._reports.node and self._reports.runs_old_release(member)
         return OLD_RELEASE if is_old else status.release
 
 

@@ -82,7 +82,7 @@ class SnapshotStore(Protocol):
         """Start writing a snapshot that ends at entry ``last``. Only one may be open.
 
         The disk is not touched before the first block. With ``keep=False`` the snapshot is
-        temporary, as for a backup: ``finish`` verifies it, and ``done_with`` deletes it.
+        temporary, as for a backup: ``finish`` verifies it, and ``release_snapshot`` deletes it.
         """
         ...
 
@@ -95,10 +95,10 @@ class SnapshotStore(Protocol):
         ...
 
     def check(self, snapshot: Snapshot) -> "Future[None]":
-        """Verify a whole snapshot before sending it, and keep it readable until ``done_with``.
+        """Verify a snapshot before sending it, and keep it readable until ``release_snapshot``.
 
-        Each successful check needs its own ``done_with``. Fails with ``SnapshotDamaged`` if the
-        file is corrupt, or with ``OSError``, which is ENOSPC if the log urgently needs the space.
+        Each successful check needs its own release. Fails with ``SnapshotDamaged`` if the file
+        is corrupt, or with ``OSError``, which is ENOSPC if the log urgently needs the space.
         """
         ...
 
@@ -109,7 +109,7 @@ class SnapshotStore(Protocol):
         """
         ...
 
-    def done_with(self, snapshot: Snapshot) -> None:
+    def release_snapshot(self, snapshot: Snapshot) -> None:
         """Release a snapshot file that ``check`` kept readable, so that it can be deleted."""
         ...
 
@@ -146,7 +146,7 @@ class SnapshotStore(Protocol):
         """Delete the received bytes of a snapshot that is no longer needed."""
         ...
 
-    def distrust(self, snapshot: Snapshot) -> "Future[None]":
+    def mark_corrupt(self, snapshot: Snapshot) -> "Future[None]":
         """Drop a snapshot that turned out to be corrupt."""
         ...
 

@@ -236,7 +236,7 @@ class ReadService:
         keys: KeyRange | None = query.keys
         count = None
         if query.offset is not None:
-            keys = store.narrowed(query.keys, query.offset, reverse=query.reverse)
+            keys = store.range_after_offset(query.keys, query.offset, reverse=query.reverse)
             count = store.count(query.keys)
         if keys is None:
             page = RangePage(store.revision, (), more=False)
@@ -440,7 +440,7 @@ class ReadService:
         self._permissions.check_keys(_READ, EVERYTHING)
         return self._machine.store
 
-    def fading_revision(self) -> int:
+    def compaction_horizon(self) -> int:
         """Return the revision up to which history is compacted or will be compacted soon.
 
         It is where compaction would stop if all retention limits were halved.

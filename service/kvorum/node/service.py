@@ -150,7 +150,7 @@ class KvService:
         self.newest_leases = reads.newest_leases
         self.catch_up = reads.catch_up
         self.local_store = reads.local_store
-        self.fading_revision = reads.fading_revision
+        self.compaction_horizon = reads.compaction_horizon
         self.find_command = reads.find_command
         self.staleness = reads.staleness
         self.check_age = reads.check_age

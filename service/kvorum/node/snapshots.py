@@ -252,7 +252,7 @@ class SnapshotSender:
         sending = self._core.sending
         for snapshot in [snapshot for snapshot in self._reading if snapshot not in sending]:
             self._reading.remove(snapshot)
-            self._store.done_with(snapshot)
+            self._store.release_snapshot(snapshot)
         self._fully_sent = {peer: one for peer, one in self._fully_sent.items() if one in sending}
 
     async def run(self) -> None:
@@ -297,7 +297,7 @@ class SnapshotSender:
         if snapshot not in self._reading or is_restart:
             await self._store.check(snapshot)
             if snapshot in self._reading:
-                self._store.done_with(snapshot)  # keep one reference for all followers
+                self._store.release_snapshot(snapshot)  # keep one reference for all followers
             else:
                 self._reading.append(snapshot)
         if is_restart:
@@ -314,7 +314,7 @@ class SnapshotSender:
         if snapshot in self._reading:
             self._reading.remove(snapshot)
         self._fully_sent = {peer: one for peer, one in self._fully_sent.items() if one != snapshot}
-        await self._store.distrust(snapshot)
+        await self._store.mark_corrupt(snapshot)
 
 
 # --- Installing snapshots ---------------------------------------------------------------------
@@ -515,7 +515,7 @@ class _SharedFile:
     def release(self) -> None:
         self._readers -= 1
         if not self._readers:
-            self.store.done_with(self.snapshot)
+            self.store.release_snapshot(self.snapshot)
 
 
 class Backup:

@@ -280,7 +280,7 @@ class Assignment(Struct, frozen=True):
 
 
 class Parts(Protocol):
-    """The components of a :class:`~kvorum.node.member.Member` that ``OwnFacts`` uses."""
+    """The components of a :class:`~kvorum.node.member.Member` that ``LocalNodeState`` uses."""
 
     core: Core
     machine: StateMachine
@@ -290,7 +290,7 @@ class Parts(Protocol):
     eligibility: Eligibility
 
 
-class OwnFacts:
+class LocalNodeState:
     """The peer transport's interface to the node, used during handshakes.
 
     The methods run on the event loop, and must not raise or block. The ``on_*`` callbacks may be

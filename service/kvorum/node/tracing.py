@@ -725,7 +725,7 @@ class NodeTracing:
             match message:
                 case AppendEntries(entries=entries):
                     if entries and not self._replication.is_idle:
-                        notes += self._of_entries(peer, entries)
+                        notes += self._entry_notes(peer, entries)
                 case Propose(ticket=ticket):
                     batch = self.writes.find(ticket)
                     contexts = batch.contexts if batch is not None else ()
@@ -743,7 +743,7 @@ class NodeTracing:
                     pass
         return notes[:NOTES_MAX]
 
-    def _of_entries(self, peer: NodeId, entries: Sequence[Entry]) -> list[TraceNote]:
+    def _entry_notes(self, peer: NodeId, entries: Sequence[Entry]) -> list[TraceNote]:
         found = ((entry, self._replication.context(peer, entry.id)) for entry in entries)
         return [
             TraceNote(Subject.ENTRY, entry.index, entry.term, context)

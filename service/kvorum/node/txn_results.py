@@ -78,7 +78,7 @@ _SUCCESS: Final = Status.SUCCESS
 _OTHERWISE: Final = Status.OTHERWISE
 
 
-def is_light(ops: Iterable[TxnOp]) -> bool:
+def is_cheap_branch(ops: Iterable[TxnOp]) -> bool:
     """Return whether a transaction branch's results are cheap enough to compute synchronously.
 
     That means few reads and deletes, each of a single key.
@@ -112,7 +112,7 @@ class TxnReads:
     def light(self, outcome: Outcome, then: Sequence[TxnOp], orelse: Sequence[TxnOp]) -> TxnResult:
         """Compute an applied transaction's per-operation results without yielding to the loop.
 
-        The branches must satisfy :func:`is_light`.
+        The branches must satisfy :func:`is_cheap_branch`.
         """
         ops, revision = branch_taken(outcome, then, orelse), revision_before(outcome)
         if not revision:
@@ -129,7 +129,7 @@ class TxnReads:
         ops, revision = branch_taken(outcome, then, orelse), revision_before(outcome)
         if not revision:  # To the state machine, revision 0 would mean the current one.
             return TxnResult(outcome, tuple(map(_empty_result, ops)))
-        ranges = sum(not is_light((op,)) for op in ops)
+        ranges = sum(not is_cheap_branch((op,)) for op in ops)
         if ranges * (self._machine.revision - revision) > PASSED_OVER_MAX:
             return TxnResult(outcome, None)
         try:

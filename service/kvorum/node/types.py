@@ -253,7 +253,7 @@ def is_present(store: Store) -> bool:
     return store.staleness().behind_ms is not None
 
 
-async def reach_present(store: Store) -> None:
+async def wait_until_caught_up(store: Store) -> None:
     """Catch up, so that a watch opened next delivers no write acknowledged before this call.
 
     If there is no leader, the watch starts from this node's state instead, provided that

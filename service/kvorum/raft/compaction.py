@@ -182,7 +182,7 @@ def _trim_index(log: RaftLog, bytes_max: int) -> Index:
     return log.last_index
 
 
-def first_kept(log: RaftLog, last: Index, *, count_max: int, bytes_max: int) -> Index:
+def first_retained_index(log: RaftLog, last: Index, *, count_max: int, bytes_max: int) -> Index:
     """Return the first log index to keep so that the entries up to ``last`` fit both limits."""
     first = max(log.first_index, Index(last + 1 - count_max))
     entries = log.page(first, max(last + 1 - first, 0))

@@ -158,7 +158,7 @@ def resign(state: State) -> None:
     state.become_follower(state.term, None, "it is no longer a voter")
 
 
-def promote_heirs(state: State) -> None:
+def promote_replacements(state: State) -> None:
     """Promote the learners that replace lost voters, once they have registered and caught up."""
     if state.transfer is not None or state.is_resigning:
         return

@@ -86,7 +86,7 @@ def tick(state: State) -> None:
         if progress.snapshot is not None:
             compaction.tick(state, peer, progress)
     if state.membership.heirs:
-        reconfiguration.promote_heirs(state)
+        reconfiguration.promote_replacements(state)
     transfer.tick(state)
     if state.election_elapsed >= timeout:
         state.election_elapsed = 0

@@ -34,7 +34,7 @@ from kvorum.errors import (
 )
 from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Repeated, Status
-from kvorum.node.health import ALARM_RAISED, LEADERS_IS_SMALLER, is_leaders_smaller
+from kvorum.node.health import ALARM_RAISED, LEADERS_IS_SMALLER, is_leader_quota_smaller
 from kvorum.node.status import Leadership, StoreInfo
 from kvorum.rest.schemas import Position, Problem
 
@@ -379,7 +379,7 @@ def quota_detail(message: str, store: StoreInfo, value_bytes: int | None = None)
 def _fits_local_quota(store: StoreInfo, value_bytes: int | None) -> bool:
     """Return whether this node's own quota would certainly have allowed the write."""
     if store.is_full:
-        return is_leaders_smaller(store.size_bytes, store.quota_bytes)
+        return is_leader_quota_smaller(store.size_bytes, store.quota_bytes)
     if value_bytes is None:
         return False
     return store.size_bytes + value_bytes + _KEY_OVERHEAD_BYTES_MAX <= store.quota_bytes

@@ -42,7 +42,7 @@ from kvorum.node.authenticator import Authenticator
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
-from kvorum.node.txn_results import Transaction, is_light
+from kvorum.node.txn_results import Transaction, is_cheap_branch
 from kvorum.node.types import KeyQuery, ReadResult, Staleness
 from kvorum.rest.errors import ErrorContext, problem_response
 from kvorum.rest.headers import (
@@ -620,7 +620,7 @@ def _prepare_txn(parsed: ParsedRequest, options: RestOptions) -> FastRequest | N
     if parsed.route == "/batch":
         return _Txn(parsed, TxnRequest((), parse_batch(decode_body(body, BatchBody), options), ()))
     txn = parse_txn(decode_body(body, TxnBody), options)
-    return _Txn(parsed, txn) if is_light(txn.then) and is_light(txn.orelse) else None
+    return _Txn(parsed, txn) if is_cheap_branch(txn.then) and is_cheap_branch(txn.orelse) else None
 
 
 # --- Dispatch --------------------------------------------------------------------------

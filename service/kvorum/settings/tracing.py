@@ -41,7 +41,7 @@ def take_tracing(
         exporters = _exporters_in(given)
         if "otlp" in exporters and len(exporters) > 1:
             warnings.append(f"{_EXPORTER}: {_ONLY_OTLP}; others are ignored")
-        if why := _why_impossible(given, exporters):
+        if why := _unsupported_exporter_reason(given, exporters):
             values[ENDPOINT] = ""
             warnings.append(f"tracing is disabled: {why}")
     return warnings
@@ -71,7 +71,7 @@ def _exporters_in(given: Mapping[str, str]) -> Sequence[str]:
     return [name.strip() for name in names if name.strip()]
 
 
-def _why_impossible(given: Mapping[str, str], exporters: Sequence[str]) -> str:
+def _unsupported_exporter_reason(given: Mapping[str, str], exporters: Sequence[str]) -> str:
     """Return why the requested exporter or protocol is unsupported, or "" if it is supported."""
     if "otlp" not in exporters:
         return f"{_EXPORTER} is {given[_EXPORTER]!r}, but {_ONLY_OTLP}"

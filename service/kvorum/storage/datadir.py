@@ -20,7 +20,7 @@ from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import ORIGIN, NodeId
-from kvorum.storage.fs import TEMPORARY_SUFFIX, File, FileSystem, make_durably, make_empty
+from kvorum.storage.fs import TEMPORARY_SUFFIX, File, FileSystem, make_directory_synced, make_empty
 from kvorum.storage.layout import (
     FORMAT_VERSION,
     IDENTITY,
@@ -38,7 +38,7 @@ from kvorum.storage.layout import (
     remove_leftover,
     write_identity,
 )
-from kvorum.storage.recover_cluster import finish_rescue
+from kvorum.storage.recover_cluster import finish_cluster_recovery
 from kvorum.storage.recovery import Recovered, is_empty, recover, with_damage
 from kvorum.storage.segment import SEGMENT_BYTES
 from kvorum.storage.snapshot_file import ForeignFile, Head
@@ -75,7 +75,7 @@ def reinitialize(
     replaces it. The caller must hold the lock. Raises DataDirectoryError or OSError.
     """
     archive = path / f"{FORMER}{identity.member_id}"
-    make_durably(fs, archive)
+    make_directory_synced(fs, archive)
     if fs.exists(archive / WAL):
         raise DataDirectoryError(
             f"{archive} already holds data, so the data of {identity.member_id} cannot go there. "
@@ -114,7 +114,7 @@ def _move(fs: FileSystem, source: Path, target: Path) -> None:
     """Move a directory's files one at a time, so that an interrupted move can be resumed."""
     if not fs.exists(source):
         return
-    make_durably(fs, target)
+    make_directory_synced(fs, target)
     for name in fs.names(source):
         fs.rename(source / name, target / name)
     fs.sync_directory(target)
@@ -287,7 +287,7 @@ def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> 
     if recorded.rescue is None:
         return recorded
     try:
-        return finish_rescue(fs, path, recorded, segment_bytes=segment_bytes)
+        return finish_cluster_recovery(fs, path, recorded, segment_bytes=segment_bytes)
     except SnapshotDamaged as damage:
         raise DataDirectoryError(
             f"cannot finish an interrupted `kvorum recover`: {damage}"
@@ -300,7 +300,7 @@ def _prepare_log(fs: FileSystem, path: Path, segment_bytes: int) -> None:
     It is created before the identity file, so an identity without a WAL proves data loss.
     """
     wal = path / WAL
-    make_durably(fs, wal)
+    make_directory_synced(fs, wal)
     if not [name for name in fs.names(wal) if not name.endswith(TEMPORARY_SUFFIX)]:
         create_log(fs, wal, segment_bytes=segment_bytes)
     elif not is_empty(fs, wal):
@@ -521,7 +521,7 @@ async def _load_newest(
             async with aclosing(snapshots.load(snapshot)) as blocks:
                 return snapshot, await load(snapshot, blocks), damage
         except (SnapshotDamaged, OSError) as error:
-            await snapshots.distrust(snapshot)
+            await snapshots.mark_corrupt(snapshot)
             next_best = "the previous snapshot" if snapshots.newest else "the log alone"
             damage.append(f"{error}. Falling back to {next_best}.")
     return None, None, damage

@@ -491,7 +491,7 @@ def write_file(fs: FileSystem, path: Path, content: bytes) -> None:
     fs.sync_directory(path.parent)
 
 
-def make_durably(fs: FileSystem, directory: Path) -> None:
+def make_directory_synced(fs: FileSystem, directory: Path) -> None:
     """Create a directory if it is missing, and sync its parent.
 
     The parent is always synced, because an earlier process may have died between the two steps.
@@ -503,7 +503,7 @@ def make_durably(fs: FileSystem, directory: Path) -> None:
 
 def make_empty(fs: FileSystem, directory: Path) -> None:
     """Create a directory, or remove the files that an interrupted attempt left in it."""
-    make_durably(fs, directory)
+    make_directory_synced(fs, directory)
     for name in fs.names(directory):
         fs.remove(directory / name)
 

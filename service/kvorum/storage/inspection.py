@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from kvorum.errors import CorruptLog, SnapshotDamaged
 from kvorum.raft.types import ORIGIN, EntryId, Index
 from kvorum.storage.fs import DryRun, FileSystem, Reader
-from kvorum.storage.layout import SNAPSHOTS, WAL, FormerIdentity, Identity, wrong_state_at
+from kvorum.storage.layout import SNAPSHOTS, WAL, FormerIdentity, Identity, read_diverged_index
 from kvorum.storage.recovery import Recovered, end_of_nonzero, recover
 from kvorum.storage.segment import (
     ALIGNMENT,
@@ -265,7 +265,7 @@ def predict_start(
     kept = None
     if verdict.refusal:
         kept = _predict_once(fs, path, damage, identity, is_last_copy=True).recovered
-    wrong_at = wrong_state_at(fs, path, identity.member_id)
+    wrong_at = read_diverged_index(fs, path, identity.member_id)
     return replace(verdict, wrong_at=wrong_at, as_last_copy=kept)
 
 

@@ -52,7 +52,7 @@ FORMAT_VERSION = 2
 """The directory's format version at the first format level. Later versions equal the level."""
 
 
-class Rescue(Struct, frozen=True, gc=False):
+class PendingRecovery(Struct, frozen=True, gc=False):
     """A ``kvorum recover`` in progress. Its membership entry will have ``index`` and ``term``."""
 
     former_cluster_id: str
@@ -90,7 +90,7 @@ class Identity(
     uid: str
     cluster_id: str
     members: tuple[str, ...]
-    rescue: Rescue | None = None
+    rescue: PendingRecovery | None = None
     restoring: bool = False
     putting_aside: PendingArchive | None = None
 
@@ -176,7 +176,7 @@ class StateMark:
 
         ``path`` is the data directory. Blocks; raises OSError.
         """
-        self.wrong_at = wrong_state_at(fs, path, member_id)
+        self.wrong_at = read_diverged_index(fs, path, member_id)
         self._fs = fs
         self._file = path / MISMATCH
         self._member_id = member_id
@@ -194,7 +194,7 @@ class StateMark:
             self._fs.sync_directory(self._file.parent)
 
 
-def wrong_state_at(fs: FileSystem, path: Path, member_id: str) -> Index | None:
+def read_diverged_index(fs: FileSystem, path: Path, member_id: str) -> Index | None:
     """Return the log index at which the member's state diverged, or None if none is recorded."""
     try:
         mismatch = msgspec.json.decode(fs.read(path / MISMATCH), type=_Mismatch)

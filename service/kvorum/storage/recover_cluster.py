@@ -23,7 +23,7 @@ from kvorum.storage.layout import (
     SNAPSHOTS,
     WAL,
     Identity,
-    Rescue,
+    PendingRecovery,
     check_not_restoring,
     lock_directory,
     read_identity,
@@ -37,7 +37,7 @@ from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.storage.wal import continue_log
 
 
-class RescueReport(Struct, frozen=True):
+class RecoveryReport(Struct, frozen=True):
     """A summary of the data that the new cluster starts with.
 
     ``last`` is the last entry kept. The final ``unconfirmed`` entries were not known to be
@@ -52,7 +52,7 @@ class RescueReport(Struct, frozen=True):
     warnings: list[str]
 
 
-def rescue(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RescueReport:
+def force_new_cluster(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RecoveryReport:
     """Turn the data directory of a stopped node into a new single-member cluster.
 
     The node gets a new member ID, and its directory gets ``uid``. An interrupted recovery is
@@ -64,7 +64,7 @@ def rescue(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RescueRe
             raise DataDirectoryError(f"{path} is not a data directory: {IDENTITY} is missing")
         lock = lock_directory(fs, path)
         try:
-            return _rescue(fs, path, cluster_id, uid)
+            return _recover_locked(fs, path, cluster_id, uid)
         finally:
             lock.close()
     except OSError as cause:
@@ -77,7 +77,7 @@ def rescue(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RescueRe
         raise DataDirectoryError(f"{damage}. The file is still there: try again.") from damage
 
 
-def finish_rescue(
+def finish_cluster_recovery(
     fs: FileSystem, path: Path, identity: Identity, *, segment_bytes: int = SEGMENT_BYTES
 ) -> Identity:
     """Finish the ``kvorum recover`` recorded in ``identity.rescue``, even if it was interrupted.
@@ -92,7 +92,7 @@ def finish_rescue(
     return finished
 
 
-def _rescue(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> RescueReport:
+def _recover_locked(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> RecoveryReport:
     remove_leftover(fs, path)
     identity = read_identity(fs, path)
     if not isinstance(identity, Identity):
@@ -113,7 +113,7 @@ def _rescue(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> RescueRepo
         write_identity(fs, path, identity)
     report = survey.report(identity)
     if identity.rescue is not None:
-        finish_rescue(fs, path, identity)
+        finish_cluster_recovery(fs, path, identity)
     return report
 
 
@@ -148,13 +148,13 @@ class _SurvivingData:
             uid=uid,
             cluster_id=cluster_id,
             members=(),
-            rescue=Rescue(identity.cluster_id, term, index),
+            rescue=PendingRecovery(identity.cluster_id, term, index),
         )
 
-    def report(self, identity: Identity) -> RescueReport:
+    def report(self, identity: Identity) -> RecoveryReport:
         """Summarize the log and snapshot that ``kvorum recover`` keeps, for the operator."""
         last, commit = self._last_id(), self._log.hard_state.commit
-        return RescueReport(
+        return RecoveryReport(
             identity.cluster_id,
             identity.member_id,
             last,
@@ -194,7 +194,7 @@ class _SurvivingData:
             except (SnapshotDamaged, OSError):
                 if snapshot is kept[-1]:
                     raise
-                files.distrust(snapshot)
+                files.mark_corrupt(snapshot)
         files.tidy()
         files.drop_others()
         self._fs.sync_directory(files.directory)
@@ -217,7 +217,7 @@ class _SurvivingData:
                 verify(self._fs, files.path_of(snapshot), snapshot, files.cluster_ids)
             except (SnapshotDamaged, OSError) as damage:
                 self._warnings.append(f"{damage}. It is not used.")
-                files.distrust(snapshot)
+                files.mark_corrupt(snapshot)
             else:
                 return snapshot
         return None
@@ -244,7 +244,7 @@ def _rename(files: SnapshotFiles, snapshot: Snapshot) -> None:
     scan = files.scan(snapshot)
     try:
         if scan.head.cluster_id != files.cluster_id:
-            files.distrust(snapshot)
+            files.mark_corrupt(snapshot)
             head = replace(scan.head, cluster_id=files.cluster_id)
             files.write(head, iter(scan.next_block, None))
     finally:

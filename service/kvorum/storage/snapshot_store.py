@@ -19,7 +19,13 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId
-from kvorum.storage.fs import TEMPORARY_SUFFIX, FileSystem, Reader, SequentialFile, make_durably
+from kvorum.storage.fs import (
+    TEMPORARY_SUFFIX,
+    FileSystem,
+    Reader,
+    SequentialFile,
+    make_directory_synced,
+)
 from kvorum.storage.snapshot_file import (
     ForeignFile,
     Head,
@@ -106,7 +112,7 @@ class SnapshotFiles:
         self.kept = tuple(sorted([*others, snapshot], key=_last_entry)[-KEPT:])
         self.drop_others()
 
-    def distrust(self, snapshot: Snapshot) -> None:
+    def mark_corrupt(self, snapshot: Snapshot) -> None:
         """Stop using a damaged snapshot. Its file is removed with the next old snapshots."""
         self.kept = tuple(kept for kept in self.kept if kept != snapshot)
 
@@ -197,7 +203,7 @@ def open_snapshots(
 
     This blocks. Raises ForeignFile for a snapshot of another cluster or format, or OSError.
     """
-    make_durably(fs, directory)
+    make_directory_synced(fs, directory)
     fs.sync_directory(directory)  # An earlier process may have died before syncing it.
     files = SnapshotFiles(fs, directory, cluster_id)
     return Snapshots(files, worker, reclaimer or SpaceReclaimer())
@@ -261,7 +267,7 @@ class Snapshots:
                     yield block
                     await asyncio.sleep(0)
         except SnapshotDamaged:
-            await self.distrust(snapshot)
+            await self.mark_corrupt(snapshot)
             raise
         finally:
             if upcoming is not None:
@@ -275,7 +281,7 @@ class Snapshots:
     def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
         return self._worker.submit(partial(self._readers.read, snapshot, offset, size_bytes))
 
-    def done_with(self, snapshot: Snapshot) -> None:
+    def release_snapshot(self, snapshot: Snapshot) -> None:
         _ = self._worker.submit(partial(self._readers.leave, snapshot))
 
     def received(self, snapshot: Snapshot) -> "Future[int]":
@@ -293,8 +299,8 @@ class Snapshots:
     def discard(self, snapshot: Snapshot) -> "Future[None]":
         return self._worker.submit(partial(self._inbound.discard, snapshot))
 
-    def distrust(self, snapshot: Snapshot) -> "Future[None]":
-        return self._worker.submit(partial(self._distrust, snapshot))
+    def mark_corrupt(self, snapshot: Snapshot) -> "Future[None]":
+        return self._worker.submit(partial(self._mark_corrupt, snapshot))
 
     def tidy(self) -> "Future[None]":
         """Remove the temporary and surplus snapshot files that a crash left behind."""
@@ -313,9 +319,9 @@ class Snapshots:
         verify(files.fs, path, snapshot, files.cluster_ids, check)
         self._readers.join(snapshot)
 
-    def _distrust(self, snapshot: Snapshot) -> None:
+    def _mark_corrupt(self, snapshot: Snapshot) -> None:
         self._readers.close(snapshot)
-        self._files.distrust(snapshot)
+        self._files.mark_corrupt(snapshot)
         self._inbound.discard(snapshot)
 
 

@@ -120,7 +120,7 @@ class SpanQueue(SpanProcessor):
         self._queue: deque[ReadableSpan] = deque()
         self._awake = threading.Event()
         self._stopping = threading.Event()
-        self._complained_s: float | None = None
+        self._failure_logged_s: float | None = None
         self._thread = threading.Thread(target=self._run, name="traces", daemon=True)
         self._thread.start()
 
@@ -142,7 +142,7 @@ class SpanQueue(SpanProcessor):
         """
         self._stopping.set()
         self._awake.set()
-        self._thread.join(timeout_s if self._complained_s is None else 0)
+        self._thread.join(timeout_s if self._failure_logged_s is None else 0)
         self._exporter.shutdown()  # Aborts an export in progress.
         self.counts["dropped"] += len(self._queue)
         self._queue.clear()
@@ -183,9 +183,9 @@ class SpanQueue(SpanProcessor):
             succeeded, why = False, str(error) or type(error).__name__
         if succeeded:
             self.counts["exported"] += len(batch)
-            if self._complained_s is not None:
+            if self._failure_logged_s is not None:
                 _log.info("spans are exported again")
-                self._complained_s = None
+                self._failure_logged_s = None
         else:
             self.counts["failed"] += len(batch)
             self._complain(why)
@@ -196,8 +196,8 @@ class SpanQueue(SpanProcessor):
         now_s = self._clock_s()
         if self._stopping.is_set():
             return
-        if self._complained_s is None or now_s - self._complained_s >= COMPLAINT_INTERVAL_S:
-            self._complained_s = now_s
+        if self._failure_logged_s is None or now_s - self._failure_logged_s >= COMPLAINT_INTERVAL_S:
+            self._failure_logged_s = now_s
             _log.warning(
                 "cannot export spans (OTEL_EXPORTER_OTLP_ENDPOINT); dropping them",
                 extra={"why": why, "failed": self.counts["failed"]},

@@ -72,7 +72,7 @@ class ProcessFaults(_MachineFaults):
             member.hub.close()
             await member.hand_over()
             await asyncio.sleep(requests_end_s)
-            member.give_up_requests()
+            member.fail_pending_requests()
             await asyncio.sleep(grace_s)
             outside.run(asyncio.get_running_loop().call_soon, gone)
 

@@ -10,7 +10,7 @@ from functools import partial
 
 from kvorum.node.member import Member
 from kvorum.node.ports import Clock
-from kvorum.node.status import Assignment, OwnFacts
+from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId
@@ -83,7 +83,7 @@ class SimulatedTransport:
         self.gate = gate
         self._network = network
         self._clock = clock
-        self._own_node = own_node = OwnFacts(assigned)
+        self._own_node = own_node = LocalNodeState(assigned)
         self._handshake = handshake = Handshake(options, own_node)
         self._known, self._names = handshake.known, handshake.names
         self._links: dict[NodeId, Link] = {}

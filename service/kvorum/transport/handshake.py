@@ -37,7 +37,7 @@ The rules about members and data directories are in ``members``.
 from msgspec.structs import replace
 
 from kvorum.addresses import split_address
-from kvorum.node.status import Assignment, OwnFacts
+from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
@@ -80,7 +80,11 @@ class ReplyEffects:
     """
 
     def __init__(
-        self, options: TransportOptions, known: KnownMembers, own_node: OwnFacts, disks: KnownDisks
+        self,
+        options: TransportOptions,
+        known: KnownMembers,
+        own_node: LocalNodeState,
+        disks: KnownDisks,
     ) -> None:
         self._options = options
         self._known = known
@@ -291,7 +295,7 @@ _NEVER_FORMED = (
 class Handshake:
     """Both sides of the handshake for one node. Each check returns None if it passes."""
 
-    def __init__(self, options: TransportOptions, own_node: OwnFacts) -> None:
+    def __init__(self, options: TransportOptions, own_node: LocalNodeState) -> None:
         self.options = options
         self.own_node = own_node
         self.names = KnownNames(options.member_id, options.node_id)

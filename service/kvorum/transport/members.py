@@ -13,7 +13,7 @@ the log:
 from collections.abc import Collection, Sequence
 from typing import Final
 
-from kvorum.node.status import OwnFacts
+from kvorum.node.status import LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import SHOWN_CHARACTERS_MAX, MalformedMessage, member_id, shown
@@ -53,7 +53,7 @@ class KnownMembers:
     stays connected until the change is committed, and briefly afterwards so that it learns of it.
     """
 
-    def __init__(self, options: TransportOptions, own_node: OwnFacts) -> None:
+    def __init__(self, options: TransportOptions, own_node: LocalNodeState) -> None:
         self._options = options
         self._own_node = own_node
         self._leaving: dict[NodeId, float | None] = {}  # deadline; None until committed
@@ -183,7 +183,7 @@ class KnownDisks:
     all committed entries cannot decide yet.
     """
 
-    def __init__(self, known: KnownMembers, own_node: OwnFacts) -> None:
+    def __init__(self, known: KnownMembers, own_node: LocalNodeState) -> None:
         self._known = known
         self._own_node = own_node
 
@@ -236,7 +236,11 @@ class MemberRules:
     """
 
     def __init__(
-        self, options: TransportOptions, known: KnownMembers, own_node: OwnFacts, disks: KnownDisks
+        self,
+        options: TransportOptions,
+        known: KnownMembers,
+        own_node: LocalNodeState,
+        disks: KnownDisks,
     ) -> None:
         self._options = options
         self._known = known

@@ -150,7 +150,7 @@ class IncomingStreams:
         self._callers: dict[str, _Caller] = {}  # the newest stream of each address
 
     @property
-    def guests(self) -> tuple[NodeId, ...]:
+    def unknown_peers(self) -> tuple[NodeId, ...]:
         """The connected peers that are not in this node's membership, which may be out of date."""
         knows = self._known.knows
         return tuple(
@@ -229,7 +229,7 @@ class IncomingStreams:
         rejection = self._handshake.check_caller(hello, streaming_as=streaming_as)
         if rejection is not None or self._known.knows(hello.member):
             return rejection
-        if there or len(self.guests) < self._options.guests_max:
+        if there or len(self.unknown_peers) < self._options.guests_max:
             return None
         return Rejection(
             RejectionKind.TOO_MANY_GUESTS,

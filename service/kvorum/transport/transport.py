@@ -8,7 +8,7 @@ from itertools import islice
 from random import Random
 
 from kvorum.http2.calls import StreamHandler
-from kvorum.node.status import OwnFacts
+from kvorum.node.status import LocalNodeState
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId
 from kvorum.telemetry.spans import FrameTraces
@@ -37,7 +37,7 @@ class Transport:
         self,
         options: TransportOptions,
         deliver: Deliver,
-        own_node: OwnFacts,
+        own_node: LocalNodeState,
         open_watch: OpenWatch,
         *,
         observer: TransportObserver,
@@ -194,7 +194,7 @@ class Transport:
             link.expect(self._own_node.uid_of(member))
 
     def _keep_links(self) -> None:
-        self._links.keep(dict.fromkeys((*self._known.peers, *self._incoming.guests)))
+        self._links.keep(dict.fromkeys((*self._known.peers, *self._incoming.unknown_peers)))
 
     def _on_caller(self, member: NodeId, hint: str) -> None:
         """Dial back at once a peer that has just connected, at the IP address ``hint`` if given.

@@ -97,7 +97,7 @@ OF_ANY_USER = frozenset(
     (
         *(
             "cluster_info",
-            "fading_revision",
+            "compaction_horizon",
             "find_command",
             "is_leaderless",
             "is_ready",

@@ -174,7 +174,7 @@ async def test_a_node_that_is_found_right_while_it_stops_takes_no_requests_again
         node = cluster[await cluster.leader()]
         node.member.fence.raise_for("it differs")
         node.service.readiness.announce_stop()
-        node.member.give_up_requests()
+        node.member.fail_pending_requests()
         node.member.fence.lower("it differs")
         for ask in (
             lambda: node.service.put("w", b"k", b"1"),

@@ -13,7 +13,7 @@ import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
-from kvorum.node.types import reach_present
+from kvorum.node.types import wait_until_caught_up
 from kvorum.node.watches.hub import ISOLATION_S
 from kvorum.node.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries
@@ -159,7 +159,7 @@ async def test_a_node_that_gives_up_its_requests_ends_its_watches() -> None:
         watch = cluster[node].service.watch(ALL)
         reader = asyncio.create_task(watch.next(60))
         await asyncio.sleep(0.01)
-        cluster[node].member.give_up_requests()
+        cluster[node].member.fail_pending_requests()
         with pytest.raises(WatchEnded) as info:
             await reader
         assert (info.value.reason, info.value.resume_revision) == ("stopping", 2)
@@ -204,9 +204,9 @@ async def test_no_watch_begins_at_a_node_that_lags_behind_its_leader() -> None:
         )
         await write(cluster, leader, b"k", b"1", "w1")
         with pytest.raises(NoLeader):
-            await reach_present(cluster[late].service)
+            await wait_until_caught_up(cluster[late].service)
         cluster.network.release()
-        await reach_present(cluster[late].service)
+        await wait_until_caught_up(cluster[late].service)
         assert cluster[late].service.revision == cluster[leader].service.revision
 
 
@@ -256,7 +256,7 @@ async def test_a_node_that_is_cut_off_sends_its_watches_on() -> None:
         sent_away: list[str] = []
         for node in (cut, other):
             tell = partial(sent_away.append, node)
-            cluster[node].member.periodic.cut_off.send_away = tell
+            cluster[node].member.periodic.cut_off.shed_clients = tell
         cluster.network.isolate([cut], [leader, other])
         with pytest.raises(WatchEnded) as ended:
             await lone.next(60.0)

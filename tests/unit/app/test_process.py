@@ -109,7 +109,7 @@ class Recorder:
     async def hand_over(self) -> None:
         self.calls.append("hand over")
 
-    def give_up_requests(self) -> None:
+    def fail_pending_requests(self) -> None:
         self.calls.append("give up requests")
 
     async def stop(self) -> None:

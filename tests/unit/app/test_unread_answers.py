@@ -75,7 +75,7 @@ async def test_a_stream_waits_until_those_who_take_nothing_are_cut_off() -> None
     unread = UnreadResponses(100, asyncio.get_running_loop().time)
     idle = Unread(60)
     unread.fell_behind(idle)
-    was_cut_off = [idle.is_aborted async for _ in unread.wait_for_room(0.4 * STALLED_S)]
+    was_cut_off = [idle.is_aborted async for _ in unread.wait_for_capacity(0.4 * STALLED_S)]
     assert was_cut_off == [False, False]
     assert idle.is_aborted
 

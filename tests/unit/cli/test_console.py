@@ -53,7 +53,7 @@ def test_what_an_encoding_lacks_is_written_as_json_has_it() -> None:
     program = (
         "from kvorum.cli.console import Unprintable, process_console\n"
         f"console = process_console(); console.say({text!a})\n"
-        f"try: console.say_exactly({text!a})\n"
+        f"try: console.print_verbatim({text!a})\n"
         "except Unprintable as error: console.say(str(error))"
     )
     environ = {**os.environ, "PYTHONIOENCODING": "latin-1"}

@@ -4,7 +4,7 @@ from argparse import ArgumentTypeError
 
 import pytest
 
-from kvorum.cli.members import after_adding, member_table, voters_of
+from kvorum.cli.members import learner_instructions, member_table, voters_of
 from kvorum.cli.parsers.common import endpoints
 from kvorum.client.model import Member, Members
 
@@ -78,7 +78,7 @@ def test_how_many_may_fail(count: int, words: str) -> None:
 
 def test_after_adding_comes_starting_and_promoting() -> None:
     new = member(6, id="localhost:8006#1f", role="learner")
-    text = after_adding(new, answer(member(1), new))
+    text = learner_instructions(new, answer(member(1), new))
     assert "SELF_ADDRESS=localhost:8006 " in text
     assert "cannot reach" not in text
     assert "LAG 0, run `member promote localhost:8006`" in text
@@ -90,7 +90,7 @@ def test_after_adding_comes_starting_and_promoting() -> None:
 )
 def test_a_node_elsewhere_cannot_call_one_at_localhost(first: str, warned: bool) -> None:
     new = member(2, id="node2:8001#5", address="node2:8001", role="learner")
-    text = after_adding(new, answer(member(1, id=first, address=first), new))
+    text = learner_instructions(new, answer(member(1, id=first, address=first), new))
     assert (f"cannot reach {first}." in text) is warned
     assert ("`member remove node2:8001`" in text) is warned
     assert "kvorum member" not in text

@@ -362,7 +362,7 @@ class CheckedDuringATick(MemorySnapshots):
     def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
         return done(CONTENT[offset : offset + size_bytes])
 
-    def done_with(self, snapshot: Snapshot) -> None:
+    def release_snapshot(self, snapshot: Snapshot) -> None:
         pass
 
 

@@ -32,7 +32,7 @@ from kvorum.node.txn_results import (
     TxnOp,
     TxnReads,
     TxnResult,
-    is_light,
+    is_cheap_branch,
 )
 from tests.unit.node.fakes import entry
 from tests.unit.node.service_bench import ServiceBench
@@ -167,7 +167,7 @@ async def test_light_and_general_results_agree(status: Status) -> None:
         DeleteOp(b"none"),
         *(Get(keys, 1) for keys in one),
     )
-    assert is_light(light)
+    assert is_cheap_branch(light)
     nothing: tuple[TxnOp, ...] = ()
     then, orelse = (light, nothing) if status is Status.SUCCESS else (nothing, light)
     outcome = Outcome("txn", status, "", 5, 1_000, 2)
@@ -202,7 +202,7 @@ async def test_light_results_are_omitted_after_compaction() -> None:
     "op", [Get(prefix_range(b"k"), 1), DeleteOp(b"k", b"l"), DeleteOp(b"", b"")]
 )
 def test_whatever_concerns_several_keys_is_not_light(op: TxnOp) -> None:
-    assert not is_light((PutOp(b"a", b"1"), op))
+    assert not is_cheap_branch((PutOp(b"a", b"1"), op))
 
 
 def test_looking_up_many_keys_is_not_light_but_writing_them_is() -> None:
@@ -212,5 +212,5 @@ def test_looking_up_many_keys_is_not_light_but_writing_them_is() -> None:
         *(Get(single_key(b"k"), 1) for _ in range(half)),
         *([DeleteOp(b"a")] * half),
     ]
-    assert is_light((*writes, *lookups))
-    assert not is_light((*writes, *lookups, DeleteOp(b"b")))
+    assert is_cheap_branch((*writes, *lookups))
+    assert not is_cheap_branch((*writes, *lookups, DeleteOp(b"b")))

@@ -50,7 +50,7 @@ async def blocks_of(store: Snapshots, snapshot: Snapshot) -> list[bytes]:
 
 async def file_of(store: Snapshots, snapshot: Snapshot) -> bytes:
     content = await store.read(snapshot, 0, snapshot.size_bytes)
-    store.done_with(snapshot)
+    store.release_snapshot(snapshot)
     return content
 
 

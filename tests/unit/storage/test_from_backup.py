@@ -11,7 +11,7 @@ from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import NodeId
 from kvorum.storage.datadir import DataDirectory, restore_directory
 from kvorum.storage.layout import FORMAT_VERSION, Identity
-from kvorum.storage.recover_cluster import rescue
+from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.snapshot_file import Head
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.unit.storage.logs import PowerCut, cut_after, entry, state
@@ -133,7 +133,7 @@ async def test_an_interrupted_one_is_not_rescued() -> None:
         restored(fs)
     fs.fault = lambda _operation, _path: None
     with pytest.raises(DataDirectoryError, match="was interrupted"):
-        rescue(fs, DATA, cluster_id="c3", uid="u3")
+        force_new_cluster(fs, DATA, cluster_id="c3", uid="u3")
     restored(fs)
     await check_restored(fs)
 

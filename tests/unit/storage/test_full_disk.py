@@ -164,7 +164,7 @@ async def test_a_download_gives_its_room_to_the_log(
     with pytest.raises(FileNotFoundError):
         await snapshots.read(copy, 0, 1)
     assert await snapshots.read(kept, 0, 1)
-    snapshots.done_with(copy)
+    snapshots.release_snapshot(copy)
     await snapshots.close()
 
 

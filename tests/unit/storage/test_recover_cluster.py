@@ -15,7 +15,7 @@ from kvorum.storage import recover_cluster
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage, restore_directory
 from kvorum.storage.inspection import predict_start, read_snapshots
 from kvorum.storage.layout import Identity, read_identity
-from kvorum.storage.recover_cluster import RescueReport, rescue
+from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
 from kvorum.storage.recovery import recover
 from kvorum.storage.snapshot_file import Head
 from kvorum.storage.snapshot_store import SnapshotFiles
@@ -45,8 +45,8 @@ async def survivor(*, snapshots: tuple[int, ...] = (10, 20)) -> MemoryFileSystem
     return fs
 
 
-def rescued(fs: MemoryFileSystem, cluster_id: str = "c2", uid: str = "u2") -> RescueReport:
-    return rescue(fs, DATA, cluster_id=cluster_id, uid=uid)
+def rescued(fs: MemoryFileSystem, cluster_id: str = "c2", uid: str = "u2") -> RecoveryReport:
+    return force_new_cluster(fs, DATA, cluster_id=cluster_id, uid=uid)
 
 
 async def reopened(fs: MemoryFileSystem) -> Directory:
@@ -84,7 +84,7 @@ def check_old_cluster(found: Directory) -> None:
 async def test_everything_is_kept_and_the_survivor_decides_alone() -> None:
     fs = await survivor()
     report = rescued(fs)
-    assert report == RescueReport("c2", "localhost:8001#29", at(40, term=2), at(20), 2, [])
+    assert report == RecoveryReport("c2", "localhost:8001#29", at(40, term=2), at(20), 2, [])
     check_new_cluster(await reopened(fs))
     assert len(snaps(fs)) == 2
 

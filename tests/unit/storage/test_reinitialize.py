@@ -10,7 +10,7 @@ from kvorum.raft.types import HardState
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import Identity, read_identity
-from kvorum.storage.recover_cluster import rescue
+from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.recovery import recover
 from kvorum.testing.memory_fs import Keep, MemoryFileSystem
 from tests.unit.storage.logs import PowerCut, cut_after, state
@@ -196,7 +196,7 @@ async def test_one_that_is_half_anew_is_not_rescued() -> None:
         reinitialize(fs)
     after = fs.after_crash(lambda: True)
     with pytest.raises(DataDirectoryError, match=f"is in former-{OLD}"):
-        rescue(after, DATA, cluster_id="c2", uid="u9")
+        force_new_cluster(after, DATA, cluster_id="c2", uid="u9")
 
 
 def test_on_a_real_disk(tmp_path: Path) -> None:

@@ -53,7 +53,7 @@ async def test_a_copy_is_there_for_its_reader_alone(tmp_path: Path, worker: Work
     assert (store.kept, len(list(directory.iterdir()))) == ((kept,), 1), "it has no name"
     data = await store.read(copy, 0, copy.size_bytes)
     assert (len(data), crc32c(data)) == (copy.size_bytes, copy.checksum)
-    store.done_with(copy)
+    store.release_snapshot(copy)
     with pytest.raises(FileNotFoundError):
         await store.read(copy, 0, 1)
     await store.close()
@@ -65,9 +65,9 @@ async def test_a_copy_of_the_same_bytes_as_a_snapshot_shares_its_file() -> None:
     await store.check(kept)
     copy = await written(store.create(at(5), MEMBERSHIP, keep=False))
     assert copy == kept
-    store.done_with(copy)
+    store.release_snapshot(copy)
     assert len(await store.read(kept, 0, 99)) == 99
-    store.done_with(kept)
+    store.release_snapshot(kept)
 
 
 async def test_a_copy_that_the_disk_refuses_leaves_nothing() -> None:
@@ -223,7 +223,7 @@ async def test_what_is_being_sent_can_be_read_although_it_was_dropped() -> None:
     assert len(snaps(fs)) == 2
     content += await store.read(first, 50, first.size_bytes)
     assert crc32c(content) == first.checksum
-    store.done_with(first)
+    store.release_snapshot(first)
     with pytest.raises(FileNotFoundError):
         await store.read(first, 0, 50)
 
@@ -236,9 +236,9 @@ async def test_several_who_read_one_do_not_disturb_each_other() -> None:
     for index in (2, 3):
         await taken(store, at(index))
     content = await store.read(first, 0, first.size_bytes)
-    store.done_with(first)
+    store.release_snapshot(first)
     assert await store.read(first, 0, first.size_bytes) == content
-    store.done_with(first)
+    store.release_snapshot(first)
     with pytest.raises(FileNotFoundError):
         await store.read(first, 0, 50)
 
@@ -279,7 +279,7 @@ async def test_what_has_rotted_is_found_before_it_is_sent() -> None:
     fs.replace(path, flipped(content, len(content) // 2))
     with pytest.raises(SnapshotDamaged, match=f"{path}: damaged"):
         await store.check(snapshot)
-    await store.distrust(snapshot)
+    await store.mark_corrupt(snapshot)
     assert store.newest is None
     assert await taken(store, at(1)) == snapshot
     assert await file_of(store, snapshot) == content, "the same state makes the same file"

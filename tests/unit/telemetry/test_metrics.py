@@ -369,7 +369,7 @@ def test_grpc_calls(registry: CollectorRegistry) -> None:
 def test_grpc_calls_of_two_servers(registry: CollectorRegistry) -> None:
     """Both servers have the health service, so their counts must be added."""
     metrics = GrpcMetrics(registry)
-    metrics.count_too(lambda: Counter({("a.B/C", "OK"): 2, ("e.F/G", "INTERNAL"): 3}))
+    metrics.add_call_source(lambda: Counter({("a.B/C", "OK"): 2, ("e.F/G", "INTERNAL"): 3}))
     metrics.completed("a.B/C", "OK", 0.003)
     requests = "kvorum_grpc_requests_total"
     assert value(registry, requests, method="a.B/C", code="OK") == 3

@@ -1,12 +1,12 @@
 """A fake of the node state that a transport reads."""
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.node.status import Assignment, OwnFacts
+from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.members import generation
 
 
-class FakeOwnFacts(OwnFacts):
+class FakeOwnFacts(LocalNodeState):
     """Node state that the test sets, with a record of every notification."""
 
     def __init__(self, *, has_empty_log: bool = False, commit: int = 0) -> None:

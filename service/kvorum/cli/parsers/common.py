@@ -213,7 +213,7 @@ class CommandParser(ArgumentParser):
     def _check_value(self, action: Action, value: Any) -> None:
         """Validate an argument against its choices, suggesting a match for a mistyped command."""
         if isinstance(action, _SubParsersAction) and value not in action.choices:
-            likeliest = _likeliest(str(value), action.choices)
+            likeliest = _closest_command(str(value), action.choices)
             hint = f"did you mean {likeliest}?" if likeliest else f"see `{self.prog} --help`"
             self.error(f"unknown command {value!r}; {hint}")
         super()._check_value(action, value)
@@ -257,7 +257,7 @@ def parser_class(words: Sequence[str]) -> type[CommandParser]:
     return JsonParser if found.output == "json" else CommandParser
 
 
-def _likeliest(word: str, commands: Iterable[str]) -> str:
+def _closest_command(word: str, commands: Iterable[str]) -> str:
     from difflib import get_close_matches  # noqa: PLC0415  # only needed for typos
 
     known = set(commands)

@@ -117,17 +117,17 @@ def _add_node_commands(commands: Commands) -> None:
         VARIABLES,
         run=".serve:run_variables",
     )
-    rescue = add_command(
+    recover = add_command(
         commands,
         "recover",
         "UNSAFE: recover from quorum loss using one node's data",
         RECOVER,
         run=".recovery:run_recover",
     )
-    rescue.add_argument(
+    recover.add_argument(
         "--data-dir", type=Path, metavar="DIR", required=True, help="DATA_DIR of the surviving node"
     )
-    rescue.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    recover.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     _add_wal_dump(commands)
 
 

@@ -115,7 +115,7 @@ class _Held(Holding):
         except BaseException as error:
             self._claim = None
             never_reached = isinstance(error, ClientError) and not self._shell.router.was_reached
-            if never_reached or plan.left_no_trace(error):
+            if never_reached or plan.created_nothing(error):
                 self._shell.places.leave(place, self)
             else:
                 await self._leave(place, partial(self._withdraw, plan))

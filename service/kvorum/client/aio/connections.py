@@ -177,7 +177,7 @@ class _State:
         self.dependants: WeakSet[Closable] = WeakSet()
         self.cleanups = CleanupTasks()
         self.places = Places()
-        self._end = _closed_with_its_loop(self)
+        self._end = _close_at_loop_shutdown(self)
         with suppress(StopIteration):  # Run it to its yield, which registers it with the loop.
             anext(self._end).__await__().send(None)
 
@@ -193,7 +193,7 @@ class _State:
         await self._end.aclose()  # Otherwise its finaliser may run after the loop has closed.
 
 
-async def _closed_with_its_loop(state: _State) -> AsyncGenerator[None, None]:
+async def _close_at_loop_shutdown(state: _State) -> AsyncGenerator[None, None]:
     """Close the connections at loop shutdown, when ``asyncio.run`` finalises async generators."""
     try:
         yield

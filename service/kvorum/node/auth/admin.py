@@ -630,7 +630,7 @@ class Revocations:
         if counters.revoked_index != before.revoked_index:
             if counters.mode:  # with authentication disabled, no write is retried
                 self._begin_pause()
-            only_tokens = counters.allows_as(before)
+            only_tokens = counters.has_same_permissions(before)
             self._proposals.on_permissions_revoked(only_tokens)
             self._cancel_watches(only_tokens)
 

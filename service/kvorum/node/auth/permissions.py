@@ -248,7 +248,7 @@ class UserPermissions(Permissions):
         if table.counters is former:
             return
         user = self._find_user(table)
-        if former is None or not table.counters.allows_as(former):
+        if former is None or not table.counters.has_same_permissions(former):
             self._load_roles(user, table)
         self._counters = table.counters
 

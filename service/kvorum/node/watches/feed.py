@@ -377,13 +377,13 @@ STREAMS_PER_STEP: Final = 64
 
 
 class Node(Protocol):
-    def fading_revision(self) -> int:
+    def compaction_horizon(self) -> int:
         """Return the revision up to which the history will soon be compacted."""
         ...
 
 
 class Stream(Protocol):
-    def keep_resumable(self, fading_revision: int, /) -> None:
+    def keep_resumable(self, compaction_horizon: int, /) -> None:
         """Send a progress notification if the client's last revision will soon be compacted."""
         ...
 
@@ -423,9 +423,9 @@ class ProgressNotifier:
             self._notify_some()
 
     def _notify_some(self) -> None:
-        fading_revision = self._node.fading_revision()
+        compaction_horizon = self._node.compaction_horizon()
         for _ in range(min(len(self._pending), STREAMS_PER_STEP)):
-            self._pending.popleft().keep_resumable(fading_revision)
+            self._pending.popleft().keep_resumable(compaction_horizon)
         if self._pending:
             self._timer = asyncio.get_running_loop().call_soon(self._notify_some)
         else:

@@ -328,7 +328,7 @@ New watches are still accepted, and are ended at the same interval.
 class IsolationMonitor:
     """Ends all watches while this node receives no updates, so that clients fail over.
 
-    ``send_away`` is called too, to close connections that would outlive their watches.
+    ``shed_clients`` is called too, to close connections that would outlive their watches.
     """
 
     def __init__(self, context: NodeContext, stall: StallDetector, hub: WatchHub) -> None:
@@ -339,7 +339,7 @@ class IsolationMonitor:
         self._rounds = 0  # times that watches were ended during this isolation
         self._has_warned = False
         self._lag_start_s: float | None = None  # the state's age when the lag was noticed
-        self.send_away: Callable[[], None] = lambda: None
+        self.shed_clients: Callable[[], None] = lambda: None
 
     def tick(self) -> None:
         """End all watches, so that clients fail over, if this node is cut off from updates.
@@ -363,7 +363,7 @@ class IsolationMonitor:
                 extra={"watches": self._hub.watchers, "seconds": round(isolated_s)},
             )
         self._hub.end_all()
-        self.send_away()
+        self.shed_clients()
 
     def _reasons(self) -> tuple[tuple[float, str], ...]:
         """Return (seconds, reason) for each way that this node can be cut off from updates.

@@ -1,6 +1,6 @@
 """Controllers for locks and elections.
 
-Both are a queue of claims, each tied to a lease. The first claim holds the lock, or is the leader.
+Both are a queue of waiters, each tied to a lease. The first one holds the lock, or is the leader.
 """
 
 from collections.abc import AsyncGenerator, Iterator
@@ -50,7 +50,7 @@ from kvorum.rest.urls import check_length
 
 WAIT_S_MAX = 60
 NAME_BYTES_MAX = 256
-"""The limit before percent-encoding. In the key of a claim, each byte takes up to three."""
+"""The limit before percent-encoding. In the key of a waiter, each byte takes up to three."""
 
 Name = Annotated[str, doc("Name of the lock or election.", "reports/daily")]
 Token = Annotated[
@@ -62,7 +62,9 @@ Token = Annotated[
     ),
 ]
 QueuePosition = Annotated[int, doc("Position in the queue. 0 is the holder or leader.", 0)]
-ClaimValue = Annotated[Raw, doc("The JSON value given with the claim, or null.", "w7")]
+ClaimValue = Annotated[
+    Raw, doc("The JSON value given by the lock waiter or candidate, or null.", "w7")
+]
 
 
 class _ValueBody(RequestBody, frozen=True):
@@ -72,7 +74,7 @@ class _ValueBody(RequestBody, frozen=True):
 
 
 class LockBody(_ValueBody, frozen=True):
-    """A claim. Give either an existing `lease`, or `ttlSeconds` to create one."""
+    """A lock or campaign request. Give an existing `lease`, or `ttlSeconds` to create one."""
 
     example: ClassVar = {"ttlSeconds": 30, "value": "w7", "waitSeconds": 10}
 
@@ -82,7 +84,7 @@ class LockBody(_ValueBody, frozen=True):
     wait_seconds: Annotated[
         float,
         doc(
-            "How long to wait to become the holder. After that, the claim stays queued while its "
+            "How long to wait to become the holder. After that, the waiter stays queued while its "
             "lease lives, and repeating the request with that lease keeps its position. A new "
             "lease is renewed during the wait.",
             minimum=0,
@@ -102,10 +104,10 @@ class ProclaimBody(_ValueBody, frozen=True):
 
 
 class ClaimResponse(IdentifiedResponse, frozen=True, kw_only=True):
-    """A claim and its position. Check `held`."""
+    """A lock waiter or candidate, and its position. Check `held`."""
 
     name: Name
-    held: Annotated[bool, doc("Whether the claim holds the lock or is the leader.")]
+    held: Annotated[bool, doc("Whether the lease holds the lock or is the leader.")]
     lease: LeaseId
     token: Token
     position: QueuePosition
@@ -147,7 +149,7 @@ class NamesResponse(IdentifiedResponse, frozen=True, kw_only=True):
 
 
 class ReleaseResponse(IdentifiedResponse, frozen=True, kw_only=True):
-    """The lease no longer has a claim."""
+    """The lease is no longer a holder, lock waiter or candidate."""
 
     released: Annotated[bool, doc("Whether it had one.")]
 
@@ -164,7 +166,10 @@ LockName = Annotated[str, in_path("name", _NAME, "reports", max_length=NAME_BYTE
 ElectionName = Annotated[str, in_path("name", _NAME, "scheduler", max_length=NAME_BYTES_MAX)]
 After = Annotated[str | None, in_query("Start the page after this name.")]
 ClaimLease = Annotated[
-    str, in_query("The lease of the claim.", pattern=LEASE_PATTERN, examples=["worker-7"])
+    str,
+    in_query(
+        "The lease of the lock waiter or candidate.", pattern=LEASE_PATTERN, examples=["worker-7"]
+    ),
 ]
 
 _FIND_ERRORS = errors(TOO_LARGE, *READ_ERRORS)
@@ -212,7 +217,7 @@ class LockController(Controller):
 
         Waiters are served in order of arrival. The lock is released when the lease expires, so
         keep the lease alive, and pass `token` to the resource that the lock protects. Returns 409
-        if the claim is removed while it waits.
+        if the lock waiter is removed from the queue.
         """
         return await _acquire(request, kv, kv.locks, request_id, name, data)
 
@@ -222,7 +227,7 @@ class LockController(Controller):
     ) -> ReleaseResponse:
         """Release a lock.
 
-        Removes the lease's claim, whether it holds the lock or is waiting. The lease is kept.
+        Gives up the lock, or removes the lock waiter from the queue. The lease is kept.
         """
         return await _release(kv, kv.locks, request_id, name, lease)
 
@@ -423,7 +428,7 @@ async def _leader_events(
 
 
 def _item(claim: QueueEntry) -> ClaimItem:
-    value = as_json(claim.value) or NULL  # A claim is a key, so a put can make it any bytes.
+    value = as_json(claim.value) or NULL  # A waiter is a key, so a put can make it any bytes.
     return ClaimItem(lease=claim.lease, token=claim.token, position=claim.position, value=value)
 
 

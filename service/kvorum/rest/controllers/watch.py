@@ -27,7 +27,7 @@ from kvorum.asgi import (
 from kvorum.errors import FutureRevision, InvalidRequest, WatchEnded
 from kvorum.mvcc.types import Event
 from kvorum.node.service import KvService
-from kvorum.node.types import reach_present
+from kvorum.node.types import wait_until_caught_up
 from kvorum.node.watches.feed import (
     Change,
     Changes,
@@ -231,7 +231,7 @@ class WatchController(Controller):
             from_revision = _event_id(last_event_id.strip()) + 1
         keys = request.key_range(key, prefix, start, end)
         if from_revision is None:
-            await reach_present(kv)
+            await wait_until_caught_up(kv)
         else:
             await _check_start(kv, from_revision)
         types = types or ["put", "delete"]
@@ -351,9 +351,9 @@ class WatchStream:
         self._heartbeat_s = heartbeat_s
         self._bookmarks = bookmarks
 
-    def keep_resumable(self, fading_revision: int, /) -> None:
+    def keep_resumable(self, compaction_horizon: int, /) -> None:
         """Send a heartbeat with a newer event id if the client's last one nears compaction."""
-        if self._last_id < fading_revision:
+        if self._last_id < compaction_horizon:
             self._watch.wake(timed_out=True)
 
     async def chunks(
@@ -379,7 +379,9 @@ class WatchStream:
                     for group, is_large in self._split_large(changes):
                         if is_large and unread is not None:
                             yield b""  # Returns when the client has read the earlier chunks.
-                            async with aclosing(unread.wait_for_room(self._heartbeat_s)) as waiting:
+                            async with aclosing(
+                                unread.wait_for_capacity(self._heartbeat_s)
+                            ) as waiting:
                                 async for _ in waiting:
                                     yield sse_heartbeat()
                         for chunk in (

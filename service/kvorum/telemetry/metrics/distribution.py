@@ -34,7 +34,7 @@ class Distribution:
         self._counts[bisect_left(self._bounds, value)] += 1
         self.sum += value
 
-    def observe_alike(self, value: float, times: int) -> None:
+    def observe_repeated(self, value: float, times: int) -> None:
         """Record the same value several times."""
         self._counts[bisect_left(self._bounds, value)] += times
         self.sum += value * times

@@ -350,14 +350,14 @@ class PeerMetrics(Topic):
         self._labels_of: LabelsOf = lambda members: dict(zip(members, members, strict=True))
         for name, text in _LINK_COUNTERS.items():
             self.add(
-                "counter", f"kvorum_peer_{name}_total", text, partial(self._of_links, name), PEER
+                "counter", f"kvorum_peer_{name}_total", text, partial(self._link_series, name), PEER
             )
         self.add(
             "gauge",
             "kvorum_peer_connected",
             "1 while this node's connection to the peer is up. 0 if the peer is unreachable or "
             "rejects this node; see the log.",
-            lambda: self._of_links("up"),
+            lambda: self._link_series("up"),
             PEER,
         )
         self.add(
@@ -366,7 +366,7 @@ class PeerMetrics(Topic):
             "Raft messages to the peer that were dropped; Raft resends what is needed. "
             "disconnected is normal while a peer is down. queue-full means that it reads too "
             "slowly.",
-            self._of_drops,
+            self._drop_series,
             Label("peer", f"{PEER.values}; empty if not counted by peer"),
             Label("reason", _DROPS),
         )
@@ -381,11 +381,11 @@ class PeerMetrics(Topic):
         """Set the function that converts member IDs to label values."""
         self._labels_of = labels_of
 
-    def _of_links(self, name: str) -> Series:
+    def _link_series(self, name: str) -> Series:
         labels = self._labels_of(self._links)
         return [((labels[peer],), getattr(link, name)) for peer, link in self._links.items()]
 
-    def _of_drops(self) -> Series:
+    def _drop_series(self) -> Series:
         labels = self._labels_of({peer for peer, _ in self._dropped})
         return [
             ((labels[peer], reason), messages) for (peer, reason), messages in self._dropped.items()

@@ -87,7 +87,7 @@ class GrpcMetrics(Topic):
         self.durations = defaultdict[str, Distribution](partial(Distribution, LATENCY_BUCKETS_S))
         self._open = Counter[str]()
         self._requests = Counts(())
-        self._counted_elsewhere: Callable[[], Counter[tuple[str, ...]]] = Counter
+        self._other_server_counts: Callable[[], Counter[tuple[str, ...]]] = Counter
         self.add(
             "counter",
             "kvorum_grpc_requests_total",
@@ -114,15 +114,15 @@ class GrpcMetrics(Topic):
             _GRPC_METHOD,
         )
 
-    def count_too(self, ended: Callable[[], Counter[tuple[str, ...]]]) -> None:
+    def add_call_source(self, ended: Callable[[], Counter[tuple[str, ...]]]) -> None:
         """Add the calls of a second gRPC server to the call counter.
 
         ``ended`` returns that server's counts by method and status code.
         """
-        self._counted_elsewhere = ended
+        self._other_server_counts = ended
 
     def _all_requests(self) -> Series:
-        return (Counter(self._requests.values) + self._counted_elsewhere()).items()
+        return (Counter(self._requests.values) + self._other_server_counts()).items()
 
     def completed(self, method: str, code: str, seconds: float) -> None:
         """Record a completed unary call."""

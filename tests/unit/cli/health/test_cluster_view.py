@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from kvorum.cli.cluster_view import ClusterSample, each_once, samples_of
+from kvorum.cli.cluster_view import ClusterSample, samples_of, unique_samples
 from kvorum.cli.members import ClusterStatus, status_call
 from kvorum.cli.status import Overview, plain
 from kvorum.client.request import Response
@@ -50,7 +50,7 @@ def test_one_endpoint_tells_of_all() -> None:
 def test_whoever_is_asked_speaks_for_himself() -> None:
     first = samples_of(status(), "http://h:8081")
     second = samples_of(status(nodeId="Node-2"), "http://h:8082")
-    nodes = list(each_once([*first, *second, dead(3)]))
+    nodes = list(unique_samples([*first, *second, dead(3)]))
     assert sorted(node.endpoint for node in nodes) == [f"http://h:808{n}" for n in (1, 2, 3)]
 
 
@@ -73,14 +73,14 @@ def told_later(entries: int, **changes: object) -> ClusterStatus:
 def test_who_was_asked_earlier_is_not_behind() -> None:
     first = samples_of(status(), "http://h:8081")
     second = samples_of(told_later(81), "http://h:8082")
-    picture = Overview.of(ClusterSample(tuple(each_once([*first, *second]))))
+    picture = Overview.of(ClusterSample(tuple(unique_samples([*first, *second]))))
     assert Kind.LAGGING not in {alarm.kind for alarm in picture.alarms}
 
 
 def test_who_is_behind_by_its_own_account_is_told() -> None:
     second = samples_of(told_later(0, lag=81), "http://h:8082")
     first = samples_of(status(), "http://h:8081")
-    picture = Overview.of(ClusterSample(tuple(each_once([*first, *second]))))
+    picture = Overview.of(ClusterSample(tuple(unique_samples([*first, *second]))))
     assert "Node-2 is 81 entries behind" in {alarm.text for alarm in picture.alarms}
 
 
@@ -97,7 +97,7 @@ def test_a_voter_whose_disk_stands_still_does_not_count_as_well() -> None:
 def test_a_node_that_was_removed_is_there_and_says_why_it_does_not_serve() -> None:
     removed = samples_of(status(nodeId="Node-9", isLeader=False), "http://h:8089")
     for others in ([], samples_of(status(), "http://h:8081")):
-        picture = Overview.of(ClusterSample(tuple(each_once([*others, *removed]))))
+        picture = Overview.of(ClusterSample(tuple(unique_samples([*others, *removed]))))
         [row] = [row for row in picture.rows if row.name == "Node-9"]
         assert row.state is Health.NOT_SERVING
         texts = [alarm.text for alarm in picture.alarms]

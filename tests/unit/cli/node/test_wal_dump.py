@@ -31,7 +31,7 @@ from kvorum.mvcc.commands import (
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Term
 from kvorum.storage.fs import write_file
-from kvorum.storage.recover_cluster import rescue
+from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.unit.storage.logs import flipped, state
 from tests.unit.storage.snaps import DATA, snaps
@@ -162,7 +162,7 @@ def test_what_a_rescue_would_keep_is_told_of_a_file_that_was_cut_short() -> None
     assert run.code == 1
     (line,) = [line for line in run.out.splitlines() if line.startswith("a node would not")]
     told = dumped(fs, as_json=True).found("verdict")[0]["recoverable"]
-    report = rescue(fs, DATA, cluster_id="c2", uid="u2")
+    report = force_new_cluster(fs, DATA, cluster_id="c2", uid="u2")
     assert line.endswith(
         f"`kvorum recover` would keep the log up to entry {report.last.index} of term 1"
     )

@@ -16,7 +16,7 @@ from kvorum.cli.rollout_plan import (
     Wait,
     next_after,
     next_before,
-    next_of_readers,
+    next_replica_step,
     pod_of,
     short_name,
 )
@@ -291,9 +291,9 @@ def test_every_size_leads_to_every_other(now: int, then: int) -> None:
 def test_read_replicas_only_leave() -> None:
     """They join automatically and are never promoted."""
     learners = [a_learner(number) for number in range(3)]
-    assert brief(next_of_readers(a_view(1, *learners))) == "RemoveMember kv-2"
-    assert next_of_readers(a_view(3, *learners)) == Finished("read replicas: kv-0, kv-1, kv-2")
-    assert next_of_readers(a_view(0)) == Finished("read replicas: none")
+    assert brief(next_replica_step(a_view(1, *learners))) == "RemoveMember kv-2"
+    assert next_replica_step(a_view(3, *learners)) == Finished("read replicas: kv-0, kv-1, kv-2")
+    assert next_replica_step(a_view(0)) == Finished("read replicas: none")
 
 
 def test_read_replicas_are_not_strangers_to_the_voters() -> None:

@@ -118,7 +118,7 @@ class Run:
             progress=self._progress,
             clock=self._clock,
             pause=self._pause,
-        ).carry_out(plan, removes=removes)
+        ).execute_plan(plan, removes=removes)
         return self
 
     def _clock(self) -> float:
