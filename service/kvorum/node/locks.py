@@ -59,6 +59,8 @@ _log = logging.getLogger("kvorum.node")
 
 _OVERLOADED_POLL_S = 1.0
 """How often a waiter polls its queue while the node has no room for another watch."""
+_WAIT_MIN_S = 0.001
+"""A shorter timer can fire before the loop's clock advances, which would make a waiter spin."""
 
 
 # --- Queues -----------------------------------------------------------------------------------
@@ -210,7 +212,7 @@ async def wait_for_delete(store: LockStore, key: bytes, revision: int, timeout_s
         await asyncio.sleep(min(timeout_s, _OVERLOADED_POLL_S))
         return
     try:
-        await watch.next(timeout_s)
+        await watch.next(max(timeout_s, _WAIT_MIN_S))
     except WatchEnded:
         return
     finally:

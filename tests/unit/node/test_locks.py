@@ -652,3 +652,13 @@ async def test_a_failed_revocation_is_eventually_logged(
     assert [one.message for one in caplog.records if one.levelname == "WARNING"] == [
         f"cannot remove the lease l, so it stays until the TTL expires: {error}"
     ]
+
+
+@in_virtual_time
+async def test_a_wait_shorter_than_the_clock_resolution_lets_time_pass() -> None:
+    """A waiter that rereads the queue before the clock has advanced would spin."""
+    service = FakeService()
+    loop = asyncio.get_running_loop()
+    started_s = loop.time()
+    await locks.wait_for_delete(service, b"key", service.revision, 1e-13)
+    assert loop.time() > started_s + 1e-4
