@@ -145,7 +145,8 @@ class Client:
             response = self._http.request(method, path, extensions=name, **options)
         except httpx.TransportError:
             return None
-        return None if response.is_server_error else response
+        # 429: a stopping leader rejects writes while it looks for a successor.
+        return None if response.is_server_error or response.status_code == 429 else response
 
     def read(self, path):
         response = wait_for(f"GET {path}", lambda: self.request("GET", path))
