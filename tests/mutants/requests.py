@@ -175,7 +175,7 @@ REQUESTS = (
                 "_execute_one",
                 "outcome = recorded.get(command.request_id)",
                 "outcome = None\n    if recorded.get(command.request_id) is not None:\n"
-                "        outcome = execution.execute(command, time_ms)",
+                "        outcome = execution.execute(command, time_ms, index)",
             ),
         ),
     ),
