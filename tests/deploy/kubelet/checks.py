@@ -47,7 +47,9 @@ def dns(_cluster):
     with client.writing(), eager_client.writing():
         # The worst case: every pod's record is cached, as when clients use the pods' names.
         names = [f"kvorum-{number}.kvorum-headless.kvorum.svc" for number in range(3)]
-        kubectl("exec", "kvorum-0", "--", "getent", "ahostsv4", *names)
+        # CoreDNS also caches that a name did not exist before its pod started.
+        lookup = f"getent ahostsv4 {' '.join(names)} >/dev/null && echo found; true"
+        wait_for("all DNS records", lambda: kubectl("exec", "kvorum-0", "--", "sh", "-c", lookup))
         kubectl("delete", "pods", NODES, "--wait=false")
         # Not by polling with kubectl, which would take CPU time from the starting nodes.
         wait_for("new containers", lambda: len(_container_starts() - old) == 3)
