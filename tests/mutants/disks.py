@@ -154,6 +154,10 @@ DISKS = (
         "received-snapshot-not-synced",
         "a snapshot from the leader gets its name before its content is durable",
         ("disk", "simulator"),
-        (Edit(snapshot_store._Inbound, "complete", "file.sync()", "pass"),),
+        (
+            Edit(snapshot_store._Inbound, "complete", "file.sync()", "pass"),
+            # Verification reads from the disk, which syncs the file as well.
+            Edit(snapshot_store._Inbound, "complete", "verify(files.fs, ", "(files.fs, "),
+        ),
     ),
 )

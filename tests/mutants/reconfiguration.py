@@ -229,7 +229,7 @@ RECONFIGURATION = (
     Mutant(
         "compacted-without-a-snapshot",
         "the log forgets entries that no snapshot covers",
-        ("snapshots", "simulator"),
+        ("rules",),
         (
             Edit(
                 compaction,

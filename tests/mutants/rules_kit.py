@@ -13,6 +13,7 @@ from tests.paper.test_reads import (
     test_a_follower_that_went_on_to_a_later_term_vouches_for_nothing,
     test_a_follower_vouches_for_nothing_but_its_own_reads,
 )
+from tests.paper.test_snapshots import test_only_what_is_covered_applied_and_durable_is_compacted
 from tests.unit.transport.test_members import (
     test_an_empty_caller_waits_while_another_registration_is_pending,
 )
@@ -24,6 +25,7 @@ RULES = (
     test_an_empty_caller_waits_while_another_registration_is_pending,
     test_a_watch_ends_at_a_snapshot_whose_history_begins_later,
     test_a_membership_that_loses_its_place_is_no_longer_in_force,
+    test_only_what_is_covered_applied_and_durable_is_compacted,
 )
 
 
