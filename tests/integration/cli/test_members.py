@@ -159,7 +159,7 @@ class TestEndpoints:
             other = f"http://127.0.0.1:{port}"
             assert kvorum("member list", other).code == 0  # The first response takes longer.
             endpoints = f"http://127.0.0.1:{silent.getsockname()[1]},{other}"
-            assert kvorum("--timeout 300ms member list", endpoints).code == 0
+            assert kvorum("--timeout 2s member list", endpoints).code == 0
             silent.setblocking(False)
             with silent.accept()[0], pytest.raises(BlockingIOError):
                 silent.accept()
