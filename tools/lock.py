@@ -22,7 +22,7 @@ LOCKS = {
     "requirements.lock": ("Every extra", ("--upgrade", "--all-extras")),
     "requirements-runtime.lock": (
         "What a node needs",
-        ("--extra", "s3", "--constraint", "requirements.lock"),
+        ("--extra", "s3", "--extra", "age", "--constraint", "requirements.lock"),
     ),
 }
 

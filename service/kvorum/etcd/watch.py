@@ -588,8 +588,8 @@ class LeaderMonitor:
     def _poll(self) -> None:
         loop = asyncio.get_running_loop()
         if self._node.is_leaderless():
-            for stream in self._streams:
-                stream.reschedule(loop.time())
+            for timeout in self._streams:
+                timeout.reschedule(loop.time())
             self._streams.clear()
         self._timer = loop.call_later(_POLL_S, self._poll) if self._streams else None
 
