@@ -710,6 +710,86 @@ paths:
           $ref: '#/components/responses/OutcomeUnknown'
         '507':
           $ref: '#/components/responses/Full'
+  /increment/{key}:
+    post:
+      tags:
+      - keys
+      summary: Increment a counter
+      description: Atomically adds `by` to the key's value, and returns the new value. A missing key counts
+        as 0, and an existing key keeps its lease. Returns 409 if the value is not a JSON integer, or
+        would leave the range of a signed 64-bit integer.
+      operationId: incrementKey
+      parameters:
+      - name: key
+        in: path
+        required: true
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+          It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
+        example: colour
+        schema:
+          type: string
+          minLength: 1
+      - name: by
+        in: query
+        required: false
+        description: The amount to add. It may be negative.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: -9223372036854775808
+          default: 1
+          format: int64
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The increment is committed and applied.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/IncrementAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                key: visits
+                value: 8
+                revision: 42
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+        '507':
+          $ref: '#/components/responses/Full'
   /keys:
     get:
       tags:
@@ -5657,6 +5737,49 @@ components:
       - requestId
       - items
       - more
+      - revision
+    IncrementAnswer:
+      title: IncrementAnswer
+      description: The increment is committed and applied.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        key:
+          description: The key.
+          examples:
+          - visits
+          type: string
+        value:
+          description: The value that this request stored.
+          examples:
+          - 8
+          type: integer
+          format: int64
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - key
+      - value
       - revision
     Index:
       title: Index

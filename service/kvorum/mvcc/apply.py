@@ -5,6 +5,7 @@ it changes a key, so a rejected command changes none. :class:`PlainPuts` is a fa
 simple puts. :func:`expire_leases` runs after every batch.
 """
 
+import re
 from collections.abc import Iterable, Sequence
 from operator import eq, gt, lt, ne
 from typing import Final, assert_never
@@ -23,6 +24,7 @@ from kvorum.mvcc.commands import (
     Delete,
     DeleteOp,
     Field,
+    Increment,
     Introduce,
     LeaseGrant,
     LeaseKeepAlive,
@@ -43,12 +45,15 @@ from kvorum.mvcc.store import KEY_BYTES, Store, charge, charge_of, charge_of_put
 from kvorum.mvcc.types import (
     EXPIRED_MESSAGE,
     FULL_MESSAGE,
+    INCREMENTED_PREFIX,
     LEASE_RESERVED_MESSAGE,
     LEASE_TAKEN_MESSAGE,
     LEASES_FULL_MESSAGE,
     MEMBER_TAKEN_MESSAGE,
     MISMATCH_MESSAGE,
+    NOT_AN_INTEGER_MESSAGE,
     OTHERWISE_MESSAGE,
+    OVERFLOW_MESSAGE,
     SUCCESS_MESSAGE,
     TOO_MANY_COMPARED_MESSAGE,
     TOO_MANY_DELETED_MESSAGE,
@@ -470,6 +475,11 @@ class Branch:
 # Cached, because enum member lookup is slow.
 _SUCCESS = Status.SUCCESS
 
+COUNTER_MIN: Final = -(1 << 63)
+COUNTER_MAX: Final = (1 << 63) - 1
+_COUNTER_CHARACTERS_MAX: Final = 20
+_INTEGER: Final = re.compile(rb"\s*(-?[0-9]+)\s*")
+
 
 class Execution:
     """Executes deduplicated commands against the store, leases, members and users."""
@@ -517,6 +527,8 @@ class Execution:
                 return self._delete(command, time_ms)
             case Txn():
                 return self._transact(command, time_ms)
+            case Increment():
+                return self._increment(command, time_ms)
             case LeaseGrant() | LeaseKeepAlive() | LeaseRevoke():
                 return self._change_lease(command, time_ms)
             case _:
@@ -586,6 +598,22 @@ class Execution:
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         self._store.put(command.key, command.value, record.lease)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
+
+    def _increment(self, command: Increment, time_ms: int) -> Outcome:
+        key = command.key
+        record = self._store.get(key) or Record(b"0", 0, 0, 0)
+        integer = None if record.content_type else _INTEGER.fullmatch(record.value)
+        if integer is None:
+            return self._outcome(command, Status.CONFLICT, NOT_AN_INTEGER_MESSAGE, time_ms)
+        old = int(integer[1][: _COUNTER_CHARACTERS_MAX + 1])  # Longer ones are out of range too.
+        new = old + command.by
+        if min(old, new) < COUNTER_MIN or max(old, new) > COUNTER_MAX:
+            return self._outcome(command, Status.CONFLICT, OVERFLOW_MESSAGE, time_ms)
+        value = str(new).encode()
+        if self._exceeds_quota_for(key, charge(key, value, record.lease, "")):
+            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+        self._store.put(key, value, record.lease)
+        return self._outcome(command, _SUCCESS, f"{INCREMENTED_PREFIX}{new}", time_ms, 1)
 
     def _delete(self, command: Delete, time_ms: int) -> Outcome:
         old = self._store.delete(command.key)

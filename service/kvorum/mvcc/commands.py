@@ -436,6 +436,19 @@ class Advertise(Row, frozen=True, tag=13):
     after_index: int = FIRST_ATTEMPT
 
 
+class Increment(Row, frozen=True, tag=14):
+    """Add ``by`` to the JSON integer in ``key``, which counts as 0 if missing and keeps its lease.
+
+    It fails with CONFLICT unless both the old and the new value are signed 64-bit integers. The
+    outcome's message holds the new value (:func:`~kvorum.mvcc.types.incremented_value`).
+    """
+
+    request_id: str
+    key: bytes
+    by: int
+    after_index: int = FIRST_ATTEMPT
+
+
 Command = (
     Put
     | CompareAndSet
@@ -450,7 +463,10 @@ Command = (
     | Begin
     | SetAlarm
     | Advertise
+    | Increment
 )
+KeyCommand = Put | CompareAndSet | Delete | Increment | Txn
+"""The commands that name the keys that they write."""
 
 
 REPEATABLE = frozenset((Introduce, LeaseKeepAlive, Begin, Advertise))

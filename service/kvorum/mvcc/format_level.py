@@ -13,13 +13,14 @@ level  what it adds
 6      stores that start at revision 1 (:class:`kvorum.mvcc.commands.Begin`), and alarms
        (:class:`kvorum.mvcc.commands.SetAlarm`)
 7      client addresses of members (:class:`kvorum.mvcc.commands.Advertise`)
+8      counters (:class:`kvorum.mvcc.commands.Increment`)
 =====  ===========================================================================
 """
 
 from typing import Final
 
 FIRST_LEVEL: Final = 3
-NEWEST_LEVEL: Final = 7
+NEWEST_LEVEL: Final = 8
 """The highest level that this release supports."""
 
 OUTCOMES_BYTES_LEVEL: Final = 4
@@ -27,6 +28,7 @@ USERS_LEVEL: Final = 5
 BEGIN_LEVEL: Final = 6
 ALARMS_LEVEL: Final = 6
 CLIENT_ADDRESSES_LEVEL: Final = 7
+INCREMENT_LEVEL: Final = 8
 
 
 def encode_level(level: int) -> bytes:

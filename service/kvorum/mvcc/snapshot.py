@@ -3,7 +3,7 @@
 Each block is a MessagePack array. The first is preceded by one byte, the current format level
 (:mod:`kvorum.mvcc.format_level`)::
 
-    u8 level (3 to 7), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
+    u8 level (3 to 8), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
                         key_count, size_bytes, outcome_count, lease_count, is_full, state_hash,
                         {member: [uid, name]}]
     [5, counters, [user, ...], [role, ...], [token, ...]]                         insertion order

@@ -139,6 +139,15 @@ FULL_MESSAGE = "the store is full: delete keys, or raise its quota"
 LEASES_FULL_MESSAGE = "there are as many leases as there may be: revoke some"
 TOO_MANY_DELETED_MESSAGE = "it would delete too many keys at once: use several, with a limit"
 TOO_MANY_COMPARED_MESSAGE = "it compares too many keys or too large values: compare fewer"
+NOT_AN_INTEGER_MESSAGE = "cannot increment the key: its value is not a JSON integer"
+OVERFLOW_MESSAGE = "cannot increment the key: the value must stay within a signed 64-bit integer"
+INCREMENTED_PREFIX = "the new value is "
+
+
+def incremented_value(outcome: "Outcome") -> int | None:
+    """Return the value that an increment stored, or None if the outcome is of anything else."""
+    before, _, number = outcome.message.partition(INCREMENTED_PREFIX)
+    return None if before else int(number)
 
 
 def missing_key_message(key: bytes) -> str:
@@ -168,7 +177,7 @@ class Status(IntEnum):
     KEY_NOT_FOUND = 1
     VALUE_MISMATCH = 2
     EXPIRED = 3  # not executed, because an earlier attempt's outcome may have been evicted
-    CONFLICT = 4  # The lease ID or member ID is taken or reserved.
+    CONFLICT = 4  # The lease ID or member ID is taken or reserved, or an increment is impossible.
     OTHERWISE = 5  # A transaction's comparisons failed, so its else branch ran.
     LEASE_NOT_FOUND = 6  # It never existed, has expired or was revoked.
     FULL = 7  # The store has reached its quota.

@@ -21,11 +21,11 @@ from kvorum.mvcc.commands import (
     Compact,
     Compare,
     CompareAndSet,
-    Delete,
     DeleteOp,
     Field,
+    Increment,
+    KeyCommand,
     LeaseRevoke,
-    Put,
     Txn,
     WriteOp,
 )
@@ -121,7 +121,7 @@ _READ: Final = Access.READ
 _WRITE: Final = Access.WRITE
 
 
-def needs_of(command: Put | CompareAndSet | Delete | Txn) -> Iterator[Need]:
+def needs_of(command: KeyCommand) -> Iterator[Need]:
     """Yield the key access that a command needs, for both branches of a transaction."""
     match command:
         case Txn(_, compares, then, orelse):
@@ -129,7 +129,7 @@ def needs_of(command: Put | CompareAndSet | Delete | Txn) -> Iterator[Need]:
                 yield _READ, _keys(compare)
             for op in (*then, *orelse):
                 yield _WRITE, _keys(op)
-        case CompareAndSet(_, key):
+        case CompareAndSet(_, key) | Increment(_, key):
             yield _READ, single_key(key)
             yield _WRITE, single_key(key)
         case _:

@@ -26,6 +26,8 @@ from kvorum.mvcc.commands import (
     Delete,
     GrantPermission,
     GrantRole,
+    Increment,
+    KeyCommand,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseRevoke,
@@ -59,6 +61,7 @@ _OPERATIONS: Final = {
     Put: "put",
     CompareAndSet: "compareAndSet",
     Delete: "delete",
+    Increment: "increment",
     Txn: "txn",
     LeaseGrant: "grantLease",
     LeaseRevoke: "revokeLease",
@@ -353,7 +356,7 @@ def _lease_of(command: Command) -> str:
 
 def _written_keys(command: Command) -> tuple[str, ...]:
     """Return the keys and ranges that a command may write, in either branch."""
-    if not isinstance(command, Put | CompareAndSet | Delete | Txn):
+    if not isinstance(command, KeyCommand):
         return ()
     written = (keys for access, keys in needs_of(command) if access is Access.WRITE)
     return tuple(dict.fromkeys(map(_range_text, written)))

@@ -5,13 +5,14 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
 from kvorum.compiling import mypyc_attr
-from kvorum.errors import Conflict, KvorumError, NoLeader
+from kvorum.errors import Conflict, KvorumError, NoLeader, Rejected
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access, LeaseKeepAlive
-from kvorum.mvcc.types import EVERYTHING, KeyRange
+from kvorum.mvcc.format_level import INCREMENT_LEVEL
+from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions
 from kvorum.node.audit import Audit, Auditor
-from kvorum.node.auth.admin import AdminContext, AuthAdmin
+from kvorum.node.auth.admin import STILL_UPGRADING, AdminContext, AuthAdmin, upgrade_blocker
 from kvorum.node.context import NodeContext
 from kvorum.node.health import Drain, FirstUsers, Readiness
 from kvorum.node.housekeeping import FirstRevision
@@ -95,6 +96,7 @@ class KvService:
         )
         self._new_request_id = components.new_request_id
         self.users = AuthAdmin(components.users, permissions, writes, reads.catch_up)
+        self._writes = writes
         self._permissions = permissions
         self._context = context
         self._components = components
@@ -191,6 +193,17 @@ class KvService:
         if permissions is self._permissions:
             return self
         return KvService(self._context, self._components, permissions)
+
+    async def increment(self, request_id: str, key: bytes, by: int) -> Outcome:
+        """Add ``by`` to the integer in ``key``. Raises ``Conflict`` during a rolling upgrade."""
+        if self._machine.level < INCREMENT_LEVEL:
+            await self.catch_up()  # This node may not have applied the new version yet.
+        if self._machine.level < INCREMENT_LEVEL:
+            peers = self._context.peers
+            why = upgrade_blocker(self._core, peers, self._name_of, INCREMENT_LEVEL, "increment")
+            error = Rejected if why == STILL_UPGRADING else Conflict
+            raise error(f"increment requires format version {INCREMENT_LEVEL}: {why}")
+        return await self._writes.increment(request_id, key, by)
 
     def watch(
         self,

@@ -30,6 +30,7 @@ from kvorum.mvcc.commands import (
     CompareAndSet,
     Delete,
     DeleteOp,
+    Increment,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseRevoke,
@@ -59,6 +60,7 @@ WriteRequest = (
     Put
     | CompareAndSet
     | Delete
+    | Increment
     | Transaction
     | LeaseGrant
     | LeaseKeepAlive
@@ -120,7 +122,7 @@ class WriteChecks:
                 check_lease_of(command.lease, command.ttl_ms)
             case CompareAndSet():
                 self.check_key(command.key, command.value, command.expected)
-            case Delete():
+            case Delete() | Increment():
                 self.check_key(command.key)
             case LeaseGrant():
                 check_lease_id(command.lease)
@@ -231,7 +233,7 @@ def check_ttl(ttl_ms: int) -> None:
 
 # --- The write entry point ------------------------------------------------------------
 
-_UNIT_WEIGHT: Final = frozenset((Put, Delete, LeaseGrant, LeaseKeepAlive))
+_UNIT_WEIGHT: Final = frozenset((Put, Delete, Increment, LeaseGrant, LeaseKeepAlive))
 """Commands whose cost does not depend on the contents of the store."""
 
 
@@ -346,6 +348,10 @@ class WriteService:
 
     def delete(self, request_id: str, key: bytes) -> "Future[Outcome]":
         return self._future(Delete(request_id, key))
+
+    def increment(self, request_id: str, key: bytes, by: int) -> "Future[Outcome]":
+        """Add ``by`` to an integer. The caller must have checked for ``INCREMENT_LEVEL``."""
+        return self._future(Increment(request_id, key, by))
 
     def write(
         self,

@@ -31,6 +31,7 @@ from kvorum.rest.controllers.auth import (
 from kvorum.rest.controllers.cluster import ClusterController, MemberController
 from kvorum.rest.controllers.keys import (
     CommandController,
+    IncrementController,
     KeyController,
     RangeController,
     TxnController,
@@ -83,6 +84,7 @@ def create_api() -> Litestar:
     return _Application(
         route_handlers=[
             KeyController,
+            IncrementController,
             RangeController,
             TxnController,
             WatchController,
@@ -188,8 +190,8 @@ def _not_found(request: Request, _: Exception) -> Response[None]:
         if request.method not in _allowed_methods(request, template).split(", "):
             return _reject_method(request, template)
     error: Exception = RequestFailed(UNKNOWN_ROUTE, "no route matches this path; see /swagger")
-    if path == "/key":
-        error = InvalidRequest("the key is empty; add it to the path, as in /key/colour")
+    if path in ("/key", "/increment"):
+        error = InvalidRequest(f"the key is empty; add it to the path, as in {path}/colour")
     elif path == "/command":
         error = InvalidRequest("the request id is empty; add it to the path")
     return _problem(request, error)

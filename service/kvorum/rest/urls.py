@@ -51,7 +51,7 @@ def routing_path(path: bytes) -> str:
     Each key, request id and name becomes one segment. Path parameters stay percent-encoded until
     :func:`percent_decode` is applied to them.
     """
-    for prefix in (b"/key/", b"/command/"):
+    for prefix in (b"/key/", b"/increment/", b"/command/"):
         if path.startswith(prefix):
             return prefix.decode() + quote_from_bytes(path[len(prefix) :], "%")
     if path.startswith((b"/locks/", b"/elections/")):
@@ -146,7 +146,8 @@ class Query:
         value = self.take(name)
         if value is None:
             return None
-        number = int(value) if value.isdigit() and len(value) <= 19 else -1
+        digits = value.removeprefix(b"-") if low < 0 else value
+        number = int(value) if digits.isdigit() and len(digits) <= 19 else low - 1
         if not low <= number <= high:
             raise InvalidRequest(f"{name}={excerpt(value)} must be an integer, {low} to {high}")
         return number

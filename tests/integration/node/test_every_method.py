@@ -57,6 +57,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "read": (READ, lambda s: s.read(KeyQuery("o", b"k"), W)),
     "compare_and_set": (BOTH, lambda s: s.compare_and_set("3", b"k", b"1", b"2")),
     "submit CompareAndSet": (BOTH, lambda s: s.submit(CompareAndSet("4", b"k", b"1", b"2"), W)),
+    "increment": (BOTH, lambda s: s.increment("p", b"k", 1)),
     "delete": (WRITE, lambda s: s.delete("5", b"k")),
     "submit Delete": (WRITE, lambda s: s.submit(Delete("6", b"k"), W)),
     "write": (WRITE, lambda s: s.write("7", (), (PutOp(b"k", b"1"),))),

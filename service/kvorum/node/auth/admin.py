@@ -577,19 +577,28 @@ def _limit_lifetime(
     return change
 
 
-def upgrade_blocker(core: Core, peers: Peers, name_of: Callable[[str], str]) -> str:
-    """Explain which members keep the cluster from supporting users, and what to do."""
+STILL_UPGRADING: Final = "the cluster is still upgrading its format version; retry in a moment"
+
+
+def upgrade_blocker(
+    core: Core,
+    peers: Peers,
+    name_of: Callable[[str], str],
+    needed: int = USERS_LEVEL,
+    feature: str = "users",
+) -> str:
+    """Explain which members keep the cluster below format version ``needed``, and what to do."""
     levels = levels_of_peers(core, peers)
-    older = _names([one for one, level in levels.items() if 0 < level < USERS_LEVEL], name_of)
+    older = _names([one for one, level in levels.items() if 0 < level < needed], name_of)
     if older:
-        return f"{older} runs a release without support for users; upgrade it"
+        return f"{older} runs a release without support for {feature}; upgrade it"
     absent = _names([one for one, level in levels.items() if not level], name_of)
     if absent:
         return (
             f"{absent} is not connected and may run an older release; start it, or remove it from "
             "the cluster"
         )
-    return "the cluster is still upgrading its format version; retry in a moment"
+    return STILL_UPGRADING
 
 
 def _names(members: list[NodeId], name_of: Callable[[str], str]) -> str:

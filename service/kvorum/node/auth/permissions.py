@@ -20,6 +20,8 @@ from kvorum.mvcc.commands import (
     Compact,
     CompareAndSet,
     Delete,
+    Increment,
+    KeyCommand,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseRevoke,
@@ -162,7 +164,7 @@ class UserPermissions(Permissions):
 
     def _check_any(self, command: Command) -> None:
         match command:
-            case Put() | CompareAndSet() | Delete() | Txn():
+            case Put() | CompareAndSet() | Delete() | Increment() | Txn():
                 for access, keys in needs_of(command):
                     self.check_keys(access, keys)
                 for lease in new_leases_of(command, self._machine):
@@ -337,7 +339,7 @@ class CheckedPermissions(Permissions):
         Attaching a key to a lease also requires write access to the lease's other keys.
         """
         self._check()
-        if isinstance(command, Put | CompareAndSet | Delete | Txn):
+        if isinstance(command, KeyCommand):
             for lease in new_leases_of(command, self._machine):
                 self.check_lease(_WRITE, self._machine.lease(lease))
         else:
@@ -423,9 +425,7 @@ class AnonymousPermissions(Permissions):
         raise UsersCountNow("the authentication mode has just changed; retry the request")
 
 
-def new_leases_of(
-    command: Put | CompareAndSet | Delete | Txn, machine: StateMachine
-) -> Iterable[str]:
+def new_leases_of(command: KeyCommand, machine: StateMachine) -> Iterable[str]:
     """Return the leases that the command attaches to keys that do not already have them.
 
     Attaching a key requires write access to the lease's other keys, since it can keep them alive.

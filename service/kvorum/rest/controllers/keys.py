@@ -11,6 +11,7 @@ from litestar.params import JSONBody
 from msgspec import UNSET, Raw, UnsetType
 
 from kvorum.errors import InvalidRequest, PermissionDenied, Rejected
+from kvorum.mvcc.apply import COUNTER_MAX, COUNTER_MIN
 from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import (
     EVERYTHING,
@@ -20,6 +21,7 @@ from kvorum.mvcc.types import (
     Outcome,
     Record,
     Status,
+    incremented_value,
     single_key,
 )
 from kvorum.node.options import RANGE_KEYS_MAX
@@ -39,6 +41,7 @@ from kvorum.rest.errors import (
     VALUE_MISMATCH,
     command_error,
     command_location,
+    quota_detail,
     replay_headers,
 )
 from kvorum.rest.framework import (
@@ -425,6 +428,51 @@ def _accepted(kv: KvService, request_id: str, future: "Future[Any]") -> Response
 def _log_failure(future: "Future[Any]") -> None:
     if not future.cancelled() and (error := future.exception()) is not None:
         _log.debug("a request failed after its 202 response: %s", error)
+
+
+# --- /increment/{key} ------------------------------------------------------------------
+
+By = Annotated[
+    int, in_query("The amount to add. It may be negative.", ge=COUNTER_MIN, le=COUNTER_MAX)
+]
+
+
+class IncrementResponse(schemas.IdentifiedResponse, frozen=True, kw_only=True):
+    """The increment is committed and applied."""
+
+    key: Annotated[str, doc("The key.", "visits")]
+    value: Annotated[int, doc("The value that this request stored.", 8)]
+    revision: schemas.Revision
+
+
+class IncrementController(Controller):
+    tags = ("keys",)
+
+    @post(
+        "/increment/{key:str}",
+        operation_id="incrementKey",
+        status_code=200,
+        responses=errors(CONFLICT, TOO_LARGE, *WRITE_ERRORS, FULL),
+        response_headers=[REPLAYED],
+    )
+    async def increment(
+        self, request: Request, kv: Kv, request_id: RequestId, key: Key, by: By = 1
+    ) -> Response[IncrementResponse]:
+        """Increment a counter.
+
+        Atomically adds `by` to the key's value, and returns the new value. A missing key counts as
+        0, and an existing key keeps its lease. Returns 409 if the value is not a JSON integer, or
+        would leave the range of a signed 64-bit integer.
+        """
+        outcome = await kv.increment(request_id, _key_bytes(request, key), by)
+        value = incremented_value(outcome)
+        if value is None:
+            detail = quota_detail(outcome.message, kv.store_info())
+            raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL), detail=detail)
+        body = IncrementResponse(
+            **common_fields(kv, request_id), key=key, value=value, revision=outcome.revision
+        )
+        return Response(body, replay_headers(outcome))
 
 
 # --- /keys and /history ----------------------------------------------------------------

@@ -21,6 +21,7 @@ from kvorum.mvcc.commands import (
     CompareAndSet,
     Delete,
     Field,
+    Increment,
     Introduce,
     LeaseGrant,
     LeaseKeepAlive,
@@ -287,6 +288,8 @@ def _log_command(command: Command) -> LogCommand:  # noqa: C901, PLR0912 - one c
             old = Raw(command.expected)
         case Delete():
             kind, key, new = "delete", key_text(command.key), None
+        case Increment():
+            kind, key, new = "increment", key_text(command.key), {"by": command.by}
         case Introduce():
             kind, key, new = "introduce", command.member, {"name": command.name, "uid": command.uid}
         case Advertise():
