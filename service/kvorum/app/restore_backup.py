@@ -1,4 +1,7 @@
-"""Restoring a backup into the data directory of one member of a new cluster.
+"""Loading a backup, and restoring it into the data directory of one member of a new cluster.
+
+:func:`load_backup` recognises a file by its content: kvorum's or etcd's format, either plain or
+compressed with gzip or zip. :func:`restore_backup` writes the loaded state.
 
 Each member restores the same file independently. The result is deterministic given the file, the
 members, the revision bump and the restore id, so the members agree without communicating. Every
@@ -6,28 +9,36 @@ restore has a new restore id. Two clusters restored from one backup therefore re
 the later one starts at a higher revision.
 """
 
+import gzip
 import hashlib
 import re
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+import zipfile
+import zlib
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager, suppress
 from datetime import UTC, datetime, timedelta
+from functools import partial
+from itertools import count
 from pathlib import Path
+from tempfile import TemporaryFile, gettempdir
+from typing import IO, BinaryIO
 
 from msgspec import Struct
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.etcd.snapshot import INDEX, META_BYTES, database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import Membership
-from kvorum.raft.types import EntryId, NodeId
-from kvorum.storage.datadir import check_empty, restore_directory
-from kvorum.storage.fs import FileSystem, Opener
+from kvorum.raft.types import EntryId, Index, NodeId, Term
+from kvorum.storage.datadir import restore_directory
+from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
 from kvorum.storage.layout import Identity, format_at
-from kvorum.storage.snapshot_file import Head, SnapshotScan
+from kvorum.storage.snapshot_file import BackupScan, Head
 
 Progress = Callable[[int, int], None]
-"""A progress callback that receives the bytes read and the size of the file."""
+"""A progress callback that receives the work done and its total, which may change."""
 
 REVISION_MAX = 8 * 10**15
 """The highest starting revision. It leaves headroom below 2^53, the limit of exact JSON numbers."""
@@ -75,6 +86,9 @@ def parse_restore_id(text: str) -> RestoreId:
     return RestoreId(text, (time - _EPOCH) // _MICROSECOND)
 
 
+# --- Loading ---------------------------------------------------------------------------------
+
+
 class Backup(Struct, frozen=True):
     """A backup that has been fully read, verified and loaded."""
 
@@ -82,31 +96,70 @@ class Backup(Struct, frozen=True):
     machine: StateMachine
     size_bytes: int
     digest: str  # hexadecimal SHA-256 of the contents
+    warnings: tuple[str, ...] = ()  # what could not be carried over from etcd
+
+    @property
+    def is_from_etcd(self) -> bool:
+        return self.head is _ETCD_HEAD
 
 
-class Restored(Struct, frozen=True):
-    """A summary of the restored cluster's initial state."""
+_ETCD_HEAD = Head("etcd", EntryId(Term(1), Index(INDEX)), Membership(()))
+"""The stand-in header for an etcd snapshot, which does not contain its cluster's ID."""
 
-    cluster_id: str
-    restore_id: str
-    former_cluster_id: str
-    member_id: str
-    members: tuple[str, ...]
-    last: EntryId
-    revision: int
-    former_revision: int
-    key_count: int
-    user_count: int = 0  # users keep the backup's passwords and tokens
-    is_open: bool = True  # authentication is not enforced
+
+class Download:
+    """A read-only, forward-only file over a download, to read a backup without storing it.
+
+    It is its own opener, for any path, and can be read only once.
+    """
+
+    def __init__(self, parts: Iterator[bytes], size_bytes: int) -> None:
+        self._parts = parts
+        self._size_bytes = size_bytes
+        self._held = bytearray()  # bytes that the scan may still request
+        self._offset = 0  # offset of the first byte in _held
+        self.digest = hashlib.sha256()
+        self._taken_bytes = 0
+
+    def open_to_read(self, _path: Path) -> "Download":
+        return self
+
+    def size_bytes(self) -> int:
+        return self._size_bytes
+
+    def read(self, offset: int, size_bytes: int) -> bytes:
+        assert offset >= self._offset, "a scan never goes back"
+        del self._held[: offset - self._offset]
+        self._offset = offset
+        while len(self._held) < size_bytes and self._take():
+            pass
+        return bytes(self._held[:size_bytes])
+
+    def _take(self) -> bool:
+        part = next(self._parts, b"")
+        self._held += part
+        self.digest.update(part)
+        self._taken_bytes += len(part)
+        return bool(part)
+
+    def drain(self) -> None:
+        """Read the rest of the download. Raise SnapshotDamaged if its size is not as announced."""
+        while self._take():
+            pass
+        if self._taken_bytes != self._size_bytes:
+            raise SnapshotDamaged(f"{self._taken_bytes - self._size_bytes} bytes follow its end")
+
+    def close(self) -> None:
+        """Do nothing: the caller that opened the download closes it."""
 
 
 class BackupLoader:
-    """An incremental loader that verifies a backup block by block."""
+    """An incremental loader that verifies an uncompressed kvorum backup block by block."""
 
     def __init__(self, fs: Opener, path: Path) -> None:
         """Open the backup and read its header. Raises the same errors as :func:`load_backup`."""
         self._path = path
-        self._scan = SnapshotScan(fs, path, None)
+        self._scan = BackupScan(fs, path)
         self._restore = Restore()
         self._digest = hashlib.sha256()
 
@@ -123,14 +176,14 @@ class BackupLoader:
         """Load the next block and return it, or return None at the end of the file."""
         block = self._scan.next_block()
         if block is not None:
-            with self._errors_with_path():
+            with _errors_with(self._path):
                 self._restore.add(block)
             self._digest.update(hashlib.sha256(block).digest())
         return block
 
     def finish(self) -> Backup:
         """Return the loaded backup. Call this after ``step`` has returned None."""
-        with self._errors_with_path():
+        with _errors_with(self._path):
             machine = self._restore.finish()
         head = self._scan.head
         if machine.applied_index != head.last.index:
@@ -143,25 +196,178 @@ class BackupLoader:
     def close(self) -> None:
         self._scan.close()
 
-    @contextmanager
-    def _errors_with_path(self) -> Iterator[None]:
-        try:
-            yield
-        except SnapshotDamaged as damage:
-            raise SnapshotDamaged(f"{self._path}: {damage}") from damage
 
-
-def load_backup(fs: Opener, path: Path, progress: Progress) -> Backup:
-    """Load and verify a backup. Raises SnapshotDamaged, with the file and position, or OSError."""
-    loading = BackupLoader(fs, path)
+@contextmanager
+def _errors_with(path: Path) -> Iterator[None]:
     try:
+        yield
+    except SnapshotDamaged as damage:
+        raise SnapshotDamaged(f"{path}: {damage}") from damage
+
+
+_GZIP, _ZIP = b"\x1f\x8b", b"PK\3\4"
+_CHUNK_BYTES = 1 << 20
+_UNPACKED_BYTES = 2 << 30
+_RATIO_MAX = 200
+"""An etcd snapshot above ``_UNPACKED_BYTES``, etcd's default quota, may be this much compressed."""
+_UNUSED_BYTES_MAX = 64 << 20
+"""The space allowed after etcd's last page. etcd extends ``member/snap/db`` in steps of 16 MiB."""
+
+
+def load_backup(
+    fs: Opener,
+    path: Path,
+    progress: Progress,
+    *,
+    scratch: Path | None = None,
+    check_hash: bool = True,
+) -> Backup:
+    """Load and verify a backup in any supported format. Raises SnapshotDamaged or OSError.
+
+    etcd snapshots need random access and archives a local file, so they may be copied to an unnamed
+    file in ``scratch``, by default the temporary directory. ``check_hash`` applies to etcd's hash.
+    """
+    with closing(fs.open_to_read(path)) as reader:
+        size_bytes, start = reader.size_bytes(), reader.read(0, META_BYTES)
+        is_packed = start.startswith((_GZIP, _ZIP))
+        if not is_packed and not is_etcd_snapshot(start):
+            return _load_kvorum(fs, path, progress)
+        is_local = isinstance(reader, OsReader)
+        with path.open("rb") if is_local else _spooled(_chunks(reader), scratch) as file:
+            if not is_packed:
+                return _load_etcd(file, path, size_bytes, progress, check_hash=check_hash)
+            with closing(_unpacked(file, path)) as chunks:
+                content = Download(chunks, size_bytes)
+                start = content.read(0, META_BYTES)
+                if not is_etcd_snapshot(start):
+                    return _load_kvorum(content, path, lambda *_: progress(file.tell(), size_bytes))
+                limited = _limited(
+                    _chunks(content),
+                    path,
+                    database_bytes(start),
+                    size_bytes,
+                    lambda: progress(file.tell(), 2 * size_bytes),
+                )
+                with _spooled(limited, scratch) as database:
+                    return _load_etcd(
+                        database,
+                        path,
+                        size_bytes,
+                        lambda done, total: progress(total + done, 2 * total),
+                        check_hash=check_hash,
+                    )
+
+
+def _load_kvorum(fs: Opener, path: Path, progress: Progress) -> Backup:
+    with closing(BackupLoader(fs, path)) as loading:
         while loading.step() is not None:
             progress(loading.offset, loading.size_bytes)
         backup = loading.finish()
-    finally:
-        loading.close()
     progress(backup.size_bytes, backup.size_bytes)
     return backup
+
+
+def _load_etcd(
+    file: BinaryIO, path: Path, size_bytes: int, progress: Progress, *, check_hash: bool
+) -> Backup:
+    with _errors_with(path):
+        machine, digest, warnings = read_snapshot(file, progress, check_hash=check_hash)
+    return Backup(_ETCD_HEAD, machine, size_bytes, digest, warnings)
+
+
+def _chunks(reader: Reader) -> Iterator[bytes]:
+    for offset in count(0, _CHUNK_BYTES):
+        if not (chunk := reader.read(offset, _CHUNK_BYTES)):
+            return
+        yield chunk
+
+
+def _unpacked(file: BinaryIO, path: Path) -> Generator[bytes]:
+    """Decompress a gzip file, or the only file in a zip archive, a bounded chunk at a time."""
+    is_gzip = file.read(len(_GZIP)) == _GZIP
+    file.seek(0)
+    try:
+        with gzip.GzipFile(fileobj=file) if is_gzip else _only_member(file) as content:
+            yield from iter(partial(content.read, _CHUNK_BYTES), b"")
+    except (
+        *(gzip.BadGzipFile, zipfile.BadZipFile, zlib.error, EOFError),
+        *(ValueError, OverflowError, RuntimeError),  # corrupt or encrypted zip archives
+    ) as error:
+        reason = str(error) or "it is truncated"
+        raise SnapshotDamaged(f"{path}: it cannot be decompressed: {reason}") from error
+
+
+def _only_member(file: BinaryIO) -> IO[bytes]:
+    archive = zipfile.ZipFile(file)
+    members = [
+        member
+        for member in archive.infolist()
+        if not member.filename.endswith("/") and not member.filename.startswith("__MACOSX/")
+    ]
+    if len(members) != 1:
+        raise ValueError(f"it contains {len(members)} files; extract the snapshot first")
+    # zipfile does not limit the output of a single read with any other method.
+    if members[0].compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
+        raise ValueError("only the deflate method is supported; extract the snapshot first")
+    return archive.open(members[0])
+
+
+def _limited(
+    chunks: Iterable[bytes],
+    path: Path,
+    declared_bytes: int,
+    packed_bytes: int,
+    on_chunk: Callable[[], None],
+) -> Iterator[bytes]:
+    """Yield the chunks of a decompressed etcd snapshot, unless it is implausibly large."""
+    bomb = SnapshotDamaged(
+        f"{path}: it looks like a decompression bomb: {packed_bytes} bytes expand to far more, "
+        f"with a database of {declared_bytes} bytes. If you trust it, decompress it first"
+    )
+    if declared_bytes > max(_UNPACKED_BYTES, _RATIO_MAX * packed_bytes):
+        raise bomb
+    left_bytes = declared_bytes + _UNUSED_BYTES_MAX
+    for chunk in chunks:
+        left_bytes -= len(chunk)
+        if left_bytes < 0:
+            raise bomb
+        on_chunk()
+        yield chunk
+
+
+@contextmanager
+def _spooled(chunks: Iterable[bytes], directory: Path | None) -> Iterator[BinaryIO]:
+    """Copy the chunks to a file without a name, which disappears even if the process is killed."""
+    with ExitStack() as stack:
+        try:
+            file = stack.enter_context(TemporaryFile(dir=directory))
+            file.writelines(chunks)
+            file.seek(0)
+        except OSError as error:
+            with suppress(OSError):  # Closing flushes, which fails again on a full disk.
+                stack.close()
+            where = directory or f"{gettempdir()} (TMPDIR)"
+            raise OSError(error.errno, f"{error.strerror}, while copying it to {where}") from error
+        yield file
+
+
+# --- Restoring -------------------------------------------------------------------------------
+
+
+class Restored(Struct, frozen=True):
+    """A summary of the restored cluster's initial state."""
+
+    cluster_id: str
+    restore_id: str
+    former_cluster_id: str
+    member_id: str
+    members: tuple[str, ...]
+    last: EntryId
+    revision: int
+    former_revision: int
+    key_count: int
+    user_count: int = 0  # users keep the backup's passwords and tokens
+    is_open: bool = True  # authentication is not enforced
 
 
 def restored_cluster_id(
@@ -197,10 +403,9 @@ def restored_cluster_id(
 
 def restore_backup(
     fs: FileSystem,
-    backup_path: Path,
+    backup: Backup,
     data_dir: Path,
     *,
-    opener: Opener | None = None,
     node_id: str,
     address: str,
     members: Sequence[str],
@@ -209,23 +414,18 @@ def restore_backup(
     restore_id: RestoreId,
     with_users: bool,
     segment_bytes: int,
-    progress: Progress,
+    on_written: Callable[[int], None] = lambda _size_bytes: None,
 ) -> Restored:
-    """Restore a backup into ``data_dir``, for the member at ``address`` of a new cluster.
+    """Write a loaded backup into ``data_dir``, for the member at ``address`` of a new cluster.
 
     All ``members`` start as voters. History and request outcomes are discarded, and no revision
     that a client may have seen is reused. Users, roles and service tokens are those of the backup,
     so credentials that were revoked since are valid again. Without ``with_users``, authentication
     is disabled. All members must be restored with the same options.
 
-    The backup is read through ``opener`` if given, otherwise through ``fs``. Raises
-    DataDirectoryError, SnapshotDamaged, or OSError if the backup cannot be read.
+    This modifies ``backup.machine``. ``on_written`` receives the bytes written so far. Raises
+    DataDirectoryError.
     """
-    try:
-        check_empty(fs, data_dir)  # fail before the slow part
-    except OSError as cause:
-        raise DataDirectoryError(f"{data_dir}: {cause.strerror}") from cause
-    backup = load_backup(opener or fs, backup_path, progress)
     machine, former_revision = backup.machine, backup.machine.revision
     revision = _first_revision(former_revision, bump_revision, restore_id)
     cluster_id = restored_cluster_id(
@@ -235,13 +435,9 @@ def restore_backup(
     head = Head(cluster_id, backup.head.last, Membership(voters))
     identity = Identity(format_at(machine.level), node_id, address, uid, cluster_id, ())
     machine.rebase(revision - former_revision, with_users=with_users)
-    frozen = machine.freeze()
-    try:
-        restore_directory(
-            fs, data_dir, identity, head, frozen.blocks(), segment_bytes=segment_bytes
-        )
-    finally:
-        frozen.close()
+    with closing(machine.freeze()) as frozen:
+        blocks = reporting(frozen.blocks(), on_written)
+        restore_directory(fs, data_dir, identity, head, blocks, segment_bytes=segment_bytes)
     return Restored(
         cluster_id,
         restore_id.text,
@@ -255,6 +451,15 @@ def restore_backup(
         len(machine.users.users),
         machine.users.mode is not Mode.ON,
     )
+
+
+def reporting(parts: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:
+    """Yield the parts, and report their total size after each."""
+    size_bytes = 0
+    for part in parts:
+        yield part
+        size_bytes += len(part)
+        on_progress(size_bytes)
 
 
 def _first_revision(former_revision: int, bump_revision: int, restore_id: RestoreId) -> int:

@@ -11,13 +11,12 @@ from typing import Protocol, Self
 
 from msgspec import Struct
 
-from kvorum.app.restore_backup import BackupLoader
+from kvorum.app.restore_backup import BackupLoader, Download
 from kvorum.cli.backup_location import Names
 from kvorum.cli.console import Exit
 from kvorum.cli.errors import CommandFailed, failed, no_directory
 from kvorum.cli.new_file import cannot_write, written
 from kvorum.cli.output import Progress
-from kvorum.cli.snapshot import Download
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.storage.fs import FileSystem

@@ -8,16 +8,18 @@ from argparse import Namespace
 from collections.abc import Mapping
 from pathlib import Path
 
-from kvorum.app.restore_backup import Restored, RestoreId, new_restore_id, restore_backup
+from kvorum.app.restore_backup import Backup, Restored, RestoreId, new_restore_id, restore_backup
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import usage_error
+from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block, progress
 from kvorum.cli.parsers.node import BUMP
 from kvorum.cli.session import reports_errors
 from kvorum.cli.snapshot import Source, source_of
-from kvorum.errors import ConfigurationError, KvorumError, StartError
+from kvorum.errors import ConfigurationError, DataDirectoryError, KvorumError, StartError
+from kvorum.mvcc.commands import Mode
 from kvorum.settings import Settings
+from kvorum.storage.datadir import check_empty
 from kvorum.storage.fs import ChownFileSystem, FileSystem
 from kvorum.storage.layout import (
     IDENTITY,
@@ -62,8 +64,17 @@ def run_restore(arguments: Namespace, console: Console) -> int:
             "only for the other nodes of the same restore. To restore the backup again, run the "
             "first node without --restore-id; otherwise revision numbers repeat"
         )
-    backup = source_of(arguments.file, os.environ)
+    scratch = _check_data_dir(settings.data_dir)
+    source = source_of(arguments.file, os.environ)
+    backup = source.load(console, scratch=scratch, check_hash=not arguments.skip_hash_check)
+    was_secured = backup.machine.users.mode is Mode.ON
     restored = _restored(backup, settings, arguments, restore_id, console)
+    _warn_of_limits(backup, settings, console)
+    if was_secured and restored.is_open:
+        console.warn(
+            "kvorum: the backup has authentication enabled, but --without-users disables it. All "
+            "clients have full access"
+        )
     if restored.revision == restored.former_revision + arguments.bump_revision:
         console.warn(
             f"kvorum: the backup's revision {restored.former_revision} plus "
@@ -79,7 +90,7 @@ def run_restore(arguments: Namespace, console: Console) -> int:
     console.say(
         json_block(_fields(restored, settings))
         if arguments.output == "json"
-        else _summary(restored, settings, _command(backup, arguments, restore_id))
+        else _summary(restored, settings, _command(source, arguments, restore_id))
     )
     return Exit.DONE
 
@@ -93,30 +104,63 @@ def _environ(arguments: Namespace, environ: Mapping[str, str]) -> dict[str, str]
     return {**environ, **given}
 
 
+def _check_data_dir(data_dir: Path) -> Path:
+    """Reject an unusable data directory before the backup is loaded, which is slow.
+
+    Return the nearest existing directory. Its volume has room for the data, unlike a small /tmp.
+    """
+    try:
+        check_empty(ChownFileSystem(), data_dir)
+        return next(path for path in (data_dir, *data_dir.absolute().parents) if path.exists())
+    except DataDirectoryError as error:
+        raise failed(str(error)) from error
+    except OSError as error:
+        raise failed(f"{data_dir}: {error.strerror}") from error
+
+
 def _restored(
-    backup: Source,
+    backup: Backup,
     settings: Settings,
     arguments: Namespace,
     restore_id: RestoreId,
     console: Console,
 ) -> Restored:
     """Restore the backup into the data directory. After a failure, no node can start from it."""
-    with backup.reading(), progress(console, "loading", 100) as on_progress:
-        return restore_backup(
-            ChownFileSystem(),
-            backup.path,
-            settings.data_dir,
-            opener=backup.opener,
-            node_id=settings.self_id,
-            address=settings.self_address,
-            members=settings.members,
-            uid=secrets.token_hex(_UID_BYTES),
-            bump_revision=arguments.bump_revision,
-            restore_id=restore_id,
-            with_users=not arguments.without_users,
-            segment_bytes=settings.wal_segment_bytes,
-            progress=lambda done, total: on_progress(done * 100 // total),
-        )
+    try:
+        with progress(console, "bytes written", None) as on_written:
+            return restore_backup(
+                ChownFileSystem(),
+                backup,
+                settings.data_dir,
+                node_id=settings.self_id,
+                address=settings.self_address,
+                members=settings.members,
+                uid=secrets.token_hex(_UID_BYTES),
+                bump_revision=arguments.bump_revision,
+                restore_id=restore_id,
+                with_users=not arguments.without_users,
+                segment_bytes=settings.wal_segment_bytes,
+                on_written=on_written,
+            )
+    except DataDirectoryError as error:
+        raise failed(str(error)) from error
+
+
+def _warn_of_limits(backup: Backup, settings: Settings, console: Console) -> None:
+    """Name the settings that would make the node reject writes to the restored data."""
+    key_bytes = value_bytes = 0
+    for key, record in backup.machine.store:
+        key_bytes, value_bytes = max(key_bytes, len(key)), max(value_bytes, len(record.value))
+    for what, size_bytes, name, limit_bytes in (
+        ("the longest key", key_bytes, "KEY_BYTES_MAX", settings.key_bytes_max),
+        ("the largest value", value_bytes, "VALUE_BYTES_MAX", settings.value_bytes_max),
+        ("the store", backup.machine.size_bytes, "QUOTA_BYTES", settings.quota_bytes),
+    ):
+        if 0 < limit_bytes < size_bytes:
+            console.warn(
+                f"kvorum: {what} has {size_bytes} bytes, but {name} is {limit_bytes}. Everything "
+                "was restored; raise this setting on all nodes, or writes will be rejected"
+            )
 
 
 def _command(backup: Source, arguments: Namespace, restore_id: RestoreId) -> str:
@@ -124,6 +168,7 @@ def _command(backup: Source, arguments: Namespace, restore_id: RestoreId) -> str
     bump = arguments.bump_revision
     options = [] if bump == BUMP else ["--bump-revision", str(bump)]
     options += ["--without-users"] if arguments.without_users else []
+    options += ["--skip-hash-check"] if arguments.skip_hash_check else []
     words = ["snapshot", "restore", backup.shown, *options, "--restore-id", restore_id.text]
     return shlex.join(["kvorum", *words])
 

@@ -1,6 +1,5 @@
 """The `snapshot save` and `snapshot status` commands, and reading backups from files or S3."""
 
-import hashlib
 import os
 from argparse import Namespace
 from collections.abc import Iterable, Iterator, Mapping
@@ -10,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct, structs
 
-from kvorum.app.restore_backup import Backup, load_backup
+from kvorum.app.restore_backup import Backup, Download, load_backup, reporting
 from kvorum.cli.backup_location import S3Location, access_of
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, is_unreachable, no_directory, usage_error
@@ -152,16 +151,8 @@ def _target(path: Path, proposed: str, *, force: bool) -> Path:
 
 def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progress) -> Saved:
     """Write, sync and verify a backup, then rename it. Raises OSError or SnapshotDamaged."""
-    with written(fs, path, _counted(parts, on_progress)) as unfinished:
+    with written(fs, path, reporting(parts, on_progress)) as unfinished:
         return _verified(fs, unfinished, path)
-
-
-def _counted(parts: Iterable[bytes], on_progress: Progress) -> Iterator[bytes]:
-    size_bytes = 0
-    for part in parts:
-        yield part
-        size_bytes += len(part)
-        on_progress(size_bytes)
 
 
 def _verified(fs: FileSystem, unfinished: Path, path: Path) -> Saved:
@@ -233,6 +224,22 @@ class Source(Struct, frozen=True):
         except OSError as error:
             raise failed(f"{self.shown} cannot be read: {error.strerror}") from error
 
+    def load(
+        self, console: Console, *, scratch: Path | None = None, check_hash: bool = True
+    ) -> Backup:
+        """Load the backup with :func:`load_backup`, showing progress. Raises CommandFailed."""
+        with self.reading(), progress(console, "loading", 100) as on_progress:
+            backup = load_backup(
+                self.opener,
+                self.path,
+                lambda done, total: on_progress(done * 100 // total),
+                scratch=scratch,
+                check_hash=check_hash,
+            )
+        for warning in backup.warnings:
+            console.warn(f"kvorum: {warning}")
+        return backup
+
 
 def source_of(file: Path | S3Location, environ: Mapping[str, str]) -> Source:
     """Open a backup file or S3 object. Raise CommandFailed if the object is unavailable."""
@@ -246,62 +253,13 @@ def source_of(file: Path | S3Location, environ: Mapping[str, str]) -> Source:
     return Source(str(file), Path(file.path.rpartition("/")[2]), download)
 
 
-class Download:
-    """A read-only, forward-only file over a download, to read a backup without storing it.
-
-    It is its own opener, for any path, and serves a single :class:`SnapshotScan`.
-    """
-
-    def __init__(self, parts: Iterator[bytes], size_bytes: int) -> None:
-        self._parts = parts
-        self._size_bytes = size_bytes
-        self._held = bytearray()  # bytes that the scan may still request
-        self._offset = 0  # offset of the first byte in _held
-        self.digest = hashlib.sha256()
-        self._taken_bytes = 0
-
-    def open_to_read(self, _path: Path) -> "Download":
-        return self
-
-    def size_bytes(self) -> int:
-        return self._size_bytes
-
-    def read(self, offset: int, size_bytes: int) -> bytes:
-        assert offset >= self._offset, "a scan never goes back"
-        del self._held[: offset - self._offset]
-        self._offset = offset
-        while len(self._held) < size_bytes and self._take():
-            pass
-        return bytes(self._held[:size_bytes])
-
-    def _take(self) -> bool:
-        part = next(self._parts, b"")
-        self._held += part
-        self.digest.update(part)
-        self._taken_bytes += len(part)
-        return bool(part)
-
-    def drain(self) -> None:
-        """Read the rest of the download. Raise SnapshotDamaged if its size is not as announced."""
-        while self._take():
-            pass
-        if self._taken_bytes != self._size_bytes:
-            raise SnapshotDamaged(f"{self._taken_bytes - self._size_bytes} bytes follow its end")
-
-    def close(self) -> None:
-        """Do nothing: the caller that opened the download closes it."""
-
-
 # --- snapshot status -------------------------------------------------------------------------
 
 
 @reports_errors
 def run_status(arguments: Namespace, console: Console) -> int:
     source = source_of(arguments.file, os.environ)
-    with source.reading(), progress(console, "loading", 100) as on_progress:
-        backup = load_backup(
-            source.opener, source.path, lambda done, total: on_progress(done * 100 // total)
-        )
+    backup = source.load(console, check_hash=not arguments.skip_hash_check)
     fields = contents(source.shown, backup)
     if arguments.output == "json":
         console.say(json_block(fields))
@@ -315,15 +273,19 @@ def run_status(arguments: Namespace, console: Console) -> int:
 def contents(file: str, backup: Backup) -> Mapping[str, object]:
     """Return the JSON fields that summarize a backup."""
     head, machine = backup.head, backup.machine
-    return {
-        "file": file,
-        "sizeBytes": backup.size_bytes,
-        "fingerprint": backup.digest,
+    origin = {
         "clusterId": head.cluster_id,
         "index": head.last.index,
         "term": head.last.term,
         "voters": list(head.membership.voters),
         "learners": list(head.membership.learners),
+    }
+    return {
+        "file": file,
+        "format": "etcd" if backup.is_from_etcd else "kvorum",
+        "sizeBytes": backup.size_bytes,
+        "fingerprint": backup.digest,
+        **({} if backup.is_from_etcd else origin),
         "revision": machine.revision,
         "compactedRevision": machine.compacted_revision,
         "keys": machine.key_count,
@@ -331,6 +293,9 @@ def contents(file: str, backup: Backup) -> Mapping[str, object]:
         "historyRevisions": machine.history_revisions,
         "historyBytes": machine.history_bytes,
         "leases": machine.lease_count,
+        "users": len(machine.users.users),
+        "roles": len(machine.users.roles),
+        "authentication": machine.users.mode.name.lower(),
         "isFull": machine.is_full,
     }
 

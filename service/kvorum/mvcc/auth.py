@@ -28,6 +28,7 @@ from kvorum.mvcc.commands import (
     GrantRole,
     Mode,
     Permission,
+    RehashPassword,
     RevokeAllTokens,
     RevokePermission,
     RevokeRole,
@@ -38,6 +39,7 @@ from kvorum.mvcc.commands import (
     SetUp,
     UseTokens,
 )
+from kvorum.mvcc.format_level import BCRYPT_LEVEL, FIRST_LEVEL, USERS_LEVEL
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.types import KeyRange, Row
 
@@ -51,6 +53,7 @@ RESERVED_PREFIX: Final = "kvorum:"
 """Roles with this prefix cannot be added, deleted or given permissions."""
 FIXED_ROLES: Final = frozenset((OPERATOR, BACKUP))
 """The built-in roles, which exist without being added."""
+BCRYPT_PREFIX: Final = "$2"
 
 
 class User(Row, frozen=True):
@@ -64,6 +67,11 @@ class User(Row, frozen=True):
     generation: int
     password_hash: str
     roles: tuple[str, ...]
+
+    @property
+    def has_bcrypt_hash(self) -> bool:
+        """Whether the password hash comes from an etcd snapshot, and has not been replaced yet."""
+        return self.password_hash.startswith(BCRYPT_PREFIX)
 
 
 class Role(Row, frozen=True):
@@ -264,6 +272,13 @@ class UsersTable:
     def is_untouched(self) -> bool:
         """Whether users, roles and tokens were never changed. Snapshots then omit the table."""
         return not self.counters.changed_index
+
+    @property
+    def least_level(self) -> int:
+        """The lowest format level at which every node can use this table."""
+        if any(user.has_bcrypt_hash for user in self._users.values()):
+            return BCRYPT_LEVEL
+        return FIRST_LEVEL if self.is_untouched else USERS_LEVEL
 
     @property
     def mode(self) -> Mode:
@@ -761,6 +776,10 @@ def change_users(
             change_token(table, change, index, now_ms)
         case SetUp():
             _set_up(table, change, index, has_keys=has_keys)
+        case RehashPassword(name, generation, password_hash):
+            user = table.users.get(name)
+            if user is not None and user.generation == generation and user.has_bcrypt_hash:
+                table.put_user(replace(user, password_hash=password_hash))
         case SetMode(mode):
             _set_mode(table, mode, index)
         case AddRole() | DeleteRole() | GrantPermission() | RevokePermission():

@@ -187,6 +187,17 @@ class SetUp(Row, frozen=True, tag=16):
     permissions: tuple[GrantPermission, ...] = ()
 
 
+class RehashPassword(Row, frozen=True, tag=17):
+    """Replace a bcrypt hash from etcd by a new hash of the same password. Only nodes send it.
+
+    Tokens stay valid. It has no effect unless the password is still that of ``generation``.
+    """
+
+    name: str
+    generation: int
+    password_hash: str
+
+
 Change = (
     SetMode
     | AddUser
@@ -204,6 +215,7 @@ Change = (
     | RevokeAllTokens
     | UseTokens
     | SetUp
+    | RehashPassword
 )
 
 

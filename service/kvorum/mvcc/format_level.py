@@ -13,7 +13,8 @@ level  what it adds
 6      stores that start at revision 1 (:class:`kvorum.mvcc.commands.Begin`), and alarms
        (:class:`kvorum.mvcc.commands.SetAlarm`)
 7      client addresses of members (:class:`kvorum.mvcc.commands.Advertise`)
-8      counters (:class:`kvorum.mvcc.commands.Increment`)
+8      counters (:class:`kvorum.mvcc.commands.Increment`), and bcrypt password hashes
+       (:class:`kvorum.mvcc.commands.RehashPassword`)
 =====  ===========================================================================
 """
 
@@ -29,6 +30,7 @@ BEGIN_LEVEL: Final = 6
 ALARMS_LEVEL: Final = 6
 CLIENT_ADDRESSES_LEVEL: Final = 7
 INCREMENT_LEVEL: Final = 8
+BCRYPT_LEVEL: Final = 8
 
 
 def encode_level(level: int) -> bytes:

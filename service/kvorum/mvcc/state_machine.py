@@ -20,7 +20,7 @@ from kvorum.mvcc.commands import (
     checked_index_of,
     decode_batch,
 )
-from kvorum.mvcc.format_level import FIRST_LEVEL, OUTCOMES_BYTES_LEVEL, USERS_LEVEL
+from kvorum.mvcc.format_level import FIRST_LEVEL, OUTCOMES_BYTES_LEVEL
 from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.leases import Lease, Leases
 from kvorum.mvcc.members import Introduction, Introductions
@@ -337,11 +337,10 @@ class StateMachine(StateReads):
         """Return a point-in-time view of the state for a snapshot. Only one may be open.
 
         Without ``with_past``, history and outcomes are omitted, as :meth:`rebase` would drop them.
-        Unless it has users, such a state uses the first format level, so every release can read it.
+        Such a state uses the lowest format level that its users allow, for older releases to read.
         The cost does not depend on the number of keys.
         """
-        least_level = FIRST_LEVEL if self.users.is_untouched else USERS_LEVEL
-        level = self._level if with_past else least_level
+        level = self._level if with_past else self.users.least_level
         store, outcomes = self._store, self._outcomes if with_past else self._empty_outcomes()
         alarms = sorted(self._quota.alarms) if with_past else ()
         members = self._members if with_past else Introductions(self._members.introductions)

@@ -264,7 +264,7 @@ class Authenticator:
         self.first_users = components.first_users
         self._needs_setup = self._options.begins_with_users
         self._verifier = CredentialVerifier(
-            machine, components.users.passwords, clock, self.internal.catch_up
+            machine, components.users.passwords, clock, self.internal.catch_up, usage.propose
         )
         self._login_limit = LoginLimitWarning(machine, components.log_time.now_ms)
         self._sessions: dict[_CacheKey, _Session] = {}

@@ -5,6 +5,7 @@ most one block is in memory.
 """
 
 from collections.abc import Callable, Collection
+from hashlib import sha256
 from pathlib import Path
 from struct import Struct as Layout
 
@@ -294,10 +295,13 @@ class SnapshotScan:
         if trailer != encode_trailer(self._chain, self._blocks, self._data_bytes):
             raise BadSnapshot("its trailer is damaged, or blocks before it are missing")
         self._passed(trailer)
-        if self.offset != self.size_bytes:
-            raise BadSnapshot(f"{self.size_bytes - self.offset} bytes follow its trailer")
+        self._check_rest()
         if self._expected is not None and self.checksum != self._expected.checksum:
             raise BadSnapshot("its blocks are valid, but its checksum is not the expected one")
+
+    def _check_rest(self) -> None:
+        if self.offset != self.size_bytes:
+            raise BadSnapshot(f"{self.size_bytes - self.offset} bytes follow its trailer")
 
     def _passed(self, content: bytes) -> None:
         self.offset += len(content)
@@ -305,6 +309,33 @@ class SnapshotScan:
 
     def _damage(self, reason: str) -> SnapshotDamaged:
         return SnapshotDamaged(f"{self.path}: damaged near byte {self.offset}: {reason}")
+
+
+class BackupScan(SnapshotScan):
+    """A scan of a backup of any cluster, which does not rely on the size that the reader reports.
+
+    A file from ``etcdctl snapshot save`` continues after the trailer, with zeros up to a multiple
+    of 512 bytes and then the SHA-256 of all preceding bytes.
+    """
+
+    def __init__(self, fs: Opener, path: Path) -> None:
+        self._sha256 = sha256()
+        super().__init__(fs, path, None)
+
+    def _passed(self, content: bytes) -> None:
+        super()._passed(content)
+        self._sha256.update(content)
+
+    def _check_rest(self) -> None:
+        padding = bytes(-self.offset % 512)
+        self._sha256.update(padding)
+        expected = padding + self._sha256.digest()
+        rest = self._reader.read(self.offset, len(expected) + 1)
+        if rest not in (b"", expected):
+            raise BadSnapshot(
+                f"at least {len(rest)} bytes follow its trailer, and they are not the padding and "
+                "SHA-256 that `etcdctl snapshot save` adds"
+            )
 
 
 def verify(

@@ -257,7 +257,8 @@ class TestRestore:
         run = kvorum(f"{line} {tmp_path}/one")
         assert "Restored 1 user." in run.out
         assert run.err.startswith(told) == (mode is not Mode.ON)
-        assert kvorum(f"{line} {tmp_path}/two --without-users").err == ""
+        opened = kvorum(f"{line} {tmp_path}/two --without-users").err
+        assert "--without-users disables it" in opened if mode is Mode.ON else opened == ""
 
     def test_alone_it_is_for_serve_without_settings(
         self, backup: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -279,6 +280,12 @@ class TestRestore:
         run = kvorum(f"snapshot restore {backup} --data-dir {tmp_path}/one")
         assert (run.code, run.out) == (1, "")
         assert "is not empty, it holds thesis.tex" in run.err
+
+    def test_an_occupied_directory_is_reported_before_the_backup_is_read(
+        self, tmp_path: Path
+    ) -> None:
+        (tmp_path / "thesis.tex").touch()
+        assert "is not empty" in kvorum(f"snapshot restore missing --data-dir {tmp_path}").err
 
     def test_a_damaged_backup(self, backup: Path, tmp_path: Path) -> None:
         backup.write_bytes(flipped(backup.read_bytes(), -40))

@@ -1,7 +1,7 @@
 """Arguments and help of the commands that run nodes, back them up and recover them."""
 
 import re
-from argparse import ArgumentTypeError, BooleanOptionalAction
+from argparse import ArgumentParser, ArgumentTypeError, BooleanOptionalAction
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -208,7 +208,10 @@ examples:
       --other-nodes b:8001,c:8001 --data-dir /var/lib/kvorum
 """
 
-_FILE = "backup file, or s3://bucket/path/NAME (see `kvorum backup --help` for S3 settings)"
+_FILE = (
+    "kvorum backup or etcd snapshot (plain, .gz or .zip): a file, or s3://bucket/path/NAME (see "
+    "`kvorum backup --help` for S3 settings)"
+)
 
 BUMP = 1_000_000_000
 BUMP_MAX = 10**15
@@ -230,8 +233,17 @@ def _add_snapshot_commands(commands: Commands) -> None:
         run=".snapshot:run_status",
     )
     status.add_argument("file", type=_backup, metavar="FILE", help=_FILE)
+    _add_hash_option(status)
     add_output(status)
     _add_restore(ones)
+
+
+def _add_hash_option(parser: ArgumentParser) -> None:
+    parser.add_argument(
+        "--skip-hash-check",
+        action="store_true",
+        help="accept an etcd database without a valid SHA-256, such as a copy of member/snap/db",
+    )
 
 
 def _target(text: str) -> str:
@@ -286,6 +298,7 @@ def _add_restore(ones: Commands) -> None:
         action="store_true",
         help="omit users, roles and tokens, which disables authentication",
     )
+    _add_hash_option(restore)
     add_output(restore)
 
 

@@ -2136,6 +2136,85 @@ class AuthUserListResponse(_message.Message):
 Global___AuthUserListResponse: _TypeAlias = AuthUserListResponse  # noqa: Y015
 
 @_typing.final
+class StoredLease(_message.Message):
+    """--- Records in etcd's snapshot files ---------------------------------------------------
+
+    `remaining_ttl` is set only if lease checkpoints are enabled.
+    """
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    ID_FIELD_NUMBER: _builtins.int
+    TTL_FIELD_NUMBER: _builtins.int
+    REMAINING_TTL_FIELD_NUMBER: _builtins.int
+    ID: _builtins.int
+    TTL: _builtins.int
+    remaining_ttl: _builtins.int
+    def __init__(
+        self,
+        *,
+        ID: _builtins.int = ...,
+        TTL: _builtins.int = ...,
+        remaining_ttl: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["ID", b"ID", "TTL", b"TTL", "remaining_ttl", b"remaining_ttl"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StoredLease: _TypeAlias = StoredLease  # noqa: Y015
+
+@_typing.final
+class StoredUser(_message.Message):
+    """`password` is a bcrypt hash."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    PASSWORD_FIELD_NUMBER: _builtins.int
+    ROLES_FIELD_NUMBER: _builtins.int
+    OPTIONS_FIELD_NUMBER: _builtins.int
+    password: _builtins.bytes
+    @_builtins.property
+    def roles(self) -> _containers.RepeatedScalarFieldContainer[_builtins.bytes]: ...
+    @_builtins.property
+    def options(self) -> Global___UserAddOptions: ...
+    def __init__(
+        self,
+        *,
+        password: _builtins.bytes = ...,
+        roles: _abc.Iterable[_builtins.bytes] | None = ...,
+        options: Global___UserAddOptions | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["options", b"options"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["options", b"options", "password", b"password", "roles", b"roles"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StoredUser: _TypeAlias = StoredUser  # noqa: Y015
+
+@_typing.final
+class StoredRole(_message.Message):
+    DESCRIPTOR: _descriptor.Descriptor
+
+    PERMISSIONS_FIELD_NUMBER: _builtins.int
+    @_builtins.property
+    def permissions(self) -> _containers.RepeatedCompositeFieldContainer[Global___Permission]: ...
+    def __init__(
+        self,
+        *,
+        permissions: _abc.Iterable[Global___Permission] | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["permissions", b"permissions"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___StoredRole: _TypeAlias = StoredRole  # noqa: Y015
+
+@_typing.final
 class LockRequest(_message.Message):
     """--- v3lockpb.Lock and v3electionpb.Election --------------------------------------------"""
 

@@ -9,6 +9,8 @@ thread with a bounded queue, and repeated failures are throttled. A password is 
 succeeded from the same address within ``TRUSTED_S``. Trusted passwords are mostly exempt from these
 limits, so that an attacker behind a shared proxy does not lock out its other clients.
 
+Users restored from an etcd snapshot have bcrypt hashes, which their first login replaces.
+
 ``TokenUsage`` records in the log when tokens are used, which keeps login tokens from expiring.
 """
 
@@ -27,13 +29,14 @@ from ipaddress import IPv6Address, ip_address, ip_network
 from math import inf
 from typing import Final, NamedTuple, TypeVar
 
+import bcrypt
 from argon2 import PasswordHasher
-from argon2.exceptions import InvalidHashError, VerificationError
+from argon2.exceptions import VerificationError
 from msgspec import Struct
 
 from kvorum.errors import Overloaded, PasswordsWait, Rejected, Unauthenticated
-from kvorum.mvcc.auth import User
-from kvorum.mvcc.commands import ChangeUsers, UseTokens, encode_command
+from kvorum.mvcc.auth import BCRYPT_PREFIX, User
+from kvorum.mvcc.commands import ChangeUsers, RehashPassword, UseTokens, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome
 from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions
@@ -141,6 +144,8 @@ UNTRUSTED_MAX: Final = 48
 """The slots that untrusted logins may use. The rest is for trusted and new passwords."""
 PER_NETWORK_MAX: Final = 32
 _NICE: Final = 10
+_BCRYPT_BYTES_MAX: Final = 72
+"""bcrypt ignores the rest of a password. etcd accepts it at login, but this library raises."""
 _hasher: Final = PasswordHasher(time_cost=2, memory_cost=19 * 1024, parallelism=1)
 _T = TypeVar("_T")
 
@@ -200,8 +205,10 @@ class Passwords:
         if not self._dummy_hash:
             self._dummy_hash = self._hasher.hash("dummy")
         try:
+            if password_hash.startswith(BCRYPT_PREFIX):
+                return bcrypt.checkpw(_utf8(password)[:_BCRYPT_BYTES_MAX], password_hash.encode())
             self._hasher.verify(password_hash or self._dummy_hash, password)
-        except (InvalidHashError, VerificationError):
+        except (ValueError, VerificationError):  # ValueError: the hash is malformed
             return False
         return bool(password_hash)
 
@@ -215,6 +222,10 @@ class Passwords:
             return await asyncio.get_running_loop().run_in_executor(self._thread, work)
         finally:
             self._waiting -= 1
+
+
+def _utf8(text: str) -> bytes:
+    return text.encode("utf-8", "surrogatepass")
 
 
 def _lower_priority() -> None:
@@ -288,15 +299,18 @@ class CredentialVerifier:
         passwords: Passwords,
         clock: Clock,
         catch_up: Callable[[], Awaitable[None]],
+        propose: Callable[[RehashPassword], None],
     ) -> None:
         """Create a verifier of credentials against the users and tokens in ``machine``.
 
-        ``catch_up`` must wait until this node has applied every acknowledged write.
+        ``catch_up`` must wait until this node has applied every acknowledged write. ``propose``
+        must submit a change without waiting for it.
         """
         self._machine = machine
         self._passwords = passwords
         self._clock = clock
         self._catch_up = catch_up
+        self._propose = propose
         self._hmac_key = secrets.token_bytes(32)
         self._valid: dict[bytes, _Verified] = {}
         self._invalid: dict[bytes, int] = {}  # the user's password generation at the time
@@ -370,7 +384,26 @@ class CredentialVerifier:
             _cache_put(self._invalid, key, _generation(self._machine.users.users.get(name)))
             raise
         _cache_put(self._valid, key, _Verified(user.generation, self._clock.monotonic_s()))
+        if user.has_bcrypt_hash:
+            await self._rehash(user, password)
         return user
+
+    async def _rehash(self, user: User, password: str) -> None:
+        """Propose an argon2 hash in place of a bcrypt hash. A later login retries if this fails.
+
+        Only a cluster at ``BCRYPT_LEVEL`` has bcrypt hashes, so every member can apply the change.
+        bcrypt truncates a password and repeats it, separated by NUL. A match with a long password
+        or one that contains NUL thus does not prove that it is the user's, so its hash is kept.
+        """
+        if len(_utf8(password)) >= _BCRYPT_BYTES_MAX or "\0" in password:
+            return
+        try:
+            password_hash = await self._passwords.hash(password)
+        except PasswordsWait as error:
+            _log.debug("cannot rehash the password of user %r: %s", user.name, error)
+        else:
+            _log.info("replacing the bcrypt password hash of user %r", user.name)
+            self._propose(RehashPassword(user.name, user.generation, password_hash))
 
     async def _verify_password(self, name: str, password: str, local: User | None) -> User:
         """Check a password against its stored hash and return the user, or raise.
@@ -397,8 +430,7 @@ class CredentialVerifier:
         Length prefixes keep (``ab``, ``c``) distinct from (``a``, ``bc``). Including the address
         prevents a throttled client from confirming a guess through another client's cache entry.
         """
-        parts = (address, name, password)
-        raw = [part.encode("utf-8", "surrogatepass") for part in parts]
+        raw = map(_utf8, (address, name, password))
         message = b"".join(len(part).to_bytes(8, "big") + part for part in raw)
         return hmac.digest(self._hmac_key, message, "sha256")
 
@@ -496,21 +528,23 @@ class TokenUsage:
         del self._unreported[-USAGE_BATCH_MAX:]
         self._due_s = now_s + (USAGE_PAUSE_S if self._unreported else USAGE_INTERVAL_S)
         if batch:
-            self._propose(batch)
+            self.propose(UseTokens(batch))
 
-    def _propose(self, tokens: tuple[str, ...]) -> None:
+    def propose(self, change: UseTokens | RehashPassword) -> None:
+        """Submit a change that results from using credentials, without waiting for its outcome."""
+        weight = len(change.ids) if isinstance(change, UseTokens) else 1
         self._sequence += 1
         request_id = f"{self._incarnation:x}-uses-{self._sequence:x}"
-        command = ChangeUsers(request_id, UseTokens(tokens), self._machine.applied_index)
+        command = ChangeUsers(request_id, change, self._machine.applied_index)
         future: Future[Outcome] = Future()
         try:
-            self._proposals.submit(request_id, encode_command(command), future, len(tokens))
-        except Rejected as error:  # the next use records them again
-            _log.debug("cannot record token usage: %s", error)
+            self._proposals.submit(request_id, encode_command(command), future, weight)
+        except Rejected as error:  # the next use proposes it again
+            _log.debug("cannot record the use of credentials: %s", error)
         else:
             future.add_done_callback(_log_failure)
 
 
 def _log_failure(future: "Future[Outcome]") -> None:
     if not future.cancelled() and (error := future.exception()) is not None:
-        _log.debug("cannot record token usage: %s", error)
+        _log.debug("cannot record the use of credentials: %s", error)

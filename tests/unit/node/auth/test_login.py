@@ -73,7 +73,9 @@ class LoginBench(UsersBench):
         self.passwords = CountingPasswords()
         self.later: list[object] = []  # Changes that arrive only by catching up.
         self.caught_up = 0
-        self.verifier = CredentialVerifier(self.machine, self.passwords, self.clock, self._catch_up)
+        self.verifier = CredentialVerifier(
+            self.machine, self.passwords, self.clock, self._catch_up, self.do
+        )
         self.do(AddUser("ann", "secret"))
 
     async def _catch_up(self) -> None:
