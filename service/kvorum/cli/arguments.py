@@ -4,26 +4,24 @@ import sys
 from argparse import (
     Action,
     ArgumentParser,
-    ArgumentTypeError,
     Namespace,
     RawDescriptionHelpFormatter,
     _SubParsersAction,
 )
 from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
 
 from kvorum.cli.console import EXIT_CODES, Console, Exit
 from kvorum.cli.credentials import add_credentials, admin_socket
 from kvorum.cli.parsers import cluster, data, node
 from kvorum.cli.parsers.common import (
-    DEFAULT_ENDPOINT,
     CommandParser,
     Commands,
     add_command,
     add_connection_options,
-    endpoints,
     parser_class,
 )
+from kvorum.client.environment import DEFAULT_ENDPOINT, Environment
+from kvorum.client.errors import InvalidRequest
 
 TOPICS = {
     "Keys": ("get", "put", "del", "cas", "ls", "txn", "watch", "compact"),
@@ -147,34 +145,15 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
 
 def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: ArgumentParser) -> None:
     """Read endpoints and credentials from the environment where no option has set them."""
-    is_named = arguments.endpoint is not None
-    if not is_named:
-        is_plural = not environ.get("KVORUM_ENDPOINT") and environ.get("KVORUM_ENDPOINTS")
-        variable = "KVORUM_ENDPOINTS" if is_plural else "KVORUM_ENDPOINT"
-        try:
-            arguments.endpoint = endpoints(environ.get(variable) or DEFAULT_ENDPOINT)
-        except ArgumentTypeError as error:
-            parser.error(f"{variable}: {error}")
+    environment, is_named = Environment(environ), arguments.endpoint is not None
+    try:
+        arguments.endpoint = arguments.endpoint or environment.endpoints()
+    except InvalidRequest as error:
+        parser.error(str(error))
     arguments.is_by_certificate = arguments.cert_file is not None
-    _add_files(arguments, environ)
-    add_credentials(arguments, environ)
+    add_credentials(arguments, environment)
     if not is_named and (socket := admin_socket(arguments, environ)):
         arguments.endpoint, arguments.socket_file = (DEFAULT_ENDPOINT,), socket
-
-
-def _add_files(arguments: Namespace, environ: Mapping[str, str]) -> None:
-    """Fill in the certificate files from the environment.
-
-    A missing KVORUM_CACERT file is ignored, like a missing SSL_CERT_FILE: a Helm hook can run
-    before the Secret exists, against nodes that do not use TLS yet.
-    """
-    files = {"cacert": "KVORUM_CACERT", "cert_file": "KVORUM_CERT", "key_file": "KVORUM_KEY"}
-    for name, variable in files.items():
-        value = environ.get(variable)
-        if value and name == "cacert" and not Path(value).exists():
-            continue
-        if value and getattr(arguments, name) is None:
-            setattr(arguments, name, value)
 
 
 def run_completion(arguments: Namespace, console: Console) -> int:

@@ -15,7 +15,9 @@ from typing import TypedDict
 from urllib.parse import urlsplit
 
 from kvorum.addresses import ADMIN_SOCKET, socket_path
-from kvorum.cli.errors import CommandFailed, usage_error
+from kvorum.cli.errors import usage_error
+from kvorum.client.environment import Environment, read_secret, reread_token
+from kvorum.client.errors import InvalidRequest
 from kvorum.client.http import RenewToken
 
 _SIGNING_IN = frozenset(("login", "logout"))
@@ -37,7 +39,7 @@ def credentials_of(arguments: Namespace) -> Credentials:
     token_file, user = arguments.token_file, arguments.as_user
     if token_file:
         token = first_line(token_file)
-        return Credentials(token=token, renew_token=partial(_token_now, token_file))
+        return Credentials(token=token, renew_token=partial(reread_token, token_file))
     if user:
         if arguments.password is None:
             arguments.password = password_of(user, arguments)
@@ -49,31 +51,17 @@ def credentials_of(arguments: Namespace) -> Credentials:
     return Credentials(token=token) if token else Credentials()
 
 
-def _token_now(file: str) -> str:
-    """Reread a token file. Return "" if it is unreadable or a pipe, which can be read only once."""
-    with suppress(CommandFailed, OSError):
-        if Path(file).is_file():
-            return first_line(file)
-    return ""
-
-
-def add_credentials(arguments: Namespace, environ: Mapping[str, str]) -> None:
-    """Fill in the user or token file from the environment, unless an option sets one."""
-    arguments.password_file = environ.get("KVORUM_PASSWORD_FILE")
-    arguments.password_owner = environ.get("KVORUM_USER")
+def add_credentials(arguments: Namespace, environment: Environment) -> None:
+    """Fill in the certificates and the user or token file, unless an option sets them."""
+    files = {"cacert": "ca_file", "cert_file": "cert_file", "key_file": "key_file"}
+    for option, name in files.items():
+        if getattr(arguments, option) is None:
+            setattr(arguments, option, getattr(environment, name))
+    arguments.password_file = environment.password_file
+    arguments.password_owner = environment.password_owner
     arguments.password = arguments.socket_file = None
     if not (arguments.as_user or arguments.token_file):
-        arguments.token_file = environ.get("KVORUM_TOKEN_FILE")
-        arguments.as_user = None if arguments.token_file else _user_of(environ)
-
-
-def _user_of(environ: Mapping[str, str]) -> str | None:
-    """Return KVORUM_USER, or None if KVORUM_PASSWORD_FILE names a missing file.
-
-    A Helm hook can run before the Secret exists, against nodes that have no users yet.
-    """
-    file = environ.get("KVORUM_PASSWORD_FILE")
-    return environ.get("KVORUM_USER") if not file or Path(file).exists() else None
+        arguments.token_file, arguments.as_user = environment.token_file, environment.user
 
 
 def admin_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None:
@@ -132,18 +120,13 @@ def prompt_password(question: str) -> str:
 def first_line(file: str | Path) -> str:
     """Read a secret from the first line of a file."""
     try:
-        text = Path(file).read_text(encoding="utf-8-sig")
-    except (OSError, UnicodeDecodeError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
-        raise usage_error(f"{file} cannot be read: {reason}") from error
-    secret = text.partition("\n")[0].rstrip("\r")
-    if not secret:
+        return read_secret(file)
+    except InvalidRequest as error:
         emptied = (
             ": the shell truncated it because this command's output is redirected to it. "
             "Redirect to another file, then rename that"
         )
-        raise usage_error(f"{file} is empty{emptied if _is_output(Path(file)) else ''}")
-    return secret
+        raise usage_error(f"{error}{emptied if _is_output(Path(file)) else ''}") from error
 
 
 def _is_output(file: Path) -> bool:

@@ -8,8 +8,8 @@
         client.put("colour", "green")
         print(client.value("colour"))
 
-Exceptions are in :mod:`kvorum.client.errors`, result types in :mod:`kvorum.client.model`, and
-transaction builders in :mod:`kvorum.client.txn`.
+The exceptions of :mod:`kvorum.client.errors` can also be imported from here. Result types are in
+:mod:`kvorum.client.model`, and transaction builders in :mod:`kvorum.client.txn`.
 
 Internally, a core without I/O builds requests (``request``, ``calls``), decides on retries
 (``retry``) and tracks streams and leases (``feeds``, ``leasing``). The packages ``aio`` and
@@ -18,11 +18,71 @@ Internally, a core without I/O builds requests (``request``, ``calls``), decides
 
 from typing import TYPE_CHECKING, Any
 
+from kvorum.client.errors import (
+    ClientClosed,
+    ClientError,
+    Compacted,
+    Conflict,
+    DeadlineExceeded,
+    Forbidden,
+    Full,
+    FutureRevision,
+    InvalidRequest,
+    LeaseNotFound,
+    NotFound,
+    NotSignedIn,
+    OutcomeUnknown,
+    PermissionDenied,
+    PreconditionFailed,
+    Refused,
+    ServerFault,
+    Taken,
+    TooLarge,
+    TypeMismatch,
+    Unavailable,
+    UnexpectedAnswer,
+    ValueMismatch,
+    WriteCutOff,
+    WriteUnconfirmed,
+)
+
 if TYPE_CHECKING:
     from kvorum.client.aio.client import AsyncClient
     from kvorum.client.sync.client import Client
 
-__all__ = ["AsyncClient", "Client"]
+__all__ = [
+    "AsyncClient",
+    "Client",
+    "ClientClosed",
+    "ClientError",
+    "Compacted",
+    "Conflict",
+    "DeadlineExceeded",
+    "Forbidden",
+    "Full",
+    "FutureRevision",
+    "InvalidRequest",
+    "LeaseNotFound",
+    "NotFound",
+    "NotSignedIn",
+    "OutcomeUnknown",
+    "PermissionDenied",
+    "PreconditionFailed",
+    "Refused",
+    "ServerFault",
+    "Taken",
+    "TooLarge",
+    "TypeMismatch",
+    "Unavailable",
+    "UnexpectedAnswer",
+    "ValueMismatch",
+    "WriteCutOff",
+    "WriteUnconfirmed",
+]
+
+
+def __dir__() -> list[str]:
+    return [*__all__, "errors", "model", "txn"]
 
 
 def __getattr__(name: str) -> Any:

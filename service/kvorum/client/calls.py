@@ -7,7 +7,8 @@ semantics of each operation. Nothing here performs I/O.
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from enum import Enum
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn, TypedDict, TypeVar
+from urllib.parse import quote
 
 from msgspec import UNSET, Raw, Struct, UnsetType, structs
 
@@ -24,6 +25,7 @@ from kvorum.client.model import (
     BatchResult,
     Claim,
     ClaimQueue,
+    Duration,
     Json,
     KeyValue,
     Leased,
@@ -57,6 +59,8 @@ from kvorum.client.request import (
     lifetime_fields,
     quoted,
     selector,
+    to_seconds,
+    to_text,
     value_fields,
     write_id,
 )
@@ -125,6 +129,14 @@ def key_path(key: str) -> str:
     return f"/key/{quoted(key, 'key')}"
 
 
+class ReadOptions(TypedDict, total=False):
+    """The keyword arguments of ``Client.get``."""
+
+    revision: int
+    stale: bool
+    timeout_s: Duration | None
+
+
 def get(key: str, *, revision: int = 0, stale: bool = False) -> Call[KeyValue]:
     """Build a read of one key. Revision 0 means the current revision."""
 
@@ -153,10 +165,10 @@ def read_call(
 
 def put(
     key: str,
-    value: Json | bytes,
+    value: object,
     *,
     content_type: str = "",
-    ttl_s: float | None = None,
+    ttl_s: Duration | None = None,
     lease: Leased | str = "",
     if_revision: int | None = None,
     if_absent: bool = False,
@@ -196,11 +208,27 @@ def delete(
     )
 
 
-def cas(key: str, old: Json, new: Json, *, request_id: str = "") -> Call[Written]:
+def cas(key: str, old: object, new: object, *, request_id: str = "") -> Call[Written]:
     """Build a compare-and-swap that sets ``key`` to ``new`` if its value is ``old``."""
     body = {"oldValue": Raw(json_text(old)), "newValue": Raw(json_text(new))}
     read = _read_written(key)
     return write_call("cas", "PATCH", key_path(key), read, body, request_id=request_id)
+
+
+class _Incremented(Struct):
+    value: int
+
+
+def increment(key: str, by: int, *, request_id: str = "") -> Call[int]:
+    """Build an atomic addition to an integer value. Its result is the new value."""
+    if type(by) is not int:
+        raise InvalidRequest(f"by must be an integer, not {by!r}")
+
+    def read(response: Response) -> int:
+        return decoded(response, _Incremented).value
+
+    path, query = f"/increment/{quoted(key, 'key')}", (("by", str(by)),)
+    return write_call("increment", "POST", path, read, query=query, request_id=request_id)
 
 
 def _conditions(if_revision: int | None, if_absent: bool) -> Query:
@@ -452,9 +480,11 @@ def _read_lease(response: Response) -> LeaseInfo:
     return decoded(response, _Lease).info()
 
 
-def grant_lease(ttl_s: float, lease: str = "", *, request_id: str | None = None) -> Call[LeaseInfo]:
+def grant_lease(
+    ttl_s: Duration, lease: str = "", *, request_id: str | None = None
+) -> Call[LeaseInfo]:
     """Build a lease grant. If ``lease`` is empty, the node generates the ID."""
-    body: dict[str, object] = {"ttlSeconds": ttl_s}
+    body: dict[str, object] = {"ttlSeconds": to_seconds(ttl_s)}
     if lease:
         body["id"] = lease
 
@@ -536,6 +566,14 @@ class _Released(Struct):
 
 def claim_path(kind: Kind, name: str) -> str:
     return f"/{kind.value}/{quoted(name, 'name')}"
+
+
+def queue_key(kind: Kind, name: str) -> str:
+    """Return the common start of the keys that belong to a name. Waiters are below it, after "/".
+
+    Permissions on these keys are what allows a user to use the name.
+    """
+    return f"_{kind.value}/{quote(to_text(name, 'name'), safe='')}"
 
 
 def acquire(

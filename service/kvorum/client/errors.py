@@ -20,6 +20,7 @@
       DeadlineExceeded     the call timed out
         Unavailable          nothing was applied
         WriteUnconfirmed     the write may be applied (also an OutcomeUnknown)
+      TypeMismatch         a stored value does not fit the requested type (also a ValueError)
       ServerFault          a read failed with an internal server error
       UnexpectedAnswer     the response is not from a compatible kvorum node
       ClientClosed         the client was closed
@@ -196,6 +197,20 @@ class Unavailable(DeadlineExceeded):
 
 class WriteUnconfirmed(OutcomeUnknown, DeadlineExceeded):
     """A write timed out, and one of its attempts may still be applied."""
+
+
+class TypeMismatch(ClientError, ValueError):
+    """A stored value does not fit the requested type.
+
+    ``field`` is the path of the invalid field, such as ``db.port``, or "" for the whole value.
+    """
+
+    def __init__(
+        self, detail: str, *, key: str = "", field: str = "", problem: Problem | None = None
+    ) -> None:
+        super().__init__(detail, problem=problem)
+        self.key = key
+        self.field = field
 
 
 class ServerFault(ClientError):

@@ -38,9 +38,10 @@ from kvorum.client.errors import (
     Taken,
     Unavailable,
 )
-from kvorum.client.model import Claim, Json, LeaseInfo
-from kvorum.client.request import Call
+from kvorum.client.model import Claim, Duration, Json, LeaseInfo
+from kvorum.client.request import Call, to_seconds
 from kvorum.client.retry import Pause
+from kvorum.client.txn import Comparison, key
 
 # --- Keep-alives and acquisition -------------------------------------------------------------
 
@@ -147,6 +148,11 @@ class ClaimPlan:
         # Since when errors other than timeouts have occurred; inf after a successful poll.
         self._failing_s = -math.inf
         self._unsettled: list[str] = []  # IDs of acquire requests that may still be applied.
+
+    @property
+    def key(self) -> str:
+        """The key of the queue entry."""
+        return f"{calls.queue_key(self.kind, self.name)}/{self.lease}"
 
     def acquire(self, value: Json, wait_s: float | None) -> Flow[Claim]:
         """Yield the calls that acquire the lock or leadership, and return the held queue entry.
@@ -376,11 +382,12 @@ class Holding:
         kind: Kind,
         name: str,
         *,
-        ttl_s: float,
+        ttl_s: Duration,
         lease_id: str,
         value: Json = None,
-        wait_s: float | None = None,
+        wait_s: Duration | None = None,
     ) -> None:
+        wait_s = to_seconds(wait_s)
         calls.claim_path(kind, name)  # Rejects an invalid name early.
         if wait_s is not None and wait_s < 0:
             raise InvalidRequest("wait_s must not be negative; use None to wait indefinitely")
@@ -388,10 +395,11 @@ class Holding:
         self.wait_s = wait_s
         self.value = value
         self._kind = kind
-        self._ttl_s = ttl_s
+        self._ttl_s = to_seconds(ttl_s)
         self._given_lease_id = lease_id
         self._claim: Claim | None = None
         self._lease_id = lease_id
+        self._fence: Comparison | None = None
 
     @property
     def token(self) -> int:
@@ -409,6 +417,17 @@ class Holding:
         """
         self._held()
         return self._lease_id
+
+    @property
+    def still_held(self) -> Comparison:
+        """A condition for ``txn(when=…)`` that holds only while this acquisition does.
+
+        The cluster evaluates it when it applies the transaction, so a holder that was paused or
+        partitioned cannot write after its successor. Raises ``RuntimeError`` if never acquired.
+        """
+        if self._fence is None:
+            raise RuntimeError(f"the {self._kind.noun} {self.name!r} is not held: acquire it first")
+        return self._fence
 
     @property
     def is_held(self) -> bool:
@@ -450,6 +469,11 @@ class Holding:
         if self._claim is None:
             raise RuntimeError(f"the {self._kind.noun} {self.name!r} is not held: acquire it first")
         return self._claim
+
+    def _hold(self, plan: ClaimPlan, claim: Claim) -> None:
+        """Record that ``plan`` has acquired it."""
+        self._claim, self._lease_id = claim, plan.lease
+        self._fence = key(plan.key).create_revision == claim.token
 
     def _plan(self) -> ClaimPlan:
         """Return a new ``ClaimPlan`` to acquire the lock. Raise ``RuntimeError`` if it is held."""

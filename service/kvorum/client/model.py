@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Mapping, Sequence
+from datetime import timedelta
 from typing import Any, ClassVar, Generic, Literal, Protocol, TypeVar
 
 from msgspec import Struct, field
@@ -21,6 +22,8 @@ class TypedDictionary(Protocol):
 Json = None | bool | int | float | str | Sequence["Json"] | Mapping[str, "Json"] | TypedDictionary
 """A value that ``put`` stores as JSON. ``bytes`` are stored unchanged instead."""
 
+Duration = float | timedelta
+"""A number of seconds, or a ``timedelta``."""
 
 MISSING: Any = object()
 """Sentinel for an argument that was not given."""

@@ -5,13 +5,15 @@ here performs I/O.
 """
 
 import json
+import math
 import os
 import re
 import threading
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from datetime import timedelta
+from typing import Any, Generic, TypeVar, overload
 from urllib.parse import quote, urlencode
 from uuid import uuid4
 
@@ -19,7 +21,8 @@ import msgspec
 from msgspec import UNSET, Raw, Struct, UnsetType
 
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
-from kvorum.client.model import JSON_TYPE, Json, KeyValue, Leased
+from kvorum.client.model import JSON_TYPE, Duration, KeyValue, Leased
+from kvorum.client.values import to_builtins
 
 # --- Calls and responses ---------------------------------------------------------------------
 
@@ -156,6 +159,19 @@ def quoted(given: str, what: str) -> str:
         raise InvalidRequest(f"the {what} is not valid Unicode: {error}") from error
 
 
+@overload
+def to_seconds(duration: Duration) -> float: ...
+@overload
+def to_seconds(duration: Duration | None) -> float | None: ...
+def to_seconds(duration: Duration | None) -> float | None:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+def whole_seconds(duration: int | timedelta) -> int:
+    """Return a duration in seconds, rounded up, since 0 often means "no limit"."""
+    return math.ceil(duration.total_seconds()) if isinstance(duration, timedelta) else duration
+
+
 def flag(name: str, value: bool) -> Query:
     """Return the query parameter ``name=true`` if ``value`` is true, otherwise no parameter."""
     return ((name, "true"),) if value else ()
@@ -205,6 +221,9 @@ RAW_TYPE = "application/octet-stream"
 
 _BYTES = (bytes, bytearray, memoryview)
 encode = msgspec.json.Encoder().encode
+_dumps = json.JSONEncoder(
+    ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=to_builtins
+).encode
 _check = msgspec.json.Decoder(Raw).decode
 
 
@@ -255,7 +274,7 @@ def decoded(response: Response, shape: type[S]) -> S:
         ) from error
 
 
-def json_text(value: Json, advice: str = "only JSON values are allowed here") -> bytes:
+def json_text(value: object, advice: str = "only JSON values are allowed here") -> bytes:
     """Encode a value as compact JSON. ``Raw`` is passed through, so numbers keep all digits.
 
     Raises ``InvalidRequest``, with ``advice`` appended, if the value cannot be encoded.
@@ -263,13 +282,12 @@ def json_text(value: Json, advice: str = "only JSON values are allowed here") ->
     if isinstance(value, Raw):
         return bytes(value)
     try:
-        text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
-        return text.encode()
+        return _dumps(value).encode()
     except (TypeError, ValueError, RecursionError) as error:
         raise InvalidRequest(f"the value cannot be encoded as JSON: {error}; {advice}") from error
 
 
-def value_fields(value: Json | bytes, content_type: str = "") -> dict[str, object]:
+def value_fields(value: object, content_type: str = "") -> dict[str, object]:
     """Return the request fields for a value: ``value``, or ``valueBase64`` and ``contentType``.
 
     Bytes with the content type ``application/json`` are validated and sent unchanged.
@@ -294,13 +312,13 @@ def checked_json(text: bytes) -> bytes:
     return text
 
 
-def lifetime_fields(ttl_s: float | None, lease: Leased | str) -> dict[str, object]:
+def lifetime_fields(ttl_s: Duration | None, lease: Leased | str) -> dict[str, object]:
     """Return the ``ttlSeconds`` or ``lease`` field of a put, if any."""
     if ttl_s is not None and lease:
         raise InvalidRequest("a key can have a lease or a TTL, but not both")
     if lease:
         return {"lease": lease if isinstance(lease, str) else lease.id}
-    return {} if ttl_s is None else {"ttlSeconds": ttl_s}
+    return {} if ttl_s is None else {"ttlSeconds": to_seconds(ttl_s)}
 
 
 def selector(

@@ -16,11 +16,19 @@ branch must not write the same key twice.
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import NoReturn, TypeVar
+from datetime import date, timedelta
+from decimal import Context, Decimal
+from math import isfinite
+from typing import NoReturn, TypeVar, cast
+
+from msgspec import Raw
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.model import Json, Leased
-from kvorum.client.request import lifetime_fields, selector, value_fields, without_bytes
+from kvorum.client.model import Duration, Leased
+from kvorum.client.request import json_text, lifetime_fields, selector, value_fields, without_bytes
+
+_PLACES = 400
+"""More decimal places than any float has."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,34 +46,70 @@ class Comparison:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Subject:
-    """A property of a key. Comparing it with ``==``, ``!=``, ``<`` or ``>`` builds a condition."""
+    """A property of a key. Comparing it with a Python operator builds a condition.
+
+    The cluster has no ``<=`` and ``>=``, so they are sent as ``<`` and ``>`` with an adjacent
+    operand. The result is exact, unless the stored number has more than 400 decimal places or the
+    stored string contains the noncharacter U+10FFFF.
+    """
 
     selected: Mapping[str, str]
     target: str
 
     def __eq__(  # type: ignore[override]  # returns a Comparison, not a bool
-        self, other: "Json | bytes"
+        self, other: object
     ) -> Comparison:
         return self._compared("=", other)
 
     def __ne__(  # type: ignore[override]  # returns a Comparison, not a bool
-        self, other: "Json | bytes"
+        self, other: object
     ) -> Comparison:
         return self._compared("!=", other)
 
-    def __lt__(self, other: "Json | bytes") -> Comparison:
+    def __lt__(self, other: object) -> Comparison:
         return self._compared("<", other)
 
-    def __gt__(self, other: "Json | bytes") -> Comparison:
+    def __gt__(self, other: object) -> Comparison:
         return self._compared(">", other)
+
+    def __le__(self, other: float | str) -> Comparison:
+        return self._compared("<", self._adjacent(other, 1))
+
+    def __ge__(self, other: float | str) -> Comparison:
+        return self._compared(">", self._adjacent(other, -1))
 
     __hash__ = None  # type: ignore[assignment]  # == does not test equality
 
-    def _compared(self, relation: str, operand: "Json | bytes") -> Comparison:
+    def _adjacent(self, operand: object, step: int) -> object:
+        """Return the operand that is just above (``step`` 1) or just below (-1) this one."""
+        if isinstance(operand, str) and operand:
+            return operand + "\0" if step > 0 else _string_before(operand)
+        is_integer = isinstance(operand, int) and not isinstance(operand, bool)
+        if is_integer and self.target != "value":
+            return cast("int", operand) + step
+        if is_integer or (isinstance(operand, float) and isfinite(operand)):
+            text = json_text(operand).decode()
+            exact = Context(prec=len(text) + 2 * _PLACES)
+            return Raw(str(exact.add(Decimal(text), Decimal(f"{step}e-{_PLACES + 1}"))).encode())
+        raise InvalidRequest(f"<= and >= need a number or a non-empty string, not {operand!r}")
+
+    def _compared(self, relation: str, operand: object) -> Comparison:
+        if relation in "<>" and isinstance(operand, Decimal | date | timedelta):
+            raise InvalidRequest(
+                f"a {type(operand).__name__} is stored as a string, and would be ordered as text: "
+                "store and compare a number instead"
+            )
         operand_fields = value_fields(operand)
         operand_fields.pop("contentType", None)
         fields = {**self.selected, "target": self.target, "op": relation, **operand_fields}
         return Comparison(fields)
+
+
+def _string_before(text: str) -> str:
+    last = ord(text[-1])
+    if last == 0:
+        return text[:-1]
+    return text[:-1] + chr(0xD7FF if last == 0xE000 else last - 1) + "\U0010ffff"  # no surrogates
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,10 +209,10 @@ _HOW = {
 
 def put(
     key: str,
-    value: "Json | bytes",
+    value: object,
     *,
     content_type: str = "",
-    ttl_s: float | None = None,
+    ttl_s: Duration | None = None,
     lease: Leased | str = "",
 ) -> Put:
     """Build an operation that sets ``key``. The arguments are those of ``Client.put``."""

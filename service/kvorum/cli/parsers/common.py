@@ -4,7 +4,6 @@ A parser refers to the function of its command by name (see :func:`load`), so th
 import the code of any command.
 """
 
-import re
 import sys
 from argparse import (
     SUPPRESS,
@@ -25,19 +24,17 @@ from typing import Any, NoReturn, Protocol, cast
 
 from kvorum.cli.console import EXIT_CODES, Console
 from kvorum.cli.errors import report_failure, usage_error
+from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.retry import parse_endpoints
 
 # --- Connection options ----------------------------------------------------------------------
 #
 # These are accepted before or after the command (``kvorum -o json get x``). If both are given, the
 # one after the command wins.
 
-DEFAULT_ENDPOINT = "http://localhost:8081"
 OUTPUTS = ("json", "table", "raw")
 
 
-_HAS_PORT = re.compile(r"https:.*|.*:\d+")
 _UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 
 
@@ -123,16 +120,9 @@ def add_request_id(parser: ArgumentParser) -> None:
 def endpoints(text: str) -> tuple[str, ...]:
     """Parse comma-separated node URLs. Only https URLs may omit the port."""
     try:
-        urls = parse_endpoints(text)
+        return endpoints_with_ports(text)
     except InvalidRequest as error:
         raise ArgumentTypeError(str(error)) from error
-    for url in urls:
-        if not _HAS_PORT.fullmatch(url):
-            text = url.removeprefix("http://")
-            raise ArgumentTypeError(
-                f"{text!r} has no port; expected a URL such as {DEFAULT_ENDPOINT}"
-            )
-    return urls
 
 
 def duration_s(text: str) -> float:

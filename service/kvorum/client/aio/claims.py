@@ -14,7 +14,7 @@ from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Taken
 from kvorum.client.feeds import LeaderFeed, Pager
 from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock
-from kvorum.client.model import Claim, ClaimQueue, Json, Observation
+from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
 
 _log = logging.getLogger("kvorum.client")
@@ -74,10 +74,10 @@ class _Held(Holding):
         shell: Shell,
         name: str,
         *,
-        ttl_s: float,
+        ttl_s: Duration,
         lease: Lease | str | None,
         value: Json,
-        wait_s: float | None,
+        wait_s: Duration | None,
         on_lost: OnLost | None,
     ) -> None:
         lease_id = lease.id if isinstance(lease, Lease) else lease or ""
@@ -104,8 +104,8 @@ class _Held(Holding):
             raise Taken(f"{self.name!r} is still held by another holder with the same lease")
         waited_s = lease_clock() - started_s
         try:
-            self._claim = await self._wait(plan, waited_s)
-            self._lease_id, self._acquired = plan.lease, plan
+            self._hold(plan, await self._wait(plan, waited_s))
+            self._acquired = plan
             if self._shared_lease is None or self.lost.validity.is_inherited:
                 self.lost = Lost() if self.lost.is_set() else self.lost
                 self.lost.validity.start()
@@ -240,17 +240,17 @@ class Locks:
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
-    async def show(self, name: str, *, timeout_s: float | None = None) -> ClaimQueue:
+    async def show(self, name: str, *, timeout_s: Duration | None = None) -> ClaimQueue:
         """Return the current holder and the waiters, in order."""
         return await self._shell.run(calls.show_queue(self._queue_kind, name), timeout_s)
 
-    def names(self, *, limit: int | None = None, timeout_s: float | None = None) -> Items[str]:
+    def names(self, *, limit: int | None = None, timeout_s: Duration | None = None) -> Items[str]:
         """Iterate in order over up to ``limit`` names that have a holder or a waiter."""
         return Items(
             self._shell, Pager(partial(calls.list_queues, self._queue_kind), limit=limit), timeout_s
         )
 
-    async def release(self, name: str, lease_id: str, *, timeout_s: float | None = None) -> bool:
+    async def release(self, name: str, lease_id: str, *, timeout_s: Duration | None = None) -> bool:
         """Remove the lease ``lease_id`` as holder or waiter. Return whether it was either."""
         return await self._shell.run(calls.release(self._queue_kind, name, lease_id), timeout_s)
 
@@ -261,7 +261,7 @@ class Elections(Locks):
     _queue_kind = Kind.ELECTION
 
     def observe(
-        self, name: str, *, timeout_s: float | None = None, outage_s: float | None = None
+        self, name: str, *, timeout_s: Duration | None = None, outage_s: Duration | None = None
     ) -> Stream[Observation]:
         """Iterate over the current leader, and every change of the leader or its value.
 

@@ -4,7 +4,8 @@ from kvorum.client import calls
 from kvorum.client.aio.backup import Backup
 from kvorum.client.aio.shell import Shell
 from kvorum.client.errors import ClientError
-from kvorum.client.model import Members, NodeStatus
+from kvorum.client.model import Duration, Members, NodeStatus
+from kvorum.client.request import to_seconds
 from kvorum.client.retry import single_endpoint_router
 
 
@@ -19,11 +20,11 @@ class Cluster:
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
-    async def members(self, *, timeout_s: float | None = None) -> Members:
+    async def members(self, *, timeout_s: Duration | None = None) -> Members:
         """Return the membership. Replication progress is included only if the leader responds."""
         return await self._shell.run(calls.members(), timeout_s)
 
-    async def status(self, *, timeout_s: float = 3.0) -> tuple[NodeStatus, ...]:
+    async def status(self, *, timeout_s: Duration = 3.0) -> tuple[NodeStatus, ...]:
         """Query all endpoints concurrently, and return the status of each.
 
         An endpoint that fails does not cause an exception; its status has ``error`` set.
@@ -38,29 +39,31 @@ class Cluster:
 
         return await self._shell.each(query, self._shell.router.endpoints)
 
-    async def add(self, address: str, *, timeout_s: float | None = None) -> Members:
+    async def add(self, address: str, *, timeout_s: Duration | None = None) -> Members:
         """Add the node with this peer address as a learner. Call this before starting the node."""
         return await self._shell.run(calls.add_member(address), timeout_s)
 
-    async def promote(self, member: str, *, timeout_s: float | None = None) -> Members:
+    async def promote(self, member: str, *, timeout_s: Duration | None = None) -> Members:
         """Promote a learner to a voter. Raise ``Conflict`` if it has not caught up."""
         return await self._shell.run(calls.promote_member(member), timeout_s)
 
-    async def remove(self, member: str, *, timeout_s: float | None = None) -> Members:
+    async def remove(self, member: str, *, timeout_s: Duration | None = None) -> Members:
         """Remove a member permanently. Its ID can never rejoin the cluster."""
         return await self._shell.run(calls.remove_member(member), timeout_s)
 
     async def drain(
-        self, member: str, seconds: float, *, timeout_s: float | None = None
+        self, member: str, seconds: Duration, *, timeout_s: Duration | None = None
     ) -> Members:
         """Make a node report not ready for ``seconds``, so that load balancers avoid it.
 
         0 ends the drain. The request must reach that node, so use a client that has only its
         endpoint.
         """
-        return await self._shell.run(calls.drain_member(member, seconds), timeout_s)
+        return await self._shell.run(calls.drain_member(member, to_seconds(seconds)), timeout_s)
 
-    async def transfer(self, member: str | None = None, *, timeout_s: float | None = None) -> str:
+    async def transfer(
+        self, member: str | None = None, *, timeout_s: Duration | None = None
+    ) -> str:
         """Transfer leadership, and return the name of the new leader.
 
         Without ``member``, the voter with the most up-to-date log is chosen.
@@ -73,7 +76,7 @@ class Cluster:
         *,
         keep_revisions: int | None = None,
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> int:
         """Discard history, and return the oldest revision that remains.
 
@@ -83,7 +86,7 @@ class Cluster:
         call = calls.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
         return await self._shell.run(call, timeout_s)
 
-    def snapshot(self, *, timeout_s: float | None = None, stale: bool = False) -> Backup:
+    def snapshot(self, *, timeout_s: Duration | None = None, stale: bool = False) -> Backup:
         """Return a download of a backup of the whole store. Open it with ``async with``.
 
         Args:
@@ -91,4 +94,4 @@ class Cluster:
                 has ten minutes to prepare the snapshot.
             stale: Back up one node's local state, which also works without a leader.
         """
-        return Backup(self._shell, timeout_s, stale=stale)
+        return Backup(self._shell, to_seconds(timeout_s), stale=stale)

@@ -8,12 +8,12 @@ the caller is cancelled.
 import asyncio
 import logging
 import os
-from collections.abc import AsyncGenerator, Callable, Coroutine, Hashable, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Hashable, Iterable
 from contextlib import suppress
 from functools import partial
 from inspect import isawaitable
 from itertools import count
-from typing import Any, Literal, Protocol, TypeVar
+from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast
 from weakref import WeakSet
 
 import httpx
@@ -28,6 +28,7 @@ from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, 
 
 T = TypeVar("T")
 Work = Callable[[], Coroutine[Any, Any, T]]
+MaybeAwaitable: TypeAlias = Awaitable[T] | T
 
 CLEANUP_TIMEOUT_S = 2.0
 """The time allowed for pending releases when the client or its event loop shuts down."""
@@ -59,11 +60,14 @@ class Lost(asyncio.Event):
         return True
 
 
+async def resolve(result: MaybeAwaitable[T]) -> T:
+    """Return the result of an application's function, which may be a coroutine function."""
+    return cast("T", await result if isawaitable(result) else result)
+
+
 async def _call(callback: Callable[[], object]) -> None:
     try:
-        outcome = callback()
-        if isawaitable(outcome):
-            await outcome
+        await resolve(callback())
     except Exception:  # noqa: BLE001 - the other callbacks must still run
         _log.exception("the on_lost callback raised an exception")
 

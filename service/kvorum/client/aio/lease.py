@@ -11,8 +11,8 @@ from kvorum.client.aio.connections import Background, Lost
 from kvorum.client.aio.shell import Shell
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
-from kvorum.client.model import LeaseInfo
-from kvorum.client.request import Call
+from kvorum.client.model import Duration, LeaseInfo
+from kvorum.client.request import Call, to_seconds
 
 OnLost = Callable[[], object]
 
@@ -39,7 +39,7 @@ class Lease:
     def __init__(
         self,
         shell: Shell,
-        ttl_s: float,
+        ttl_s: Duration,
         *,
         lease_id: str = "",
         on_lost: OnLost | None = None,
@@ -48,7 +48,7 @@ class Lease:
         self.id = lease_id or new_lease_id()
         self.lost: Lost = lost or Lost()
         self._shell = shell
-        self._ttl_s = ttl_s
+        self._ttl_s = to_seconds(ttl_s)
         self._listeners = [] if on_lost is None else [on_lost]
         self._debts: list[Debt] = []
         self._keeper: Keeper | None = None

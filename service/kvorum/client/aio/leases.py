@@ -4,7 +4,7 @@ from kvorum.client import calls
 from kvorum.client.aio.shell import Shell
 from kvorum.client.aio.streams import Items
 from kvorum.client.feeds import Pager
-from kvorum.client.model import LeaseInfo
+from kvorum.client.model import Duration, LeaseInfo
 
 
 class Leases:
@@ -18,11 +18,11 @@ class Leases:
 
     async def grant(
         self,
-        ttl_s: float,
+        ttl_s: Duration,
         *,
         lease_id: str = "",
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> LeaseInfo:
         """Grant a lease with a TTL between one second and one year.
 
@@ -32,12 +32,12 @@ class Leases:
             calls.grant_lease(ttl_s, lease_id, request_id=request_id), timeout_s
         )
 
-    async def keep_alive(self, lease_id: str, *, timeout_s: float | None = None) -> LeaseInfo:
+    async def keep_alive(self, lease_id: str, *, timeout_s: Duration | None = None) -> LeaseInfo:
         """Restart a lease's TTL. Raise ``LeaseNotFound`` if it has expired or was revoked."""
         return await self._shell.run(calls.keep_alive(lease_id), timeout_s)
 
     async def revoke(
-        self, lease_id: str, *, request_id: str = "", timeout_s: float | None = None
+        self, lease_id: str, *, request_id: str = "", timeout_s: Duration | None = None
     ) -> int:
         """Revoke a lease, and return the number of keys that were deleted immediately.
 
@@ -47,7 +47,7 @@ class Leases:
         return await self._shell.run(calls.revoke_lease(lease_id, request_id=request_id), timeout_s)
 
     async def show(
-        self, lease_id: str, *, keys: bool = False, timeout_s: float | None = None
+        self, lease_id: str, *, keys: bool = False, timeout_s: Duration | None = None
     ) -> LeaseInfo:
         """Return a lease's remaining time and key count, and its keys if ``keys`` is true.
 
@@ -55,6 +55,8 @@ class Leases:
         """
         return await self._shell.run(calls.show_lease(lease_id, keys=keys), timeout_s)
 
-    def list(self, *, limit: int | None = None, timeout_s: float | None = None) -> Items[LeaseInfo]:
+    def list(
+        self, *, limit: int | None = None, timeout_s: Duration | None = None
+    ) -> Items[LeaseInfo]:
         """Iterate over up to ``limit`` leases, ordered by ID."""
         return Items(self._shell, Pager(calls.list_leases, limit=limit), timeout_s)

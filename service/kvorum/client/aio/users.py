@@ -1,11 +1,13 @@
 """Management of authentication, users, roles and tokens."""
 
 from collections.abc import Iterable
+from datetime import timedelta
 
 from kvorum.client import calls
 from kvorum.client.aio.shell import Shell
 from kvorum.client.model import (
     Access,
+    Duration,
     Me,
     NewToken,
     Role,
@@ -15,6 +17,7 @@ from kvorum.client.model import (
     UsersMode,
     UsersModeName,
 )
+from kvorum.client.request import whole_seconds
 
 
 class Roles:
@@ -23,19 +26,19 @@ class Roles:
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
-    async def list(self, *, timeout_s: float | None = None) -> tuple[Role, ...]:
+    async def list(self, *, timeout_s: Duration | None = None) -> tuple[Role, ...]:
         """Return the custom roles ordered by name, followed by the built-in roles."""
         return await self._shell.run(calls.roles(), timeout_s)
 
-    async def show(self, name: str, *, timeout_s: float | None = None) -> Role:
+    async def show(self, name: str, *, timeout_s: Duration | None = None) -> Role:
         """Return a role. Raise ``Conflict`` if it does not exist."""
         return await self._shell.run(calls.role(name), timeout_s)
 
-    async def add(self, name: str, *, timeout_s: float | None = None) -> Role:
+    async def add(self, name: str, *, timeout_s: Duration | None = None) -> Role:
         """Create a role without permissions. Raise ``Conflict`` if it already exists."""
         return await self._shell.run(calls.add_role(name), timeout_s)
 
-    async def delete(self, name: str, *, timeout_s: float | None = None) -> UserChange:
+    async def delete(self, name: str, *, timeout_s: Duration | None = None) -> UserChange:
         """Delete a role, and remove it from all users."""
         return await self._shell.run(calls.delete_role(name), timeout_s)
 
@@ -48,7 +51,7 @@ class Roles:
         prefix: str | None = None,
         start: str | None = None,
         end: str | None = None,
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> Role:
         """Give a role "read", "write" or "both" access to a key, a prefix or a range.
 
@@ -65,7 +68,7 @@ class Roles:
         prefix: str | None = None,
         start: str | None = None,
         end: str | None = None,
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> Role:
         """Remove a role's permission for exactly this key, prefix or range.
 
@@ -85,7 +88,7 @@ class Tokens:
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
-    async def list(self, user: str = "", *, timeout_s: float | None = None) -> tuple[Token, ...]:
+    async def list(self, user: str = "", *, timeout_s: Duration | None = None) -> tuple[Token, ...]:
         """Return the tokens of ``user``, or of all users, oldest first."""
         return await self._shell.run(calls.tokens(user), timeout_s)
 
@@ -94,8 +97,8 @@ class Tokens:
         name: str,
         *,
         user: str = "",
-        lasts_s: int | None = None,
-        timeout_s: float | None = None,
+        lasts_s: int | timedelta | None = None,
+        timeout_s: Duration | None = None,
     ) -> NewToken:
         """Create an API token. Its secret is ``text`` in the result.
 
@@ -105,34 +108,36 @@ class Tokens:
             lasts_s: The lifetime in seconds; 90 days by default. With 0, it never expires.
             timeout_s: Overrides the client's timeout.
         """
+        lasts_s = None if lasts_s is None else whole_seconds(lasts_s)
         return await self._shell.run(calls.create_token(name, user, lasts_s), timeout_s)
 
     async def rotate(
         self,
         token_id: str,
         *,
-        overlap_s: int = 0,
-        lasts_s: int = 0,
-        timeout_s: float | None = None,
+        overlap_s: int | timedelta = 0,
+        lasts_s: int | timedelta = 0,
+        timeout_s: Duration | None = None,
     ) -> NewToken:
         """Give a token a new secret. The old secret stays valid for ``overlap_s`` seconds.
 
         The token then expires ``lasts_s`` seconds from now. With 0, its expiry is unchanged.
         """
-        return await self._shell.run(calls.rotate_token(token_id, overlap_s, lasts_s), timeout_s)
+        call = calls.rotate_token(token_id, whole_seconds(overlap_s), whole_seconds(lasts_s))
+        return await self._shell.run(call, timeout_s)
 
-    async def revoke(self, token_id: str, *, timeout_s: float | None = None) -> UserChange:
+    async def revoke(self, token_id: str, *, timeout_s: Duration | None = None) -> UserChange:
         """Revoke a token. ``ended`` in the result is 0 if there was no token with this ID."""
         return await self._shell.run(calls.revoke_token(token_id), timeout_s)
 
     async def revoke_all(
-        self, user: str = "", *, everybody: bool = False, timeout_s: float | None = None
+        self, user: str = "", *, everybody: bool = False, timeout_s: Duration | None = None
     ) -> UserChange:
         """Revoke all tokens of ``user``, or of all users if ``everybody`` is true."""
         return await self._shell.run(calls.revoke_tokens(user, everybody=everybody), timeout_s)
 
     async def login(
-        self, user: str, password: str, *, name: str = "", timeout_s: float | None = None
+        self, user: str, password: str, *, name: str = "", timeout_s: Duration | None = None
     ) -> NewToken:
         """Exchange a password for a token that expires after a period without use.
 
@@ -140,7 +145,7 @@ class Tokens:
         """
         return await self._shell.run(calls.login(user, password, name), timeout_s)
 
-    async def logout(self, *, timeout_s: float | None = None) -> UserChange:
+    async def logout(self, *, timeout_s: Duration | None = None) -> UserChange:
         """Revoke the token that this client uses."""
         return await self._shell.run(calls.logout(), timeout_s)
 
@@ -158,11 +163,11 @@ class Users:
         self.roles = Roles(shell)
         self.tokens = Tokens(shell)
 
-    async def me(self, *, timeout_s: float | None = None) -> Me:
+    async def me(self, *, timeout_s: Duration | None = None) -> Me:
         """Return this client's user, roles and permissions."""
         return await self._shell.run(calls.me(), timeout_s)
 
-    async def mode(self, *, timeout_s: float | None = None) -> UsersMode:
+    async def mode(self, *, timeout_s: Duration | None = None) -> UsersMode:
         """Return the authentication mode, and the clients that enforcing it would reject."""
         return await self._shell.run(calls.mode(), timeout_s)
 
@@ -171,7 +176,7 @@ class Users:
         mode: UsersModeName,
         *,
         root_password: str | None = None,
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> UserChange:
         """Set the authentication mode.
 
@@ -180,11 +185,11 @@ class Users:
         """
         return await self._shell.run(calls.set_mode(mode, root_password), timeout_s)
 
-    async def list(self, *, timeout_s: float | None = None) -> tuple[User, ...]:
+    async def list(self, *, timeout_s: Duration | None = None) -> tuple[User, ...]:
         """Return all users, ordered by name."""
         return await self._shell.run(calls.users(), timeout_s)
 
-    async def show(self, name: str, *, timeout_s: float | None = None) -> User:
+    async def show(self, name: str, *, timeout_s: Duration | None = None) -> User:
         """Return a user. Raise ``Conflict`` if it does not exist."""
         return await self._shell.run(calls.user(name), timeout_s)
 
@@ -194,12 +199,12 @@ class Users:
         password: str | None = None,
         *,
         roles: Iterable[str] = (),
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> User:
         """Create a user. Without a password, it authenticates by token or client certificate."""
         return await self._shell.run(calls.add_user(name, password, roles), timeout_s)
 
-    async def delete(self, name: str, *, timeout_s: float | None = None) -> UserChange:
+    async def delete(self, name: str, *, timeout_s: Duration | None = None) -> UserChange:
         """Delete a user, and revoke all its tokens."""
         return await self._shell.run(calls.delete_user(name), timeout_s)
 
@@ -209,7 +214,7 @@ class Users:
         password: str,
         *,
         current_password: str | None = None,
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> UserChange:
         """Change a user's password, and revoke all its tokens.
 
@@ -219,10 +224,12 @@ class Users:
         call = calls.set_password(name, password, current_password)
         return await self._shell.run(call, timeout_s)
 
-    async def grant(self, name: str, role: str, *, timeout_s: float | None = None) -> UserChange:
+    async def grant(self, name: str, role: str, *, timeout_s: Duration | None = None) -> UserChange:
         """Give a role to the user ``name``."""
         return await self._shell.run(calls.grant_role(name, role), timeout_s)
 
-    async def revoke(self, name: str, role: str, *, timeout_s: float | None = None) -> UserChange:
+    async def revoke(
+        self, name: str, role: str, *, timeout_s: Duration | None = None
+    ) -> UserChange:
         """Remove a role from the user ``name``."""
         return await self._shell.run(calls.revoke_role(name, role), timeout_s)

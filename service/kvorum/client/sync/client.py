@@ -1,18 +1,22 @@
 # Generated from ../aio/client.py by tools/generate_client.py.
 """The synchronous client."""
 
-from collections.abc import Iterable, Sequence
+import os
+from collections.abc import Callable, Iterable, Sequence
+from datetime import timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
 from kvorum.client import calls
 from kvorum.client.calls import Range
+from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound
 from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
 from kvorum.client.http import Identity, RenewToken, authorization, tls_context
 from kvorum.client.model import (
     MISSING,
     BatchResult,
+    Duration,
     Json,
     KeyValue,
     Outcome,
@@ -20,19 +24,25 @@ from kvorum.client.model import (
     TxnResult,
     Written,
 )
+from kvorum.client.recipes import Update
+from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
 from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks
 from kvorum.client.sync.cluster import Cluster
+from kvorum.client.sync.connections import MaybeAwaitable, resolve
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
 from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
+from kvorum.client.values import decode
 
 if TYPE_CHECKING:
     import httpx
     from opentelemetry.trace import TracerProvider
+
+T = TypeVar("T")
 
 
 class Client(Shell):
@@ -49,7 +59,7 @@ class Client(Shell):
 
     Any call can raise the exceptions in :mod:`kvorum.client.errors`. In particular, a timeout
     raises ``DeadlineExceeded``, and a write that may or may not have been applied raises
-    ``OutcomeUnknown``.
+    ``OutcomeUnknown``. Durations are seconds or a ``timedelta``.
 
     Args:
         endpoints: The REST URLs of some or all nodes, as a sequence or separated by commas.
@@ -83,11 +93,11 @@ class Client(Shell):
 
     def __init__(
         self,
-        endpoints: str | Sequence[str] = "http://localhost:8081",
+        endpoints: str | Sequence[str] = DEFAULT_ENDPOINT,
         *,
-        timeout_s: float = 15.0,
-        connect_timeout_s: float = 1.5,
-        attempt_timeout_s: float = 6.0,
+        timeout_s: Duration = 15.0,
+        connect_timeout_s: Duration = 1.5,
+        attempt_timeout_s: Duration = 6.0,
         tracer_provider: "TracerProvider | None" = None,
         transport: "httpx.BaseTransport | None" = None,
         ca_file: str | Path | None = None,
@@ -102,7 +112,9 @@ class Client(Shell):
         urls = parse_endpoints(endpoints)
         super().__init__(
             urls,
-            Limits(timeout_s, connect_timeout_s, attempt_timeout_s),
+            Limits(
+                to_seconds(timeout_s), to_seconds(connect_timeout_s), to_seconds(attempt_timeout_s)
+            ),
             Identity(authorization(user, password, token), renew_token),
             tracer_provider=tracer_provider,
             transport=transport,
@@ -115,13 +127,23 @@ class Client(Shell):
         self.cluster = Cluster(self)
         self.users = Users(self)
 
+    @classmethod
+    def from_env(cls, **options: Unpack[ClientOptions]) -> Self:
+        """Create a client from the ``KVORUM_…`` variables that the CLI reads.
+
+        They are KVORUM_ENDPOINT, KVORUM_CACERT, KVORUM_CERT and KVORUM_KEY, and either
+        KVORUM_TOKEN_FILE, which is read again after a 401, or KVORUM_USER and KVORUM_PASSWORD_FILE.
+        ``options`` are arguments of the constructor, and take precedence.
+        """
+        return cls(**Environment(os.environ).options(options))
+
     def get(
         self,
         key: str,
         *,
         revision: int = 0,
         stale: bool = False,
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> KeyValue:
         """Return a key with its value and metadata.
 
@@ -140,19 +162,29 @@ class Client(Shell):
         """
         return self.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
+    @overload
+    def value(
+        self, key: str, default: T = ..., *, type: type[T], **options: Unpack[calls.ReadOptions]
+    ) -> T: ...
+    @overload
+    def value(
+        self, key: str, default: Any = ..., *, type: Any = ..., **options: Unpack[calls.ReadOptions]
+    ) -> Any: ...
     def value(
         self,
         key: str,
         default: Any = MISSING,
         *,
+        type: Any = None,
         revision: int = 0,
         stale: bool = False,
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> Any:
-        """Return only the value of a key: decoded JSON, or bytes for other content types.
+        """Return only the value of a key: as ``type``, or else as decoded JSON or bytes.
 
         If the key does not exist, return ``default``, or raise ``NotFound`` if no default is given.
-        The other arguments are those of :meth:`get`.
+        Raises ``TypeMismatch``, which names the key and the field, if the value does not fit
+        ``type``. The other arguments are those of :meth:`get`.
         """
         try:
             found = self.get(key, revision=revision, stale=stale, timeout_s=timeout_s)
@@ -160,27 +192,28 @@ class Client(Shell):
             if default is MISSING:
                 raise
             return default
-        return found.value
+        return decode(found, type)
 
     def put(
         self,
         key: str,
-        value: Json | bytes,
+        value: object,
         *,
         content_type: str = "",
-        ttl_s: float | None = None,
+        ttl_s: Duration | None = None,
         lease: Lease | str = "",
         if_revision: int | None = None,
         if_absent: bool = False,
         previous: bool = False,
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> Written:
         """Set a key to a value, and return once the write is durable on a majority of voters.
 
         Args:
             key: The key to set.
-            value: A JSON-serialisable value, or bytes to store unchanged.
+            value: Bytes to store unchanged, or an object to store as JSON. That includes
+                dataclasses, msgspec Structs, pydantic models, datetimes, UUIDs and Decimals.
             content_type: The media type of a bytes value; ``application/octet-stream`` by default.
             ttl_s: Delete the key after this many seconds. Cannot be combined with ``lease``.
             lease: A lease or lease ID. The key is deleted when it expires or is revoked.
@@ -219,7 +252,7 @@ class Client(Shell):
         missing_ok: bool = False,
         previous: bool = False,
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> Written:
         """Delete a key.
 
@@ -242,11 +275,11 @@ class Client(Shell):
     def cas(
         self,
         key: str,
-        old: Json,
-        new: Json,
+        old: object,
+        new: object,
         *,
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> Written:
         """Compare and swap: set ``key`` to ``new`` if its value equals ``old`` as JSON.
 
@@ -259,7 +292,54 @@ class Client(Shell):
         """
         return self.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
 
-    def outcome(self, request_id: str, *, timeout_s: float | None = None) -> Outcome:
+    def increment(
+        self, key: str, by: int = 1, *, request_id: str = "", timeout_s: Duration | None = None
+    ) -> int:
+        """Add ``by`` to an integer value, and return the new value. A missing key counts as 0.
+
+        The cluster adds atomically, so concurrent calls need no retries. A call that returns was
+        applied exactly once. After ``OutcomeUnknown``, retry with its ``request_id``. Raises
+        ``Conflict`` if the value is not an integer.
+        """
+        return self.run(calls.increment(key, by, request_id=request_id), timeout_s)
+
+    def update(
+        self,
+        key: str,
+        function: Callable[[Any], MaybeAwaitable[T]],
+        default: Any = MISSING,
+        *,
+        type: Any = None,
+        timeout_s: Duration | None = None,
+    ) -> T:
+        """Replace a key's value with ``function(value)``, and return the new value.
+
+        The result is written only if the key has not changed since it was read. Otherwise the
+        call starts again after a random delay, so ``function`` may run several times, but only its
+        last result is stored, once. The key keeps its lease or TTL.
+
+        Args:
+            key: The key to update.
+            function: Returns the new value. If it raises, nothing is written.
+            default: A copy of this is passed to ``function`` if the key does not exist.
+            type: As in :meth:`value`. If ``default`` is not plain JSON, it defaults to its class.
+            timeout_s: Overrides the client's timeout, for each request and for starting again.
+
+        Raises:
+            NotFound: The key does not exist, and there is no ``default``.
+            Conflict: Other writers came first until the timeout. Nothing was written.
+            OutcomeUnknown: The last result may have been written; see :meth:`outcome`.
+        """
+        update = Update(
+            key, default, type, self.limits.timeout_s if timeout_s is None else timeout_s
+        )
+        while True:
+            value = resolve(function(self.run(update.read(), timeout_s)))
+            if self.run(update.write(value), timeout_s):
+                return value
+            self._pause(update.backoff_s())
+
+    def outcome(self, request_id: str, *, timeout_s: Duration | None = None) -> Outcome:
         """Look up the result of the write with this request ID, after an ``OutcomeUnknown``.
 
         If ``found`` is false in the result, the write may still be applied later.
@@ -278,7 +358,7 @@ class Client(Shell):
         revision: int = 0,
         stale: bool = False,
         page_size: int = PAGE_SIZE,
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> RangeItems:
         """Iterate over keys in order. All keys are read at the same revision.
 
@@ -321,7 +401,7 @@ class Client(Shell):
         end: str | None = None,
         revision: int = 0,
         stale: bool = False,
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> int:
         """Return the number of keys in a range. The arguments are those of :meth:`range`."""
         query_range = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
@@ -336,7 +416,7 @@ class Client(Shell):
         limit: int | None = None,
         everything: bool = False,
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> RangeDeleted:
         """Atomically delete the keys in a range, selected as in :meth:`range`.
 
@@ -361,7 +441,7 @@ class Client(Shell):
         then: Operation | Iterable[Operation] = (),
         otherwise: Operation | Iterable[Operation] = (),
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> TxnResult:
         """Atomically run ``then`` if all comparisons in ``when`` hold, or else ``otherwise``.
 
@@ -375,7 +455,7 @@ class Client(Shell):
         operations: Write | Iterable[Write],
         *,
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> BatchResult:
         """Apply puts and deletes atomically, at one revision.
 
@@ -394,9 +474,9 @@ class Client(Shell):
         previous: bool = False,
         puts: bool = True,
         deletes: bool = True,
-        heartbeat_s: int = HEARTBEAT_S,
-        timeout_s: float | None = None,
-        outage_s: float | None = None,
+        heartbeat_s: int | timedelta = HEARTBEAT_S,
+        timeout_s: Duration | None = None,
+        outage_s: Duration | None = None,
     ) -> Watch:
         """Iterate over the changes to a key or a range as they happen.
 
@@ -437,11 +517,11 @@ class Client(Shell):
             previous=previous,
             puts=puts,
             deletes=deletes,
-            heartbeat_s=heartbeat_s,
+            heartbeat_s=whole_seconds(heartbeat_s),
         )
         return Watch(self, WatchFeed(watched), timeout_s=timeout_s, outage_s=outage_s)
 
-    def lease(self, ttl_s: float, *, lease_id: str = "", on_lost: OnLost | None = None) -> Lease:
+    def lease(self, ttl_s: Duration, *, lease_id: str = "", on_lost: OnLost | None = None) -> Lease:
         """Return a lease that is granted, kept alive and revoked by ``with``.
 
         ::
@@ -460,10 +540,10 @@ class Client(Shell):
         self,
         name: str,
         *,
-        ttl_s: float = 10.0,
+        ttl_s: Duration = 10.0,
         lease: Lease | str | None = None,
         value: Json = None,
-        wait_s: float | None = None,
+        wait_s: Duration | None = None,
         on_lost: OnLost | None = None,
     ) -> Lock:
         """Return a distributed lock that is acquired and released by ``with``.
@@ -494,9 +574,9 @@ class Client(Shell):
         name: str,
         value: Json = None,
         *,
-        ttl_s: float = 10.0,
+        ttl_s: Duration = 10.0,
         lease: Lease | str | None = None,
-        wait_s: float | None = None,
+        wait_s: Duration | None = None,
         on_lost: OnLost | None = None,
     ) -> Leadership:
         """Return a candidacy that waits to be elected, and later resigns, in ``with``.

@@ -3,7 +3,8 @@
 
 from kvorum.client import calls
 from kvorum.client.errors import ClientError
-from kvorum.client.model import Members, NodeStatus
+from kvorum.client.model import Duration, Members, NodeStatus
+from kvorum.client.request import to_seconds
 from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.backup import Backup
 from kvorum.client.sync.shell import Shell
@@ -20,11 +21,11 @@ class Cluster:
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
 
-    def members(self, *, timeout_s: float | None = None) -> Members:
+    def members(self, *, timeout_s: Duration | None = None) -> Members:
         """Return the membership. Replication progress is included only if the leader responds."""
         return self._shell.run(calls.members(), timeout_s)
 
-    def status(self, *, timeout_s: float = 3.0) -> tuple[NodeStatus, ...]:
+    def status(self, *, timeout_s: Duration = 3.0) -> tuple[NodeStatus, ...]:
         """Query all endpoints concurrently, and return the status of each.
 
         An endpoint that fails does not cause an exception; its status has ``error`` set.
@@ -39,27 +40,29 @@ class Cluster:
 
         return self._shell.each(query, self._shell.router.endpoints)
 
-    def add(self, address: str, *, timeout_s: float | None = None) -> Members:
+    def add(self, address: str, *, timeout_s: Duration | None = None) -> Members:
         """Add the node with this peer address as a learner. Call this before starting the node."""
         return self._shell.run(calls.add_member(address), timeout_s)
 
-    def promote(self, member: str, *, timeout_s: float | None = None) -> Members:
+    def promote(self, member: str, *, timeout_s: Duration | None = None) -> Members:
         """Promote a learner to a voter. Raise ``Conflict`` if it has not caught up."""
         return self._shell.run(calls.promote_member(member), timeout_s)
 
-    def remove(self, member: str, *, timeout_s: float | None = None) -> Members:
+    def remove(self, member: str, *, timeout_s: Duration | None = None) -> Members:
         """Remove a member permanently. Its ID can never rejoin the cluster."""
         return self._shell.run(calls.remove_member(member), timeout_s)
 
-    def drain(self, member: str, seconds: float, *, timeout_s: float | None = None) -> Members:
+    def drain(
+        self, member: str, seconds: Duration, *, timeout_s: Duration | None = None
+    ) -> Members:
         """Make a node report not ready for ``seconds``, so that load balancers avoid it.
 
         0 ends the drain. The request must reach that node, so use a client that has only its
         endpoint.
         """
-        return self._shell.run(calls.drain_member(member, seconds), timeout_s)
+        return self._shell.run(calls.drain_member(member, to_seconds(seconds)), timeout_s)
 
-    def transfer(self, member: str | None = None, *, timeout_s: float | None = None) -> str:
+    def transfer(self, member: str | None = None, *, timeout_s: Duration | None = None) -> str:
         """Transfer leadership, and return the name of the new leader.
 
         Without ``member``, the voter with the most up-to-date log is chosen.
@@ -72,7 +75,7 @@ class Cluster:
         *,
         keep_revisions: int | None = None,
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> int:
         """Discard history, and return the oldest revision that remains.
 
@@ -82,7 +85,7 @@ class Cluster:
         call = calls.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
         return self._shell.run(call, timeout_s)
 
-    def snapshot(self, *, timeout_s: float | None = None, stale: bool = False) -> Backup:
+    def snapshot(self, *, timeout_s: Duration | None = None, stale: bool = False) -> Backup:
         """Return a download of a backup of the whole store. Open it with ``with``.
 
         Args:
@@ -90,4 +93,4 @@ class Cluster:
                 has ten minutes to prepare the snapshot.
             stale: Back up one node's local state, which also works without a leader.
         """
-        return Backup(self._shell, timeout_s, stale=stale)
+        return Backup(self._shell, to_seconds(timeout_s), stale=stale)

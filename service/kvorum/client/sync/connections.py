@@ -9,11 +9,11 @@ import math
 import os
 import ssl
 import threading
-from collections.abc import Callable, Hashable, Iterable
+from collections.abc import Callable, Coroutine, Hashable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from time import monotonic
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import TYPE_CHECKING, Annotated, Protocol, TypeVar
 from weakref import WeakSet
 
 from kvorum.client.errors import ClientClosed, Refused
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Work = Callable[[], T]
+MaybeAwaitable = Annotated[T, "never awaitable in the sync client"]
 
 _log = logging.getLogger("kvorum.client")
 
@@ -63,6 +64,14 @@ class Lost(threading.Event):
                 return False
             super().wait(min(left_s, self.validity.poll_s))
         return True
+
+
+def resolve(result: T) -> T:
+    """Return the result of an application's function, which must not be a coroutine function."""
+    if isinstance(result, Coroutine):
+        result.close()
+        raise TypeError("Client cannot run a coroutine function: use AsyncClient")
+    return result
 
 
 class Background:

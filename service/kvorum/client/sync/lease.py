@@ -10,8 +10,8 @@ from typing import Protocol, Self
 from kvorum.client import calls
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
-from kvorum.client.model import LeaseInfo
-from kvorum.client.request import Call
+from kvorum.client.model import Duration, LeaseInfo
+from kvorum.client.request import Call, to_seconds
 from kvorum.client.sync.connections import Background, Lost
 from kvorum.client.sync.shell import Shell
 
@@ -40,7 +40,7 @@ class Lease:
     def __init__(
         self,
         shell: Shell,
-        ttl_s: float,
+        ttl_s: Duration,
         *,
         lease_id: str = "",
         on_lost: OnLost | None = None,
@@ -49,7 +49,7 @@ class Lease:
         self.id = lease_id or new_lease_id()
         self.lost: Lost = lost or Lost()
         self._shell = shell
-        self._ttl_s = ttl_s
+        self._ttl_s = to_seconds(ttl_s)
         self._listeners = [] if on_lost is None else [on_lost]
         self._debts: list[Debt] = []
         self._keeper: Keeper | None = None

@@ -3,7 +3,7 @@
 
 from kvorum.client import calls
 from kvorum.client.feeds import Pager
-from kvorum.client.model import LeaseInfo
+from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import Items
 
@@ -19,11 +19,11 @@ class Leases:
 
     def grant(
         self,
-        ttl_s: float,
+        ttl_s: Duration,
         *,
         lease_id: str = "",
         request_id: str = "",
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
     ) -> LeaseInfo:
         """Grant a lease with a TTL between one second and one year.
 
@@ -31,11 +31,13 @@ class Leases:
         """
         return self._shell.run(calls.grant_lease(ttl_s, lease_id, request_id=request_id), timeout_s)
 
-    def keep_alive(self, lease_id: str, *, timeout_s: float | None = None) -> LeaseInfo:
+    def keep_alive(self, lease_id: str, *, timeout_s: Duration | None = None) -> LeaseInfo:
         """Restart a lease's TTL. Raise ``LeaseNotFound`` if it has expired or was revoked."""
         return self._shell.run(calls.keep_alive(lease_id), timeout_s)
 
-    def revoke(self, lease_id: str, *, request_id: str = "", timeout_s: float | None = None) -> int:
+    def revoke(
+        self, lease_id: str, *, request_id: str = "", timeout_s: Duration | None = None
+    ) -> int:
         """Revoke a lease, and return the number of keys that were deleted immediately.
 
         Keys beyond the first 10,000 are deleted shortly afterwards, and can be read until then.
@@ -44,7 +46,7 @@ class Leases:
         return self._shell.run(calls.revoke_lease(lease_id, request_id=request_id), timeout_s)
 
     def show(
-        self, lease_id: str, *, keys: bool = False, timeout_s: float | None = None
+        self, lease_id: str, *, keys: bool = False, timeout_s: Duration | None = None
     ) -> LeaseInfo:
         """Return a lease's remaining time and key count, and its keys if ``keys`` is true.
 
@@ -52,6 +54,8 @@ class Leases:
         """
         return self._shell.run(calls.show_lease(lease_id, keys=keys), timeout_s)
 
-    def list(self, *, limit: int | None = None, timeout_s: float | None = None) -> Items[LeaseInfo]:
+    def list(
+        self, *, limit: int | None = None, timeout_s: Duration | None = None
+    ) -> Items[LeaseInfo]:
         """Iterate over up to ``limit`` leases, ordered by ID."""
         return Items(self._shell, Pager(calls.list_leases, limit=limit), timeout_s)

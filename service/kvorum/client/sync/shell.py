@@ -7,11 +7,17 @@ import time
 from random import SystemRandom
 from typing import TYPE_CHECKING, Self, TypeVar
 
-from kvorum.client.errors import ClientClosed, ClientError, LeaseNotFound, Refused, Taken
+from kvorum.client.errors import (
+    ClientClosed,
+    ClientError,
+    LeaseNotFound,
+    Refused,
+    Taken,
+)
 from kvorum.client.http import FileContext, FileName, Identity, OnSend, span_maker
 from kvorum.client.leasing import CallStep, Flow, Places, lease_clock
-from kvorum.client.model import Claim, LeaseInfo
-from kvorum.client.request import Call, Query, Response
+from kvorum.client.model import Claim, Duration, LeaseInfo
+from kvorum.client.request import Call, Query, Response, to_seconds
 from kvorum.client.retry import (
     Limits,
     NoResponse,
@@ -71,7 +77,7 @@ class Shell(Connections):
     def run(
         self,
         call: Call[T],
-        timeout_s: float | None = None,
+        timeout_s: Duration | None = None,
         *,
         router: Router | None = None,
         stop: threading.Event | None = None,
@@ -84,7 +90,7 @@ class Shell(Connections):
         return self._traced(call, steps, stop, [])
 
     def open(
-        self, call: Call[Response], timeout_s: float | None, stop: threading.Event | None = None
+        self, call: Call[Response], timeout_s: Duration | None, stop: threading.Event | None = None
     ) -> "OpenStream":
         """Execute a streaming call with retries, and return a stream for the caller to close."""
         streams: list[httpx.Response] = []
@@ -148,8 +154,9 @@ class Shell(Connections):
             except (ClientError, RuntimeError):  # RuntimeError comes from a concurrent close.
                 return
 
-    def _attempts(self, call: Call[T], timeout_s: float | None, router: Router) -> Steps[T]:
-        return attempts(call, router, self.limits, self.clock, lease_clock, timeout_s=timeout_s)
+    def _attempts(self, call: Call[T], timeout_s: Duration | None, router: Router) -> Steps[T]:
+        limit_s = to_seconds(timeout_s)
+        return attempts(call, router, self.limits, self.clock, lease_clock, timeout_s=limit_s)
 
     def _traced(
         self,

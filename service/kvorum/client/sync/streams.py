@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
 from kvorum.client.errors import ClientClosed
 from kvorum.client.feeds import Feed, Pager, StreamInterrupted, WatchFeed
-from kvorum.client.model import Change, KeyValue
+from kvorum.client.model import Change, Duration, KeyValue
+from kvorum.client.request import to_seconds
 from kvorum.client.sync.shell import Shell
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ T = TypeVar("T")
 class Items(Iterator[T]):
     """An iterator over a listing, which fetches pages on demand."""
 
-    def __init__(self, shell: Shell, pager: Pager[T], timeout_s: float | None) -> None:
+    def __init__(self, shell: Shell, pager: Pager[T], timeout_s: Duration | None) -> None:
         self._shell = shell
         self._pager = pager
         self._timeout_s = timeout_s
@@ -54,12 +55,12 @@ class Stream(Generic[I]):
     """
 
     def __init__(
-        self, shell: Shell, feed: Feed[I], *, timeout_s: float | None, outage_s: float | None
+        self, shell: Shell, feed: Feed[I], *, timeout_s: Duration | None, outage_s: Duration | None
     ) -> None:
         self._shell = shell
         self._feed = feed
         self._timeout_s = timeout_s
-        self._outage_s = float("inf") if outage_s is None else outage_s
+        self._outage_s = float("inf") if outage_s is None else to_seconds(outage_s)
         self._closing = threading.Event()
         self._was_open = False
         self._opened: OpenStream | None = None

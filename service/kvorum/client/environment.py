@@ -1,0 +1,127 @@
+"""The ``KVORUM_…`` variables, which ``Client.from_env()`` and the CLI read in the same way."""
+
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypedDict
+
+from kvorum.client.errors import InvalidRequest
+from kvorum.client.model import Duration
+from kvorum.client.retry import parse_endpoints
+
+if TYPE_CHECKING:
+    from opentelemetry.trace import TracerProvider
+
+    from kvorum.client.http import RenewToken
+
+DEFAULT_ENDPOINT = "http://localhost:8081"
+
+_HAS_PORT = re.compile(r"https:.*|.*:\d+")
+
+
+class ClientOptions(TypedDict, total=False):
+    """The arguments of a client's constructor."""
+
+    endpoints: str | Sequence[str]
+    timeout_s: Duration
+    connect_timeout_s: Duration
+    attempt_timeout_s: Duration
+    tracer_provider: "TracerProvider | None"
+    transport: Any
+    ca_file: str | Path | None
+    cert_file: str | Path | None
+    key_file: str | Path | None
+    user: str
+    password: str
+    token: str
+    renew_token: "RenewToken | None"
+    socket_file: str | Path | None
+
+
+class Environment:
+    """The connection settings in a process's environment. An empty variable counts as unset.
+
+    KVORUM_CACERT is ignored if its file is missing, and so is KVORUM_USER if the password file is:
+    a Helm hook can run before the Secret exists, against nodes without TLS or users.
+    """
+
+    def __init__(self, environ: Mapping[str, str]) -> None:
+        self._environ = environ
+        self.cert_file = environ.get("KVORUM_CERT") or None
+        self.key_file = environ.get("KVORUM_KEY") or None
+        self.token_file = environ.get("KVORUM_TOKEN_FILE") or None
+        self.password_file = environ.get("KVORUM_PASSWORD_FILE") or None
+        self.password_owner = environ.get("KVORUM_USER") or None
+        ca_file = environ.get("KVORUM_CACERT")
+        self.ca_file = ca_file if ca_file and Path(ca_file).exists() else None
+
+    @property
+    def user(self) -> str | None:
+        """The user to authenticate as. A token file takes precedence."""
+        if self.token_file or (self.password_file and not Path(self.password_file).exists()):
+            return None
+        return self.password_owner
+
+    def endpoints(self) -> tuple[str, ...]:
+        """Return the URLs of the nodes. Raise ``InvalidRequest`` if one is invalid."""
+        for variable in ("KVORUM_ENDPOINT", "KVORUM_ENDPOINTS"):
+            if text := self._environ.get(variable):
+                try:
+                    return endpoints_with_ports(text)
+                except InvalidRequest as error:
+                    raise InvalidRequest(f"{variable}: {error}") from None
+        return (DEFAULT_ENDPOINT,)
+
+    def options(self, given: ClientOptions) -> ClientOptions:
+        """Return a client's arguments: ``given``, completed from the environment."""
+        found = ClientOptions(
+            endpoints=given["endpoints"] if "endpoints" in given else self.endpoints(),
+            ca_file=self.ca_file,
+            cert_file=self.cert_file,
+            key_file=self.key_file,
+        )
+        if given.keys() & {"user", "token", "socket_file"}:
+            return found | given
+        if self.token_file:
+            found["token"] = read_secret(self.token_file)
+            found["renew_token"] = partial(reread_token, self.token_file)
+        elif user := self.user:
+            found["user"] = user
+            if self.password_file:
+                found["password"] = read_secret(self.password_file)
+            elif "password" not in given:
+                raise InvalidRequest("KVORUM_USER is set, so set KVORUM_PASSWORD_FILE too")
+        return found | given
+
+
+def endpoints_with_ports(text: str) -> tuple[str, ...]:
+    """Parse comma-separated node URLs. Only https URLs may omit the port."""
+    urls = parse_endpoints(text)
+    for url in urls:
+        if not _HAS_PORT.fullmatch(url):
+            host = url.removeprefix("http://")
+            raise InvalidRequest(f"{host!r} has no port; expected a URL such as {DEFAULT_ENDPOINT}")
+    return urls
+
+
+def read_secret(file: str | Path) -> str:
+    """Read a password or token from the first line of a file, or raise ``InvalidRequest``."""
+    try:
+        text = Path(file).read_text(encoding="utf-8-sig")
+    except (OSError, UnicodeDecodeError) as error:
+        reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
+        raise InvalidRequest(f"{file} cannot be read: {reason}") from error
+    secret = text.partition("\n")[0].rstrip("\r")
+    if not secret:
+        raise InvalidRequest(f"{file} is empty")
+    return secret
+
+
+def reread_token(file: str) -> str:
+    """Reread a token file. Return "" if it is unreadable or a pipe, which can be read only once."""
+    with suppress(InvalidRequest, OSError):
+        if Path(file).is_file():
+            return read_secret(file)
+    return ""
