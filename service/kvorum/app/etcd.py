@@ -18,7 +18,7 @@ from kvorum.etcd.cluster import Promotions
 from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.metrics import CallCounts
 from kvorum.etcd.server import services
-from kvorum.http2.calls import Handlers
+from kvorum.http2.calls import Handlers, Limits
 from kvorum.http2.server import Handshakes, RejectingProtocol, Server
 from kvorum.node.health import Serving
 from kvorum.settings import Settings
@@ -32,6 +32,8 @@ _STOPPED = "etcdserver: server stopped"
 _LONG_CALLS = STREAMS | {"Lock", "Campaign"}
 _SHORT_CALLS = frozenset(each.path for name, each in METHODS.items() if name not in _LONG_CALLS)
 """The calls that finish quickly. The server implements some of them as streams."""
+_STREAMS_MAX = 1 << 16
+"""The calls per connection. Some clients open a stream for each watch or lease."""
 _DRAIN_POLL_S = 1.0
 _KEEP_ALIVE = METHODS["LeaseKeepAlive"].path
 
@@ -42,7 +44,7 @@ def ttl_s_min(election_timeout_ms: int) -> int:
 
 
 class EtcdServer:
-    """The gRPC and HTTP/1.1 server for etcd clients. ``sockets`` is empty if it is disabled."""
+    """The gRPC and HTTP server for etcd clients. ``sockets`` is empty if it is disabled."""
 
     def __init__(
         self,
@@ -90,7 +92,13 @@ class EtcdServer:
             is_draining=self._is_draining,
         )
         streams = {**handlers.stream, **node.transport.for_clients}
-        self._server = Server(Handlers(handlers.unary, streams), http1=self._web.protocol)
+        streams_max = max(_STREAMS_MAX, 2 * settings.watchers_max)
+        self._server = Server(
+            Handlers(handlers.unary, streams),
+            limits=Limits(streams_max=streams_max, announces_streams_max=False),
+            http1=self._web.protocol,
+            app=http,
+        )
         self._connections_max = connections_max
         self._refused = 0
         self.gate: Gate | None = None  # set to enable TLS
@@ -98,7 +106,7 @@ class EtcdServer:
     def set_serving(self, state: Serving) -> None:
         """Accept, hold or reject new gRPC connections, according to whether the node can serve.
 
-        HTTP/1.1 is always accepted.
+        Probes and the JSON gateway are always served.
 
         Connected clients are told to send new calls elsewhere. Lease renewals move at once, because
         they would be late here; other streams continue until the node cuts them off.

@@ -45,8 +45,8 @@ from kvorum.transport.hello import WITHOUT_SECRET, PeerAuthenticator
 
 # --- TLS ------------------------------------------------------------------------------------------
 
-_REST, _ETCD = ("http/1.1",), ("http/1.1", "h2")
-"""The ALPN protocols. gRPC clients offer only h2; clients that offer both want the gateway."""
+_REST, _ETCD = ("http/1.1",), ("h2", "http/1.1")
+"""The ALPN protocols. The first one wins, and a gRPC proxy may offer both."""
 _PEERS = ("h2",)
 _REQUIRES_HTTPS = error_response(
     HTTPStatus.BAD_REQUEST, "This port requires HTTPS. Use an https:// URL."

@@ -7,7 +7,7 @@ immediately or later, so a unary call needs no task. A stream handler is a corou
 and sends messages until either side ends the call.
 """
 
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from enum import IntEnum
 from typing import Any, Final, NamedTuple, Protocol
 
@@ -115,6 +115,8 @@ UnaryHandler = Callable[[UnaryCall, bytes], None]
 """An exception other than :class:`CallFailed` is logged, and the call fails with INTERNAL."""
 StreamHandler = Callable[[StreamCall], Coroutine[Any, Any, None]]
 """Returns for status OK, or raises :class:`CallFailed`. Cancelled if the client leaves."""
+HttpApp = Callable[[Any, Any, Any], Awaitable[None]]
+"""An ASGI application, for requests that are not gRPC."""
 
 
 def host_of(peer: str) -> str:
@@ -133,10 +135,13 @@ class Handlers(NamedTuple):
 
 CONNECTION_WINDOW_BYTES: Final = 16 << 20
 """The connection's receive window. It is replenished as data arrives, not when it is read."""
-HEADER_BLOCK_BYTES: Final = 32 << 10
+HEADER_LIST_BYTES: Final = 128 << 10
+"""The most decoded header bytes in a request (RFC 9113 §6.5.2). Above it, the stream is reset."""
+HEADER_BLOCK_BYTES: Final = 2 << 20
+"""The most encoded header bytes to buffer. Above it, the connection is closed (§10.5.1)."""
 SHORT_BLOCK_BYTES: Final = 1 << 10
 """Longer header blocks count toward ``Limits.held_bytes_max``."""
-HEADER_BLOCK_FRAMES: Final = 32
+HEADER_BLOCK_FRAMES: Final = 256
 """The most frames in one header block. Frames can be empty, so a byte limit is not enough."""
 
 
@@ -166,10 +171,14 @@ class Limits(NamedTuple):
     ``stream_window_bytes`` is the receive window of a stream. A larger message is transferred at
     one window per round trip.
 
+    A call above ``streams_max`` is refused. If ``announces_streams_max`` is set, clients know the
+    limit and queue such calls instead, which blocks them for as long as long-lived streams fill it.
+
     ``effort_max`` is a budget per second for frames that cause work but carry no request. A PING or
-    an empty frame costs 1, a cancelled call 5, and SETTINGS 101. Decompression costs 1 per 4 KiB of
-    output beyond 16 times the compressed size. Each call adds 4 to the budget, because Go clients
-    send a PING for almost every response to estimate bandwidth, and C clients a WINDOW_UPDATE.
+    an empty frame costs 1, a call that is cancelled at once 5, and SETTINGS 101. Decompression
+    costs 1 per 4 KiB of output beyond 16 times the compressed size. Each call adds 4 to the budget,
+    because Go clients send a PING for almost every response to estimate bandwidth, and C clients a
+    WINDOW_UPDATE.
     """
 
     streams_max: int = 4096
@@ -179,6 +188,7 @@ class Limits(NamedTuple):
     unread_s: float = 10.0
     effort_max: int = 20_000
     stream_window_bytes: int = 1 << 20
+    announces_streams_max: bool = True
 
 
 class KeepaliveConfig(NamedTuple):

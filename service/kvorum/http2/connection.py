@@ -8,13 +8,14 @@ Section numbers refer to RFC 9113.
 import asyncio
 import socket
 from collections.abc import Callable
+from math import inf
 from typing import Any, Final, Generic, TypeVar, cast
 
 from kvorum.compiling import mypyc_attr
 from kvorum.http2 import frames
 from kvorum.http2.calls import (
     CONNECTION_WINDOW_BYTES,
-    HEADER_BLOCK_BYTES,
+    HEADER_LIST_BYTES,
     CallFailed,
     KeepaliveConfig,
     Limits,
@@ -35,7 +36,7 @@ from kvorum.http2.frames import (
 from kvorum.http2.stream import Outgoing, Stream
 
 _SETTINGS_EFFORT = 100
-_RESET_EFFORT = 8
+_RESET_EFFORT = 9
 _SMALL_UPDATE_BYTES = 1024
 _ABANDONED_MAX = 256
 
@@ -52,13 +53,15 @@ class Connection(FrameReader):
         self.last_stream_id = 0  # the highest stream ID that the client has used
         self._abandoned: dict[int, None] = {}  # the streams that this side reset most recently
         self.held_bytes = 0
+        self._settled_id = 0  # the highest stream ID at `_settled_s`
+        self._settled_s = -inf
         self._consumed_bytes = 0  # since the last WINDOW_UPDATE
 
     def open(self, settings: dict[Setting, int]) -> None:
         """Send the initial SETTINGS, and enlarge the connection's receive window."""
         common = {
             Setting.INITIAL_WINDOW_SIZE: self.stream_window_bytes,
-            Setting.MAX_HEADER_LIST_SIZE: HEADER_BLOCK_BYTES,
+            Setting.MAX_HEADER_LIST_SIZE: HEADER_LIST_BYTES,
         }
         more = CONNECTION_WINDOW_BYTES - frames.WINDOW_BYTES
         self.outgoing.add(frames.settings(settings | common) + frames.window_update(0, more))
@@ -123,7 +126,7 @@ class Connection(FrameReader):
             stream.data(payload, size, end_stream=end_stream)
 
     def control(self, kind: int, stream_id: int, flags: int, payload: bytes) -> None:
-        if kind != frames.WINDOW_UPDATE:
+        if kind not in (frames.WINDOW_UPDATE, frames.RST_STREAM):
             self.spend(1)
         match kind:  # unknown types are extensions, and are ignored (§5.5)
             case frames.WINDOW_UPDATE:
@@ -149,14 +152,24 @@ class Connection(FrameReader):
             raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, text)
 
     def _reset(self, stream_id: int, payload: bytes) -> None:
+        """Handle RST_STREAM.
+
+        Rapid resets count toward the flood limit. Once per second, the streams that exist are
+        exempted, so that a client can cancel any number of watches together.
+        """
         _check_size("RST_STREAM", payload, 4)
         stream = self.streams.pop(stream_id, None)
         if stream is None:
             self.check_known(stream_id)
+            self.spend(1)
             return
         stream.release()
         stream.ended(_error_code(payload))
-        self.spend(_RESET_EFFORT)
+        now_s = self.clock()
+        if now_s - self._settled_s >= 1:
+            self._settled_id, self._settled_s = self.last_stream_id, now_s
+        if stream_id > self._settled_id:
+            self.spend(_RESET_EFFORT)
 
     def _settings(self, stream_id: int, flags: int, payload: bytes) -> None:
         _check_stream("SETTINGS", stream_id, on_stream=False)

@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterable
 from functools import lru_cache
 from typing import Final, Generic, TypeVar
 
-from kvorum.http2.frames import ConnectionFailed, ErrorCode
+from kvorum.http2.calls import HEADER_LIST_BYTES
+from kvorum.http2.frames import ConnectionFailed, ErrorCode, StreamFailed
 
 # --- Huffman decoding (§5.2, appendix B) ----------------------------------------------------------
 
@@ -135,8 +136,6 @@ Parsed = TypeVar("Parsed")
 
 TABLE_BYTES: Final = 4096
 """The largest dynamic table, measured as in §4.1. This is the protocol's default."""
-FIELDS_MAX: Final = 64
-"""The most fields in one block. A one-byte reference can expand to hundreds of bytes of memory."""
 BLOCK_CACHE_MAX: Final = 32
 """The number of parsed blocks that a decoder caches, each of at most ``BLOCK_CACHE_ITEM_BYTES``."""
 BLOCK_CACHE_ITEM_BYTES: Final = 512
@@ -144,6 +143,13 @@ NO_TABLE: Final = b"\x20"
 """A table size update to 0. It starts every block, since a peer may require one (§4.2)."""
 
 _ENTRY_BYTES: Final = 32  # the overhead of a table entry (§4.1)
+_USUAL_FIELDS: Final = 16
+_USUAL_BYTES: Final = 16 << 10
+"""A block within both of these limits cannot exceed ``HEADER_LIST_BYTES``."""
+_DECODED_BYTES_MAX: Final = 4 * HEADER_LIST_BYTES
+"""The most literal text to decode in a block, which bounds the time that it takes."""
+_SKIPPED: Final = "x" * TABLE_BYTES
+"""Replaces a long string in an oversized block. It empties the table, as that string would."""
 _STATIC_TEXT: Final = """\
 :authority|:method GET|:method POST|:path /|:path /index.html|:scheme http|:scheme https
 :status 200|:status 204|:status 206|:status 304|:status 400|:status 404|:status 500
@@ -188,16 +194,19 @@ class Decoder(Generic[Parsed]):
         """Decode a header block and return the result of ``parse``, from the cache if possible.
 
         Raises ``ConnectionFailed`` if the block is malformed or contains forbidden characters (RFC
-        9113 §8.2.1).
+        9113 §8.2.1). Raises ``StreamFailed`` if it is too large; the table stays in sync then.
         """
         known = self._cache.get(block)
         if known is not None:
             return known
         changed, fields = self._fields(block)
-        parsed = self._parse(fields)
         if changed:
             self._cache.clear()
-        elif len(block) <= BLOCK_CACHE_ITEM_BYTES and len(self._cache) < BLOCK_CACHE_MAX:
+        is_cacheable = not changed and len(block) <= BLOCK_CACHE_ITEM_BYTES
+        if len(fields) > _USUAL_FIELDS or len(block) > _USUAL_BYTES:
+            is_cacheable &= _checked_size(block, fields) <= _USUAL_BYTES
+        parsed = self._parse(fields)
+        if is_cacheable and len(self._cache) < BLOCK_CACHE_MAX:
             self._cache[block] = parsed
         return parsed
 
@@ -206,7 +215,7 @@ class Decoder(Generic[Parsed]):
         fields: list[Field] = []
         changed = False
         table = self._table
-        at, end = 0, len(block)
+        at, end, decoded_bytes = 0, len(block), 0
         try:
             while at < end:
                 byte = block[at]
@@ -230,13 +239,13 @@ class Decoder(Generic[Parsed]):
                 else:
                     field, at = self._literal(block, at, byte)
                     fields.append(field)
+                    if end > HEADER_LIST_BYTES:
+                        decoded_bytes = _count_decoded(decoded_bytes, field)
                     if byte >= 0x40:  # literal with incremental indexing (§6.2.1)
                         self._insert(field)
                         changed = True
         except LookupError:
             raise _bad_block("truncated field or invalid table index") from None
-        if len(fields) > FIELDS_MAX:
-            raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, f"more than {FIELDS_MAX} fields")
         return changed, fields
 
     def _literal(self, block: bytes, at: int, byte: int) -> tuple[Field, int]:
@@ -280,6 +289,24 @@ class Decoder(Generic[Parsed]):
             self._table_bytes -= len(name) + len(value) + _ENTRY_BYTES
 
 
+def _count_decoded(decoded_bytes: int, field: Field) -> int:
+    """Add a field of an oversized block to the total, or raise ``ConnectionFailed``."""
+    decoded_bytes += len(field[0]) + len(field[1]) + _ENTRY_BYTES
+    if decoded_bytes > _DECODED_BYTES_MAX:
+        raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, "too many headers to decode")
+    return decoded_bytes
+
+
+def _checked_size(block: bytes, fields: list[Field]) -> int:
+    """Return the size of a decoded block, or raise ``StreamFailed`` if it exceeds the limit."""
+    size = len(fields) * _ENTRY_BYTES
+    if size <= HEADER_LIST_BYTES:
+        size += sum([len(name) + len(value) for name, value in fields])
+    if max(size, len(block)) > HEADER_LIST_BYTES:
+        raise StreamFailed(ErrorCode.ENHANCE_YOUR_CALM, f"headers exceed {HEADER_LIST_BYTES} bytes")
+    return size
+
+
 def _decode_integer(block: bytes, at: int, first: int) -> tuple[int, int]:
     """Decode the rest of an integer whose prefix is full (§5.1). Return it and the next offset."""
     number, shift = first, 0
@@ -301,6 +328,9 @@ def _decode_string(block: bytes, at: int) -> tuple[str, int]:
     at += 1
     if size == 0x7F:
         size, at = _decode_integer(block, at, 0x7F)
+        # No Huffman code has more than four bytes, so such a string cannot fit into the table.
+        if size > 4 * TABLE_BYTES and len(block) > HEADER_LIST_BYTES and at + size <= len(block):
+            return _SKIPPED, at + size
     end = at + size
     if end > len(block):
         raise _bad_block("truncated string")

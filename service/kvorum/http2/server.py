@@ -10,7 +10,8 @@ Example::
 
 The port can be shared. A connection that does not start with the HTTP/2 preface is handed to an
 HTTP/1.1 protocol, and one whose first call has no handler here can be handed to another gRPC
-server. Section numbers refer to RFC 9113.
+server. HTTP/2 requests that are not gRPC can go to an ASGI application. Section numbers refer to
+RFC 9113.
 """
 
 import asyncio
@@ -22,11 +23,12 @@ from typing import Final
 from kvorum.http2 import frames
 from kvorum.http2.calls import (
     CUT_OFF_FACTOR,
-    HEADER_BLOCK_BYTES,
+    HEADER_LIST_BYTES,
     READ_BYTES_MIN,
     SHORT_BLOCK_BYTES,
     CallFailed,
     Handlers,
+    HttpApp,
     KeepaliveConfig,
     Limits,
     Status,
@@ -45,6 +47,7 @@ from kvorum.http2.frames import (
 from kvorum.http2.hpack import Decoder
 from kvorum.http2.server_calls import (
     TOO_MUCH_UNREAD,
+    HttpCall,
     RequestHead,
     ServerCall,
     StreamServerCall,
@@ -55,6 +58,9 @@ from kvorum.http2.stream import Outgoing
 from kvorum.tls.peer_certificate import PeerCertificate, certificate_of
 
 _CALL_EFFORT = 4
+_REJECTED_BYTES_PER_EFFORT = 256
+_SCAN_PAUSE_S = 5e-6
+"""The pause between scans for expired deadlines, per open call. It bounds their share of CPU."""
 _SHUTDOWN_PING = b"farewell"
 
 
@@ -77,6 +83,7 @@ class ServerConnection(Connection):
         is_tls: bool = False,
         certificate: PeerCertificate | None = None,
         has_fallback: bool = False,
+        app: HttpApp | None = None,
     ) -> None:
         """Create the server side of one HTTP/2 connection, and queue its initial SETTINGS.
 
@@ -96,10 +103,17 @@ class ServerConnection(Connection):
         self._unary = handlers.unary
         self._stream = handlers.stream
         self._decoder = Decoder(read_request)
-        self.open({Setting.MAX_CONCURRENT_STREAMS: limits.streams_max})
+        self._app = app
+        streams_max = limits.streams_max if limits.announces_streams_max else STREAM_ID_MAX
+        self.open({Setting.MAX_CONCURRENT_STREAMS: streams_max})
 
     def headers(self, stream_id: int, block: bytes, *, end_stream: bool) -> None:
-        head = self._decoder.read(block)
+        try:
+            head = self._decoder.read(block)
+        except StreamFailed:
+            self.last_stream_id = max(self.last_stream_id, stream_id)
+            self.spend(1 + len(block) // _REJECTED_BYTES_PER_EFFORT)
+            raise
         if stream_id <= self.last_stream_id or stream_id % 2 == 0:
             self._trailers(stream_id, end_stream=end_stream)
             return
@@ -112,14 +126,14 @@ class ServerConnection(Connection):
             raise StreamFailed(ErrorCode.REFUSED_STREAM, "too many calls")
         unary = self._unary.get(head.path)
         call: ServerCall
-        if unary is not None and self._can_accept(head):
+        if unary is not None and not head.rejection and self._can_accept():
             call = UnaryServerCall(self, stream_id, head, unary)
             self.streams[stream_id] = call
         else:
             call = self._start_other(stream_id, head)
-        if len(block) > SHORT_BLOCK_BYTES:
+        if len(block) + head.joined_bytes > SHORT_BLOCK_BYTES:
             try:
-                call.hold_head(len(block))
+                call.hold_head(max(len(block), head.joined_bytes))
             except CallFailed as failed:
                 call.call_failed(failed)
         if end_stream:
@@ -127,9 +141,7 @@ class ServerConnection(Connection):
         if type(call) is ServerCall:
             self._reject(call)
 
-    def _can_accept(self, head: RequestHead) -> bool:
-        if head.rejection:
-            return False
+    def _can_accept(self) -> bool:
         waiting_bytes, bytes_max = self.outgoing.waiting_bytes, self.limits.waiting_bytes_max
         return waiting_bytes <= bytes_max or (
             self.is_reading and waiting_bytes <= bytes_max * CUT_OFF_FACTOR
@@ -140,12 +152,17 @@ class ServerConnection(Connection):
 
         If it cannot be served, return a call for the caller to reject.
         """
+        if head.rejection and self._app is not None:
+            if not self._can_accept():
+                raise StreamFailed(ErrorCode.REFUSED_STREAM, TOO_MUCH_UNREAD)
+            request = self.streams[stream_id] = HttpCall(self, stream_id, head, self._app)
+            return request
         stream = self._stream.get(head.path)
         if stream is None and self._has_fallback and head.path not in self._unary:
             self._redirect_to_fallback(stream_id)
         call = ServerCall(self, stream_id, head)
         is_served = not self._stop_text or head.path in self._spared
-        if stream is not None and self._can_accept(head) and is_served:
+        if stream is not None and not head.rejection and self._can_accept() and is_served:
             call = StreamServerCall(self, stream_id, head, stream)
             if head.timeout_s < inf:
                 self.track_deadline(call)
@@ -198,23 +215,22 @@ class ServerConnection(Connection):
         for call in calls:
             if call.deadline_s <= now_s and not call.is_over:
                 call.expire()
-        self.next_deadline_s = min(
-            (call.deadline_s for call in calls if not call.is_over), default=inf
-        )
+        next_s = min((call.deadline_s for call in calls if not call.is_over), default=inf)
+        self.next_deadline_s = max(next_s, now_s + len(calls) * _SCAN_PAUSE_S)
 
     def stop(self, text: str, spared: Collection[str] = ()) -> None:
         """Start a graceful shutdown (§6.8), and end streaming calls with UNAVAILABLE.
 
         New calls may be in flight, so they are accepted until the client acknowledges the PING that
         follows the GOAWAY. Streams whose path is in ``spared`` continue until they end, or until a
-        later ``stop`` does not spare them.
+        later ``stop`` does not spare them. Requests that are not gRPC continue too.
         """
         self._stop_text, self._spared = text, spared
         if self.accepts_calls:  # a second GOAWAY must not raise the last stream ID
             ping = frames.frame(frames.PING, 0, 0, _SHUTDOWN_PING)
             self.outgoing.add(frames.go_away(STREAM_ID_MAX, ErrorCode.NO_ERROR) + ping)
         for call in list(self.streams.values()):
-            if isinstance(call, StreamServerCall) and call.path not in spared:
+            if type(call) is StreamServerCall and call.path not in spared:
                 call.fail(Status.UNAVAILABLE, text)
 
     def pong(self, payload: bytes) -> None:
@@ -224,7 +240,7 @@ class ServerConnection(Connection):
 
 
 EMPTY_SETTINGS: Final = frames.settings({})
-KEPT_BYTES_MAX: Final = HEADER_BLOCK_BYTES + 2 * frames.WINDOW_BYTES
+KEPT_BYTES_MAX: Final = HEADER_LIST_BYTES + 2 * frames.WINDOW_BYTES
 """The input to buffer before the first call. A client may send only its initial window."""
 
 
@@ -235,14 +251,15 @@ class FirstCall(FrameReader):
     takes over thus finds a fresh connection, provided that the client's acknowledgement of those
     settings is withheld from it.
 
-    ``path`` is the method of the first call, or None. ``is_acknowledged`` is whether the client has
-    acknowledged the settings. The owner must send ``ping_acks``.
+    ``path`` is the method of the first call, or None, and ``is_http`` whether it is a request other
+    than gRPC. ``is_acknowledged`` is whether the client has acknowledged the settings. The owner
+    must send ``ping_acks``.
     """
 
     def __init__(self, clock: Callable[[], float]) -> None:
         super().__init__(Limits().effort_max, clock)
         self.path: str | None = None
-        self.is_acknowledged = False
+        self.is_http = self.is_acknowledged = False
         self.ping_acks: list[bytes] = []
         self._kept = [PREFACE]
 
@@ -262,8 +279,12 @@ class FirstCall(FrameReader):
 
     def headers(self, stream_id: int, block: bytes, *, end_stream: bool) -> None:
         if self.path is None:
-            self.path = Decoder(read_request).read(block).path
+            head = Decoder(read_request).read(block)
+            self.path, self.is_http = head.path, bool(head.rejection)
         self._kept.append(frames.header_frames(stream_id, block, end_stream=end_stream))
+
+    def end_stream(self, stream_id: int, code: ErrorCode) -> None:
+        raise ConnectionFailed(code, f"the first call, on stream {stream_id}, cannot be routed")
 
     def data(self, stream_id: int, flags: int, payload: bytes) -> None:
         self._kept.append(frames.frame(frames.DATA, flags, stream_id, payload))
@@ -282,13 +303,16 @@ PREFACE_S: Final = 30.0
 """The time that a client has to send its first bytes."""
 HOLD_S: Final = 10.0
 """How long a handshake is held before the connection is closed, so the client tries elsewhere."""
+REJECT_S: Final = 0.5
+"""How long a rejected connection has to show that it is not a gRPC client."""
 
 
 class Handshakes(Enum):
     """What the server does with new HTTP/2 connections. HTTP/1.1 is not affected.
 
     gRPC clients send no calls until they have received the server's SETTINGS frame, so withholding
-    it keeps this server out of their load balancing.
+    it keeps this server out of their load balancing. Other HTTP/2 clients, such as probes, send
+    their first request without waiting, and are always served.
     """
 
     COMPLETE = auto()
@@ -305,6 +329,7 @@ class Server:
         *,
         limits: Limits | None = None,
         http1: Callable[[], asyncio.Protocol] | None = None,
+        app: HttpApp | None = None,
         fallback: Callable[[], asyncio.Protocol] | None = None,
         keepalive: KeepaliveConfig | None = None,
     ) -> None:
@@ -314,12 +339,13 @@ class Server:
         received so far. ``http1`` gets clients that do not send the HTTP/2 preface. ``fallback``
         gets those whose first call has no handler here; a later call without a handler is
         redirected to a new connection. Without ``keepalive``, only TCP keepalive detects dead
-        clients.
+        clients. ``app`` serves HTTP/2 requests that are not gRPC.
         """
         self.keepalive = keepalive
         self.handlers = handlers
         self.limits = limits or Limits()
         self.http1 = http1
+        self.app = app
         self.fallback = fallback
         self.connections: set[ServerProtocol] = set()
         self.is_stopped = False
@@ -371,7 +397,8 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         super().__init__(server.keepalive)
         self._server = server
         self._received = b""  # the preface so far
-        self._is_held = False
+        self._held: FirstCall | None = None  # set while the handshake is held
+        self._held_until_s = inf
         self._first: FirstCall | None = None  # set until the first call is routed
         self._timer: asyncio.TimerHandle | None = None
         self._timer_s = inf
@@ -406,7 +433,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         received = self._received = self._received + data
         if not received.startswith(PREFACE[: len(received)]):
             self._hand_over(self._server.http1, received)
-        elif len(received) >= len(PREFACE) and self._admit():
+        elif len(received) >= len(PREFACE) and self._admit(data):
             self._cancel_timer()
             self._received = b""
             if self._server.fallback is None:
@@ -416,23 +443,39 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
                 self.transport.write(EMPTY_SETTINGS)
                 self._wait_for_call(self._first, received[len(PREFACE) :])
 
-    def _admit(self) -> bool:
-        """Return whether to accept this HTTP/2 connection now. If not, hold or close it."""
+    def _admit(self, data: bytes) -> bool:
+        """Return whether to accept this HTTP/2 connection now. If not, hold or close it.
+
+        ``data`` is the input that has just arrived.
+        """
         handshakes = self._server.handshakes
-        if handshakes is Handshakes.COMPLETE:
-            self._is_held = False
-            return True
-        if handshakes is Handshakes.REJECT or len(self._received) > KEPT_BYTES_MAX:
+        if handshakes is not Handshakes.COMPLETE:
+            if self._held is None:
+                self._held, data = FirstCall(self.loop.time), self._received[len(PREFACE) :]
+            try:
+                self._held.receive(data)
+            except ConnectionFailed:
+                self.transport.close()
+                return False
+            if not (self._held.is_http and self._server.app is not None):
+                self._hold(HOLD_S if handshakes is Handshakes.HOLD else REJECT_S)
+                return False
+        self._held = None
+        return True
+
+    def _hold(self, seconds: float) -> None:
+        """Close a held connection after at most ``seconds``."""
+        until_s = self.loop.time() + seconds
+        if len(self._received) > KEPT_BYTES_MAX:
             self.transport.close()
-        elif not self._is_held:
-            self._is_held = True
+        elif until_s < self._held_until_s:
             self._cancel_timer()
-            self._timer = self.loop.call_later(HOLD_S, self.transport.abort)
-        return False
+            self._held_until_s = until_s
+            self._timer = self.loop.call_at(until_s, self.transport.abort)
 
     def retry_handshake(self) -> None:
         """Accept, reject or keep holding a held connection, as the server's setting now says."""
-        if self._is_held and not self.transport.is_closing():
+        if self._held is not None and not self.transport.is_closing():
             self._detect_protocol(b"")
 
     def _wait_for_call(self, first: FirstCall, data: bytes) -> None:
@@ -462,6 +505,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
             clock=self.loop.time,
             peer=format_peer(self.transport.get_extra_info("peername")),
             has_fallback=self._server.fallback is not None,
+            app=self._server.app,
             is_tls=self.transport.get_extra_info("sslcontext") is not None,
             certificate=certificate_of(self.transport),
         )

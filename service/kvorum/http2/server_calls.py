@@ -1,7 +1,8 @@
 """The server side of gRPC calls: request headers, status trailers, unary calls and streams.
 
 A unary call runs its handler directly from the frame parser, without a task. A streaming call runs
-its handler in a task, which is cancelled if the client leaves or the deadline passes.
+its handler in a task, which is cancelled if the client leaves or the deadline passes. So does a
+request that is not gRPC, which is passed to an ASGI application.
 """
 
 import asyncio
@@ -11,13 +12,14 @@ from collections.abc import Callable, Mapping
 from functools import lru_cache
 from math import ceil, inf
 from struct import Struct
-from typing import Final, NamedTuple, Protocol
+from typing import Any, Final, NamedTuple, Protocol
+from urllib.parse import unquote
 
 from kvorum.http2 import frames, hpack
 from kvorum.http2.calls import (
     CUT_OFF_FACTOR,
-    HEADER_BLOCK_BYTES,
     CallFailed,
+    HttpApp,
     Metadata,
     ResponseMemory,
     Status,
@@ -29,12 +31,11 @@ from kvorum.http2.frames import (
     END_STREAM,
     FRAME_BYTES,
     NUMBER,
-    ConnectionFailed,
     ErrorCode,
 )
 from kvorum.http2.hpack import NO_TABLE, Field
 from kvorum.http2.stream import PREFIX_BYTES, DrainWaiters, Host, MessageQueue, Stream
-from kvorum.tls.peer_certificate import PeerCertificate
+from kvorum.tls.peer_certificate import EXTRA, PeerCertificate
 
 # --- Statuses and trailers ------------------------------------------------------------------------
 
@@ -114,6 +115,7 @@ class RequestHead(NamedTuple):
 
     ``timeout_s`` is infinite if there is no deadline. ``malformed`` describes a violation of
     HTTP/2. ``rejection`` is the header block to send if the request is valid HTTP but not gRPC.
+    ``joined_bytes`` is the size of the headers if any were repeated, which HPACK makes cheap.
     """
 
     path: str
@@ -121,15 +123,18 @@ class RequestHead(NamedTuple):
     timeout_s: float = inf
     malformed: str = ""
     rejection: bytes = b""
+    method: str = "POST"
+    joined_bytes: int = 0
 
 
 def read_request(fields: list[Field]) -> RequestHead:
     """Validate and parse the header fields of a request."""
-    headers = dict(fields)
+    headers, joined_bytes = dict(fields), 0
     if len(headers) == len(fields):
         problem = _check_field_names(tuple(headers))
     else:
         headers = join_fields(fields)
+        joined_bytes = sum(map(len, headers.values()))
         problem = _check_field_names(tuple([name for name, _ in fields]))
     if not problem and headers.get("te", "trailers") != "trailers":
         problem = "te must be trailers (RFC 9113 §8.2.2)"
@@ -138,13 +143,15 @@ def read_request(fields: list[Field]) -> RequestHead:
     method = headers.pop(":method")
     path = headers.pop(":path")
     del headers[":scheme"]
-    headers.pop(":authority", None)
-    if method != "POST":
-        return RequestHead(path, headers, rejection=_METHOD_NOT_ALLOWED)
-    if not headers.get("content-type", "").startswith("application/grpc"):
-        return RequestHead(path, headers, rejection=_UNSUPPORTED_MEDIA_TYPE)
+    authority = headers.pop(":authority", "")
+    if method != "POST" or not headers.get("content-type", "").startswith("application/grpc"):
+        if authority:
+            headers["host"] = authority  # RFC 9113 §8.3.1
+        rejection = _UNSUPPORTED_MEDIA_TYPE if method == "POST" else _METHOD_NOT_ALLOWED
+        return RequestHead(path, headers, inf, "", rejection, method, joined_bytes)
     timeout = headers.get("grpc-timeout")
-    return RequestHead(path, headers, inf if timeout is None else read_timeout(timeout))
+    timeout_s = inf if timeout is None else read_timeout(timeout)
+    return RequestHead(path, headers, timeout_s, "", b"", method, joined_bytes)
 
 
 def read_timeout(text: str) -> float:
@@ -178,20 +185,13 @@ def _check_field_names(names: tuple[str, ...]) -> str:
 
 
 def join_fields(fields: list[Field]) -> dict[str, str]:
-    """Return the fields by name, joining the values of a repeated name with commas.
-
-    Raises ``ConnectionFailed`` if the values are too long in total, which HPACK's one-byte
-    references make cheap for a peer to cause.
-    """
+    """Return the fields by name, joining the values of a repeated name with commas."""
     headers = dict(fields)
     if len(headers) == len(fields):
         return headers
     values: dict[str, list[str]] = {}
     for name, value in fields:
         values.setdefault(name, []).append(value)
-    if sum(len(value) for _, value in fields) > HEADER_BLOCK_BYTES:
-        text = f"headers exceed {HEADER_BLOCK_BYTES} bytes"
-        raise ConnectionFailed(ErrorCode.ENHANCE_YOUR_CALM, text)
     return {name: ",".join(each) for name, each in values.items()}
 
 
@@ -300,8 +300,11 @@ class ServerCall(Stream[ServerHost]):
 
     def finish(self, block: bytes) -> None:
         """End the call with the trailers ``block``, after any queued messages."""
+        self.end_with(frames.header_frames(self.stream_id, block, end_stream=True))
+
+    def end_with(self, end: bytes) -> None:
+        """End the call with the frames ``end``, after any queued data."""
         self.is_over = True
-        end = frames.header_frames(self.stream_id, block, end_stream=True)
         if self.waiting:
             self.tail = end
         else:
@@ -551,3 +554,87 @@ class StreamServerCall(ServerCall):
     def _cancel(self) -> None:
         if self._task is not asyncio.current_task() and not self._task.cancelling():
             self._task.cancel()
+
+
+# --- Requests that are not gRPC -------------------------------------------------------------------
+
+BODY_S: Final = 30.0
+"""The time that a client has to send a request body."""
+
+
+class HttpCall(StreamServerCall):
+    """An HTTP request that an ASGI application serves, under the limits of a streaming call."""
+
+    __slots__ = ("_app", "_body_until_s", "_has_body_ended")
+
+    def __init__(
+        self, connection: ServerHost, stream_id: int, head: RequestHead, app: HttpApp
+    ) -> None:
+        super().__init__(connection, stream_id, head, self._serve)
+        self._app = app
+        self._body_until_s = asyncio.get_running_loop().time() + BODY_S
+        self._has_body_ended = False
+
+    async def _serve(self, _call: object) -> None:
+        path, _, query = self.path.partition("?")
+        host, _, port = self.peer.rpartition(":")
+        fields = self.metadata.items()
+        scope = {
+            "type": "http",
+            "asgi": {"version": "3.0"},
+            "http_version": "2",
+            "method": self.head.method,
+            "scheme": "https" if self.is_tls else "http",
+            "path": unquote(path),
+            "raw_path": path.encode("latin-1"),
+            "query_string": query.encode("latin-1"),
+            "headers": [(name.encode(), value.encode("latin-1")) for name, value in fields],
+            "client": (host.strip("[]"), int(port)) if port.isdecimal() else None,
+            "state": {},
+            "extensions": {EXTRA: self.certificate},
+        }
+        await self._app(scope, self._receive_event, self._send_event)
+        self.fail(Status.INTERNAL, "the response is incomplete")
+
+    async def _receive_event(self) -> dict[str, Any]:
+        if self._has_body_ended:  # a disconnect cancels the application instead
+            await asyncio.Event().wait()
+        try:
+            async with asyncio.timeout_at(self._body_until_s):
+                body = await self.receive()
+        except TimeoutError:
+            self.fail(Status.CANCELLED, "the request body did not arrive in time")
+            return {"type": "http.disconnect"}
+        self._has_body_ended = body is None
+        return {"type": "http.request", "body": body or b"", "more_body": body is not None}
+
+    async def _send_event(self, event: Mapping[str, Any]) -> None:
+        if self.is_over:
+            return
+        outgoing, stream_id = self.connection.outgoing, self.stream_id
+        if event["type"] == "http.response.start":
+            fields = [(":status", str(event["status"]))]
+            for name, value in event.get("headers", ()):
+                fields.append((name.decode().lower(), value.decode("latin-1")))
+            block = hpack.encode([field for field in fields if field[0] not in _HTTP1_HEADERS])
+            self._is_open = True
+            outgoing.add(frames.header_frames(stream_id, NO_TABLE + block, end_stream=False))
+            return
+        if self.head.method != "HEAD":
+            outgoing.enqueue(self, event.get("body", b""))
+        if not event.get("more_body"):
+            self.end_with(frames.frame(frames.DATA, END_STREAM, stream_id))
+        elif self.waiting:
+            await self._drain_waiters.wait()
+
+    def split(self, payload: bytes) -> list[bytes]:
+        return [payload]
+
+    def finish(self, block: bytes) -> None:  # noqa: ARG002 - HTTP clients ignore gRPC's trailers
+        """End a request that has failed: with status 500, or by a reset if it is too late."""
+        if self._is_open or self.failed_with is not Status.INTERNAL:
+            self.is_over = self._is_complete = True
+            self.connection.abandon(self.stream_id, ErrorCode.CANCEL)
+            self.close()
+        else:
+            self.end_with(frames.header_frames(self.stream_id, http_error(500), end_stream=True))

@@ -248,18 +248,23 @@ class Outgoing:
             self.frames.append(frame(DATA, flags, sender.stream_id, framed(message)))
             self.flush_soon()
             return True
-        if sender.waiting is None:
-            sender.waiting = deque()
-        sender.waiting.append(memoryview(prefix(message)))
-        if message:
-            sender.waiting.append(memoryview(message))
+        self.enqueue(sender, prefix(message))
+        self.enqueue(sender, message)
         if end_stream:
             sender.tail = frame(DATA, END_STREAM, sender.stream_id)
-        self.waiting_bytes += size
+        return False
+
+    def enqueue(self, sender: Sender, data: bytes) -> None:
+        """Queue bytes for DATA frames, without gRPC framing."""
+        if not data:
+            return
+        if sender.waiting is None:
+            sender.waiting = deque()
+        sender.waiting.append(memoryview(data))
+        self.waiting_bytes += len(data)
         self._waiting[sender] = None
         self._ready[sender] = None
         self.flush_soon()
-        return False
 
     def discard(self, sender: Sender) -> None:
         """Drop the queued messages of a stream that has ended."""
@@ -436,11 +441,8 @@ class Stream(Sender, Generic[HostT]):
         self._consumed_bytes += frame_bytes
         if self._consumed_bytes > self.connection.stream_window_bytes:
             raise StreamFailed(ErrorCode.FLOW_CONTROL_ERROR, "DATA exceeds the stream's window")
-        if self._reader is None:
-            bytes_max = self.connection.limits.message_bytes_max
-            self._reader = MessageReader(self.encoding(), bytes_max, self.connection.spend)
         try:
-            for message in self._reader.feed(payload):
+            for message in self.split(payload):
                 self.message(message)
             self.account()
         except CallFailed as failed:
@@ -448,6 +450,13 @@ class Stream(Sender, Generic[HostT]):
             return
         if end_stream:
             self.remote_ended()
+
+    def split(self, payload: bytes) -> list[bytes]:
+        """Return the gRPC messages that a DATA payload completes."""
+        if self._reader is None:
+            bytes_max = self.connection.limits.message_bytes_max
+            self._reader = MessageReader(self.encoding(), bytes_max, self.connection.spend)
+        return self._reader.feed(payload)
 
     def account(self) -> None:
         """Report the buffered bytes to the connection, and send a WINDOW_UPDATE if one is due.

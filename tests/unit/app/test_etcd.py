@@ -13,6 +13,7 @@ from kvorum.app.etcd import EtcdServer, ttl_s_min
 from kvorum.etcd import slicing
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.http2 import frames, hpack
 from kvorum.http2.calls import CallFailed
 from kvorum.http2.client import connect
 from kvorum.http2.frames import PREFACE
@@ -21,6 +22,7 @@ from kvorum.settings.load import load_settings
 from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.support.wait import soon
 from tests.unit.app.test_options import IDENTITY
+from tests.unit.http2.wire import data, headers
 from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 
@@ -191,6 +193,36 @@ async def test_a_node_that_does_not_serve_never_completes_a_grpc_handshake(
     assert await reader.read(1) == b"", "closed without SETTINGS"
     writer.close()
     assert b"200 OK" in await status_over_http(listening)
+    await etcd.stop(grace_s=5)
+
+
+@pytest.mark.parametrize("state", [Serving.YES, Serving.FENCED, Serving.STARTING])
+async def test_probes_are_served_over_http2_in_every_state(state: Serving) -> None:
+    listening = socket.create_server(("127.0.0.1", 0))
+    etcd = server(listening, 10)
+    etcd.set_serving(state)
+    await etcd.start()
+    reader, writer = await asyncio.open_connection(*listening.getsockname())
+    block = hpack.encode([(":method", "GET"), (":scheme", "http"), (":path", "/version")])
+    writer.write(PREFACE + frames.settings({}))
+    await soon(etcd.connected)
+    writer.write(frames.header_frames(1, block, end_stream=True))
+    await reader.readuntil(b'{"etcdserver":')
+    writer.close()
+    await etcd.stop(grace_s=5)
+
+
+async def test_more_than_4096_streams_do_not_block_a_connection() -> None:
+    listening = socket.create_server(("127.0.0.1", 0))
+    etcd = server(listening, 10)
+    await etcd.start()
+    reader, writer = await asyncio.open_connection(*listening.getsockname())
+    idle = [headers(number, path=METHODS["Put"].path) for number in range(1, 10_000, 2)]
+    status = headers(10_001, path=METHODS["Status"].path) + data(b"", 10_001)
+    writer.write(b"".join((PREFACE, frames.settings({}), *idle, status)))
+    async with asyncio.timeout(30):
+        await reader.readuntil(b"grpc-status\x010")
+    writer.close()
     await etcd.stop(grace_s=5)
 
 

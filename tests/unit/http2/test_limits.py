@@ -6,10 +6,11 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from kvorum.http2 import frames
+from kvorum.http2 import frames, hpack
 from kvorum.http2.calls import (
     HEADER_BLOCK_BYTES,
     HEADER_BLOCK_FRAMES,
+    HEADER_LIST_BYTES,
     Handlers,
     Limits,
     StreamCall,
@@ -28,6 +29,10 @@ from tests.unit.http2.wire import (
     settings,
     trailers,
 )
+
+
+def _name(call: UnaryCall) -> bytes:
+    return call.metadata["name"].encode()
 
 
 def _until_refused(wire: Wire, sent: Iterator[bytes]) -> int:
@@ -66,7 +71,7 @@ EFFORTS: dict[str, tuple[Callable[[], Iterator[bytes]], int]] = {
         lambda: iter([headers()] + [frame(frames.DATA, 0, 1)] * 2000),
         1001,
     ),
-    "calls that are cancelled": (_cancelled_calls, 199),
+    "calls that are cancelled": (_cancelled_calls, 200),
     "400 KiB unpacked": (lambda: _packed_calls(gzip.compress(bytes(400 << 10))), 10),
     "2 MiB unpacked in vain": (lambda: _packed_calls(gzip.compress(bytes(3 << 20))), 2),
 }
@@ -113,6 +118,25 @@ def test_streams_above_the_limit_are_refused() -> None:
     assert message(wire.ask(headers(9), data(b"room", 9)), 9) == b"room"
 
 
+def test_an_unannounced_stream_limit_refuses_calls_instead_of_blocking_them() -> None:
+    wire = Wire(streams_max=1, announces_streams_max=False)
+    announced = frames.read_settings(wire.greeting[0].payload)
+    assert announced[frames.Setting.MAX_CONCURRENT_STREAMS] == frames.STREAM_ID_MAX
+    assert resets(wire.ask(headers(1), headers(3))) == {3: ErrorCode.REFUSED_STREAM}
+
+
+def test_a_client_may_cancel_all_its_streams_at_once() -> None:
+    wire, stream_ids = Wire(effort_max=100), range(1, 2000, 2)
+    wire.send(*map(headers, stream_ids))
+    assert wire.ask(*(frames.reset(each, ErrorCode.CANCEL) for each in stream_ids)) == []
+    assert not wire.connection.streams
+
+
+def _with_block(more: bytes, stream_id: int) -> bytes:
+    block = headers()[frames.HEAD_BYTES :] + more
+    return frames.header_frames(stream_id, block, end_stream=False)
+
+
 class TestHeaderBlocks:
     @pytest.mark.parametrize(
         ("part", "count"),
@@ -121,21 +145,38 @@ class TestHeaderBlocks:
     )
     def test_one_that_does_not_end_ends_the_connection(self, part: bytes, count: int) -> None:
         wire = Wire()
-        parts = [frame(frames.CONTINUATION, 0, 1, part)] * 100
+        parts = [frame(frames.CONTINUATION, 0, 1, part)] * 1000
         assert _until_refused(wire, iter([headers(flags=0), *parts])) == count
 
-    def test_it_has_a_number_of_fields(self) -> None:
+    @pytest.mark.parametrize(
+        "fields", [[(f"x{n}", "y") for n in range(1000)], [("token", "x" * 100_000)]]
+    )
+    def test_many_or_long_fields_are_accepted(self, fields: list[tuple[str, str]]) -> None:
+        assert message(Wire().ask(headers(more=fields), data(b"fine"))) == b"fine"
+
+    @pytest.mark.parametrize(
+        "fields",
+        [[("x", "")] * 5000, [("x", "y" * HEADER_LIST_BYTES)], [("x" * 20_000, "y" * 1_000_000)]],
+    )
+    def test_too_many_bytes_reset_only_the_stream(self, fields: list[tuple[str, str]]) -> None:
         wire = Wire()
-        fields = [(f"x{n}", "") for n in range(57)]
-        assert message(wire.ask(headers(more=fields), data(b"fine"))) == b"fine"
-        assert _until_refused(wire, iter([headers(3, more=[*fields, ("one", "more")] * 2)])) == 0
+        assert resets(wire.ask(headers(more=fields), data(b""))) == {1: ErrorCode.ENHANCE_YOUR_CALM}
+        assert message(wire.ask(headers(3), data(b"fine", 3)), 3) == b"fine"
+
+    def test_a_rejected_block_still_updates_the_table(self) -> None:
+        wire = Wire(Handlers({"/test/echo": lambda call, _: echo(call, _name(call))}, {}))
+        oversized = hpack.encode([("x", "y" * HEADER_LIST_BYTES)])
+        assert resets(wire.ask(_with_block(oversized + b"\x40\x04name\x03Ann", 1)))
+        assert message(wire.ask(_with_block(b"\xbe", 3), data(b"", 3)), 3) == b"Ann"
 
     def test_a_few_bytes_do_not_become_many(self) -> None:
         """The block refers to one table entry many times."""
         large = b"\x40\x01x\x7f" + bytes([4000 - 127 & 0x7F | 0x80, 4000 - 127 >> 7]) + b"a" * 4000
-        block = headers()[frames.HEAD_BYTES :] + large + b"\xbe" * 20
-        bomb = frame(frames.HEADERS, frames.END_HEADERS, 1, block)
-        assert _until_refused(Wire(), iter([bomb])) == 0
+        wire = Wire()
+        rejected = wire.ask(_with_block(large + b"\xbe" * 40, 1))
+        assert resets(rejected) == {1: ErrorCode.ENHANCE_YOUR_CALM}
+        wire.send(_with_block(b"\xbe" * 20, 3))
+        assert wire.connection.held_bytes > 20 * 4000
 
     def test_long_ones_count_as_parts_of_their_requests(self) -> None:
         wire = Wire(held_bytes_max=10_000)

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import Handlers, Limits, StreamCall, UnaryCall
+from kvorum.http2.calls import Handlers, HttpApp, Limits, StreamCall, UnaryCall
 from kvorum.http2.frames import ErrorCode
 from kvorum.http2.server import ServerConnection
 from kvorum.http2.stream import Outgoing, framed
@@ -49,7 +49,10 @@ def headers(
 ) -> bytes:
     """Encode the request headers of a call."""
     fields = [(name, path if name == ":path" else value) for name, value in HEADERS]
-    return frames.frame(frames.HEADERS, flags, stream_id, hpack.encode([*fields, *more]))
+    block = hpack.encode([*fields, *more])
+    if len(block) > frames.FRAME_BYTES:
+        return frames.header_frames(stream_id, block, end_stream=False)
+    return frames.frame(frames.HEADERS, flags, stream_id, block)
 
 
 def data(message: bytes, stream_id: int = 1, *, end: bool = True) -> bytes:
@@ -78,7 +81,9 @@ def taken(outgoing: Outgoing) -> bytes:
 class Wire:
     """A server connection under test. ``calls`` has the unary calls that await a response."""
 
-    def __init__(self, handlers: Handlers | None = None, **limits: int) -> None:
+    def __init__(
+        self, handlers: Handlers | None = None, app: HttpApp | None = None, **limits: int
+    ) -> None:
         self.calls: list[UnaryCall] = []
         self.now_s = 1000.0
         self.wakes = 0
@@ -89,6 +94,7 @@ class Wire:
             limits=Limits(**limits),
             clock=lambda: self.now_s,
             peer="client",
+            app=app,
         )
         self.greeting = self.read()
 
