@@ -38,7 +38,8 @@ from bench.targets import (
 CONNECTIONS = 64
 IMPORTERS = 8
 BEFORE_S = 3
-RESTARTS = 3
+KEYS = Keys("million/", count=1_000_000)
+SCENE = Scene("a million keys")
 WARM_UP_S = 15
 """Warm-up puts fill the small cluster's history and outcomes, as the import does for the large."""
 PORT_OFFSET = 20
@@ -56,49 +57,35 @@ class Written(Struct):
         self.in_flight += connections + 1
 
 
+def import_keys(stage: Stage, keys: Keys) -> Sequence[Row]:
+    """Write the keys to both systems and return the rates, unless they already have them."""
+    if keys in stage.filled:
+        return []
+    rates = {}
+    for name, system in stage.systems.items():
+        start_s = time.monotonic()
+        port = system.port(system.cluster.leader())
+        uvloop.run(send_all(port, each_batch(system.dialect, keys), IMPORTERS))
+        rates[name] = [keys.count / (time.monotonic() - start_s)]
+        stage.progress.found(f"import: {name} {rates[name][0]:,.0f} keys/s")
+    stage.filled.add(keys)
+    at = f"{MILLION}, batches of {BATCH}, {IMPORTERS} connections"
+    return [Row("import", at, "per second", rates)]
+
+
 @dataclass(frozen=True)
-class Million:
-    """A benchmark step that runs all measurements on the large data set ``keys``."""
+class Restart:
+    """A benchmark step that measures memory, and the time to restart a node."""
 
-    keys: Keys = Keys("million/", count=1_000_000)  # noqa: RUF009 - they are frozen
-    group: str = "million"
-    scene: Scene = Scene("a million keys")  # noqa: RUF009 - it is frozen
-
-    @property
-    def title(self) -> str:
-        return f"{self.keys.count:,} keys: import, rates, snapshot, restart"
+    group: str = "restart"
+    title: str = f"{MILLION}: import, memory, restart"
+    scene: Scene = SCENE
 
     def takes_s(self, effort: Effort) -> float:
-        per_million = 2 * 60 + 2 * 30 + 90 + RESTARTS * 10
-        rates = 5 * effort.rounds * (effort.seconds + 0.2) + 2 * WARM_UP_S + 20
-        return rates + effort.rounds * 12 + per_million * self.keys.count / 1e6
+        return 70 + effort.rounds * 10
 
     def run(self, stage: Stage) -> Sequence[Row]:
-        written = {name: Written() for name in stage.systems}
-        rows = [self._import(stage), self._resident(stage)]
-        for load in ("put", "get"):
-            rows.extend(self._rates(stage, load, written))
-        rows.append(self._restarts(stage))
-        rows.extend(self._snapshots(stage, written[stage.kvorum.name]))
-        stage.progress.found("reading everything back")
-        for name, system in stage.systems.items():
-            records = check_replicas(system, self.keys)
-            writes = sum(record.version for record in records.values()) - self.keys.count
-            sent = written[name]
-            check_writes(name, LOADS["put"], writes, sent.requests, sent.in_flight)
-        return rows
-
-    def _import(self, stage: Stage) -> Row:
-        rates = {}
-        for name, system in stage.systems.items():
-            start_s = time.monotonic()
-            requests = each_batch(system.dialect, self.keys)
-            port = system.port(system.cluster.leader())
-            uvloop.run(send_all(port, requests, IMPORTERS))
-            rates[name] = [self.keys.count / (time.monotonic() - start_s)]
-            stage.progress.found(f"import: {name} {rates[name][0]:,.0f} keys/s")
-        at = f"{MILLION}, batches of {BATCH}, {IMPORTERS} connections"
-        return Row("import", at, "per second", rates)
+        return [*import_keys(stage, KEYS), self._resident(stage), self._restarts(stage)]
 
     def _resident(self, stage: Stage) -> Row:
         found = {
@@ -108,6 +95,51 @@ class Million:
         summary = ", ".join(f"{name} {values[0]:,.0f} MiB" for name, values in found.items())
         stage.progress.found(f"resident memory of the leader: {summary}")
         return Row(RESIDENT, MILLION, "MiB", found)
+
+    def _restarts(self, stage: Stage) -> Row:
+        """Kill a follower and measure the time from its restart until it is ready."""
+        took: dict[str, list[float]] = {name: [] for name in stage.systems}
+        for _ in range(stage.effort.rounds):
+            for name, system in stage.systems.items():
+                node = system.through("follower")
+                system.cluster.stop(node, signal.SIGKILL)
+                system.cluster.start(node)
+                took[name].append(system.await_healthy(node))
+        summary = ", ".join(f"{name} {max(each):.1f} s" for name, each in took.items())
+        stage.progress.found(f"time to serve again, worst: {summary}")
+        return Row(SERVING, SERVING_AT, "s", took)
+
+
+@dataclass(frozen=True)
+class Million:
+    """A benchmark step that measures throughput, also during a snapshot."""
+
+    keys: Keys = KEYS
+    group: str = "million"
+    scene: Scene = SCENE
+
+    @property
+    def title(self) -> str:
+        return f"{self.keys.count:,} keys: rates, snapshot"
+
+    def takes_s(self, effort: Effort) -> float:
+        per_million = 2 * 30 + 90
+        rates = 5 * effort.rounds * (effort.seconds + 0.2) + 2 * WARM_UP_S + 20
+        return rates + effort.rounds * 12 + per_million * self.keys.count / 1e6
+
+    def run(self, stage: Stage) -> Sequence[Row]:
+        written = {name: Written() for name in stage.systems}
+        rows = list(import_keys(stage, self.keys))
+        for load in ("put", "get"):
+            rows.extend(self._rates(stage, load, written))
+        rows.extend(self._snapshots(stage, written[stage.kvorum.name]))
+        stage.progress.found("reading everything back")
+        for name, system in stage.systems.items():
+            records = check_replicas(system, self.keys)
+            writes = sum(record.version for record in records.values()) - self.keys.count
+            sent = written[name]
+            check_writes(name, LOADS["put"], writes, sent.requests, sent.in_flight)
+        return rows
 
     def _rates(self, stage: Stage, load: str, written: Mapping[str, Written]) -> Sequence[Row]:
         """Measure throughput, alternating between the large clusters and one with few keys."""
@@ -133,19 +165,6 @@ class Million:
         summary = ", ".join(f"{name} {each[-1].per_s:,.0f}/s" for name, each in runs.items())
         stage.progress.found(f"{load}, {CONNECTIONS} connections: {summary}")
         return _rows_of(load, f"{CONNECTIONS} connections, {MILLION}", runs)
-
-    def _restarts(self, stage: Stage) -> Row:
-        """Kill a follower and measure the time from its restart until it is ready."""
-        took: dict[str, list[float]] = {name: [] for name in stage.systems}
-        for _ in range(RESTARTS):
-            for name, system in stage.systems.items():
-                node = system.through("follower")
-                system.cluster.stop(node, signal.SIGKILL)
-                system.cluster.start(node)
-                took[name].append(system.await_healthy(node))
-        summary = ", ".join(f"{name} {max(each):.1f} s" for name, each in took.items())
-        stage.progress.found(f"time to serve again, worst of {RESTARTS}: {summary}")
-        return Row(SERVING, SERVING_AT, "s", took)
 
     def _snapshots(self, stage: Stage, written: Written) -> Sequence[Row]:
         """Measure writes before and during a snapshot on kvorum's leader, once per round."""

@@ -1,24 +1,25 @@
 """The benchmark plans, which list the workloads and their variations.
 
-The baseline is three nodes, 1,000 keys of 256 bytes and 64 connections to the leader. Connections,
-value size, node count, key count and the target node are varied one at a time.
+The loads of etcd's Go client come first. For HTTP, the baseline is three nodes, 1,000 keys of 256
+bytes and 64 connections to the leader. Connections, value size, node count, key count and the
+target node are varied one at a time.
 """
 
 from collections.abc import Iterator, Sequence
 
 from bench.dialects import Keys
-from bench.etcd_calls import CALLS, EtcdCalls
 from bench.failover import Failover
+from bench.go_client import GoClient, Kubernetes
 from bench.grpc_watching import deliver_by_grpc
-from bench.million import Million
+from bench.million import Million, Restart
+from bench.python_client import CALLS, PythonClient
 from bench.secured import Secured
 from bench.stage import Effort, Scene, Step
-from bench.targets import GRPC_WATCH
+from bench.targets import GO_RATIOS, GRPC_WATCH
 from bench.throughput import Throughput
 from bench.watching import Watching
 
 CONNECTIONS = (1, 16, 64, 256)
-QUICK_CONNECTIONS = (1, 64, 256)
 BASE = Keys("base/")
 LARGE, MANY = Scene("large values"), Scene("many keys")
 FULL = Effort(rounds=5, seconds=3, trials=20)
@@ -31,13 +32,17 @@ def connections_of(count: int) -> str:
 
 def quick_plan() -> Sequence[Step]:
     """Return the steps of the two-minute benchmark."""
-    return [*_puts_and_gets(QUICK_CONNECTIONS), Failover("failover")]
+    go_client = (GoClient(name, clients) for name in ("put", "get") for clients in (1, 64))
+    return [*go_client, Failover("failover")]
 
 
 def full_plan() -> Sequence[Step]:
     return [
-        *_puts_and_gets(CONNECTIONS),
-        *_etcd_calls(),
+        *(GoClient(name, clients) for name, clients, _ in GO_RATIOS),
+        Kubernetes(),
+        *_puts_and_gets(),
+        *map(PythonClient, CALLS),
+        *(PythonClient(name, tasks=64) for name in ("put", "get")),
         Watching(
             "grpc-watch", keys=1000, puts_per_s=1000, load=GRPC_WATCH, deliver=deliver_by_grpc
         ),
@@ -50,6 +55,7 @@ def full_plan() -> Sequence[Step]:
         *_values(),
         *_keys(),
         *_nodes(),
+        Restart(),
         Million(),
     ]
 
@@ -67,18 +73,11 @@ def _named(steps: Sequence[Step]) -> str:
     return ", ".join(dict.fromkeys(step.group for step in steps))
 
 
-def _puts_and_gets(counts: Sequence[int]) -> Iterator[Throughput]:
+def _puts_and_gets() -> Iterator[Throughput]:
     for load in ("put", "get"):
-        for count in counts:
+        for count in CONNECTIONS:
             is_native = count == 256 or (load, count) == ("get", 64)
             yield Throughput(load, load, connections_of(count), count, BASE, native=is_native)
-
-
-def _etcd_calls() -> Iterator[EtcdCalls]:
-    for load in CALLS:
-        yield EtcdCalls(load, 64, BASE)
-    for load in ("gRPC put", "gRPC range of one key"):
-        yield EtcdCalls(load, 256, BASE)
 
 
 def _other_loads() -> Iterator[Throughput]:

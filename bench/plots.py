@@ -67,7 +67,7 @@ def _by_connections(axes: Axes, results: Results, load: str) -> None:
     axes.set_xticks(list(places.values()), [str(count) for count in places])
     axes.set_xlabel("connections (gRPC: calls in flight)")
     axes.set_ylabel("per second")
-    axes.set_title(f"{TITLES[load]}, 256-byte values", loc="left", fontweight="bold")
+    axes.set_title(f"{TITLES[load]}, 256-byte values, HTTP", loc="left", fontweight="bold")
     axes.margins(y=0.12)
     axes.yaxis.set_major_formatter(lambda value, _: f"{value:,.0f}")
     _tidy(axes)
@@ -103,7 +103,7 @@ def _ratios(axes: Axes, found: Sequence[tuple[str, Ratio]]) -> None:
     axes.invert_yaxis()
     axes.set_xlim(left=0)
     axes.margins(x=0.08, y=0.01)
-    axes.set_title("rate over etcd's HTTP (line: spread)", loc="left", fontweight="bold")
+    axes.set_title("kvorum's rate / etcd's (line: spread)", loc="left", fontweight="bold")
     _tidy(axes)
 
 

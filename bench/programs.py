@@ -1,10 +1,12 @@
-"""Installation of the benchmark's programs: Debian's build of etcd, ``wrk`` and ``h2load``.
+"""Installation of the benchmark's programs: Debian's build of etcd, ``wrk``, ``h2load`` and Go.
 
-``wrk`` and ``h2load`` are installed with apt-get as root; other users get the command to run. Each
+The last three are installed with apt-get as root; other users get the command to run. Each
 Debian release has a different etcd, so a pinned version is downloaded to ``.cache/``.
 """
 
+import os
 import shutil
+import subprocess
 from pathlib import Path
 
 from tools.ensure_programs import ROOT, MissingError, ensure_packages
@@ -13,6 +15,8 @@ from tools.pinned_programs import ETCD, ETCDCTL, Package, UnavailableError, fetc
 DEBIAN = {"wrk": "wrk", "h2load": "nghttp2-client"}
 """Maps each program to its Debian package."""
 CACHE = ROOT / ".cache" / "bench"
+GO_LIBRARIES = Path("/usr/share/gocode")
+"""The GOPATH of Debian's Go packages."""
 
 
 def ensure_programs() -> Path:
@@ -24,6 +28,22 @@ def ensure_programs() -> Path:
 def etcd_program(name: str = "etcd") -> Path:
     """Return the path of ``etcd`` or ``etcdctl``, downloading it if necessary."""
     return pinned_program({"etcd": ETCD, "etcdctl": ETCDCTL}[name], name)
+
+
+def go_program(source: Path) -> Path:
+    """Build a single-file Go program against Debian's etcd client library."""
+    library = GO_LIBRARIES / "src/go.etcd.io/etcd/clientv3"
+    ensure_packages({"go": "golang-go", str(library): "golang-etcd-server-dev"})
+    program = CACHE / "go" / source.stem
+    environ = {
+        **os.environ,
+        "GO111MODULE": "off",
+        "GOPATH": str(GO_LIBRARIES),
+        "GOCACHE": str(CACHE / "go" / "cache"),
+        "CGO_ENABLED": "0",
+    }
+    subprocess.run(["go", "build", "-o", str(program), str(source)], env=environ, check=True)
+    return program
 
 
 def pinned_program(package: Package, name: str) -> Path:

@@ -87,7 +87,7 @@ class Secured:
             requests = [request.replace(b"\r\n", header, 1) for request in requests]
         file.write_bytes(frames(requests))
         url = system.url(leader) if not token else _secret_url(stage, system, leader)
-        return lambda: _timed(system, leader, file, url, _seconds(stage.effort))
+        return lambda: _timed(system, file, url, _seconds(stage.effort))
 
     def _rows(self, stage: Stage, found: Mapping[str, Sequence[Timed]]) -> Sequence[Row]:
         rates = {name: [each.run.per_s for each in runs] for name, runs in found.items()}
@@ -115,10 +115,10 @@ def _secret_url(stage: Stage, system: System, node: int) -> str:
     return f"https://{HOST}:{system.port(node)}"
 
 
-def _timed(system: System, leader: int, file: Path, url: str, seconds: int) -> Timed:
+def _timed(system: System, file: Path, url: str, seconds: int) -> Timed:
     """Run wrk without rechecking the leader, which would require authentication."""
-    before_s = system.processor_s(leader)
+    before_s = system.total_processor_s()
     run: Run = wrk(file, url, _CONNECTIONS, seconds)
-    took_s = system.processor_s(leader) - before_s
+    took_s = system.total_processor_s() - before_s
     system.rest()
     return Timed(run, 1e6 * took_s / max(1, run.requests))

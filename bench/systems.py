@@ -68,14 +68,15 @@ class System:
 
     def rest(self) -> None:
         """Wait until the nodes are idle, so that background work does not affect the next run."""
-        used_s = self._processors_s()
+        used_s = self.total_processor_s()
         while True:
             Event().wait(_POLL_S)
-            before_s, used_s = used_s, self._processors_s()
+            before_s, used_s = used_s, self.total_processor_s()
             if used_s - before_s <= _IDLE_CPU_MAX * _POLL_S:
                 return
 
-    def _processors_s(self) -> float:
+    def total_processor_s(self) -> float:
+        """Return the CPU seconds that all nodes have used."""
         return sum(map(self.processor_s, self.cluster.nodes))
 
     def send(self, node: int, requests: Iterable[bytes]) -> None:

@@ -9,37 +9,33 @@ from bench.systems import ETCD, KVORUM
 from bench.targets import (
     BEFORE,
     DURING,
+    GO_LOADS,
+    GO_RATIOS,
+    KUBERNETES,
+    KUBERNETES_MEASURES,
     MILLION,
     ONE_K,
     PAUSE,
     PLAIN,
     RESIDENT,
-    SECURED_AT,
     SERVING,
     SERVING_AT,
-    WATCH,
-    WATCH_AT,
     Verdict,
+    clients_of,
     judge,
 )
 
 Line = tuple[str, ...]
 RATES: Line = (
     *("load", "kvorum per s", "etcd per s", "ratio"),
-    *("p50 ms", "p99 ms", "µs of the leader"),
+    *("p50 ms", "p99 ms", "CPU µs"),
 )
 OTHERS: Line = ("what", "measure", "kvorum", "etcd", "ratio")
 HEADLINES: Line = ("summary", "result", "lowest–highest")
 SUMMARY: Line = ("load", "unit", "kvorum", "etcd", "kvorum / etcd")
 SUMMARY_ROWS = (
-    ("put", "1 connection", "p50 ms"),
-    ("put", "64 connections", "per second"),
-    ("put", "256 connections", "per second"),
-    ("get", "64 connections", "per second"),
-    ("put", SECURED_AT, "per second"),
-    ("gRPC put", "64 in flight", "per second"),
-    ("gRPC range of one key", "64 in flight", "per second"),
-    (WATCH, WATCH_AT, "p99 ms"),
+    *((GO_LOADS[name], clients_of(clients), "per second") for name, clients, _ in GO_RATIOS),
+    *((KUBERNETES, at, measure) for at, measure in KUBERNETES_MEASURES),
     (PAUSE, "kill -9 of the leader, 3 nodes", "s"),
     (RESIDENT, MILLION, "MiB"),
     (SERVING, SERVING_AT, "s"),
@@ -48,7 +44,7 @@ SUMMARY_ROWS = (
 AIMED: Line = ("target", "wanted", "found", "spread", "")
 LEGEND = (
     "Values are medians, with the lowest and highest round in brackets. Latencies and the "
-    "leader's CPU time per request are given as kvorum / etcd."
+    "CPU time of all nodes per request are given as kvorum / etcd."
 )
 PICTURE = "performance"
 """In docs/images, without suffix."""

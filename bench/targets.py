@@ -6,7 +6,7 @@ from statistics import median
 from msgspec import Struct
 
 from bench.results import Ratio, Results, Row, ratio
-from bench.systems import ETCD, ETCD_GRPC, KVORUM
+from bench.systems import ETCD, KVORUM
 
 ONE_K, BEFORE, DURING = "kvorum, 1 k keys", "before", "during"
 """The names of result series that measure kvorum under other conditions."""
@@ -24,6 +24,24 @@ WATCH_AT = "1,000 watchers, 1,000 keys, 1,000 puts/s"
 
 PLAIN = "kvorum, plain"
 SECURED_AT = "64 connections, TLS and users"
+
+GO_LOADS = {
+    "put": "Go client: put",
+    "get": "Go client: linearizable get",
+    "update": "Go client: Kubernetes update with 3 watchers",
+    "list": "Go client: list of 500 keys",
+    "lease": "Go client: grant, put, revoke",
+    "mutex": "Go client: lock and unlock of 8 mutexes",
+}
+"""The titles of the workloads in ``etcd_load.go``."""
+GO_RATIOS = (
+    *(("put", 1, 1.0), ("put", 64, 1.5), ("get", 1, 1.3), ("get", 64, 2.0)),
+    *(("update", 1, 1.0), ("update", 64, 1.5)),
+    *(("list", 4, 1.5), ("lease", 64, 2.0), ("mutex", 32, 1.3)),
+)
+"""The workload, number of clients and minimum ratio to etcd's rate of each row."""
+KUBERNETES = "Kubernetes with 5,000 nodes"
+KUBERNETES_MEASURES = (("write", "p99 ms"), ("watch delay", "p99 ms"), ("memory of a node", "MiB"))
 
 Statistic = Callable[[Sequence[float]], float]
 
@@ -67,37 +85,23 @@ class Verdict(Struct, frozen=True):
         return None if self.value is None else self.target.is_met_by(self.value)
 
 
-def _rates() -> Iterator[Target]:
-    for connections, limit in ((16, 2.5), (64, 3.0), (256, 3.5)):
-        at = f"{connections} connections"
-        title = f"put, {at}: rate"
-        yield Target(title, "put", at, "per second", limit, ETCD, is_least=True)
-    title = "put, 256 connections: rate against etcd's gRPC"
-    yield Target(title, "put", "256 connections", "per second", 1.4, ETCD_GRPC, is_least=True)
-    for connections, of_http in ((64, 3.2), (256, 3.0)):
-        at = f"{connections} connections"
-        for rival, suffix, limit in ((ETCD, "", of_http), (ETCD_GRPC, " against etcd's gRPC", 1.0)):
-            title = f"linearizable get, {at}: rate{suffix}"
-            yield Target(title, "get", at, "per second", limit, rival, is_least=True)
+def clients_of(count: int) -> str:
+    return "1 client" if count == 1 else f"{count} clients"
 
 
-def _etcd_calls() -> Iterator[Target]:
-    put, read = "gRPC put", "gRPC range of one key"
-    txn = "gRPC transaction: compare, put, else range"
-    for load, in_flight in ((put, 64), (put, 256), (read, 64), (read, 256), (txn, 64)):
-        at = f"{in_flight} in flight"
-        title = f"{load}, {at}: rate"
-        yield Target(title, load, at, "per second", 1.3, ETCD, is_least=True)
-    title = "1,000 watches over gRPC, 1,000 puts/s: put to event, p99"
-    yield Target(title, GRPC_WATCH, WATCH_AT, "p99 ms", 1.0, ETCD)
+def _go_client() -> Iterator[Target]:
+    for name, clients, least in GO_RATIOS:
+        load, at = GO_LOADS[name], clients_of(clients)
+        yield Target(f"{load}, {at}: rate", load, at, "per second", least, ETCD, is_least=True)
+    for at, measure in KUBERNETES_MEASURES:
+        yield Target(f"{KUBERNETES}, {at}: {measure}", KUBERNETES, at, measure, 1.0, ETCD)
 
 
 def _secured() -> Iterator[Target]:
-    """Yield the TLS targets, relative to secured etcd and to unsecured kvorum."""
+    """Yield the TLS targets, relative to unsecured kvorum."""
     for load, title, least in (("put", "put", 0.75), ("get", "linearizable get", 0.6)):
-        for rival, suffix, limit in ((ETCD, "rate", 1.0), (PLAIN, "rate against plain", least)):
-            name = f"{title}, {SECURED_AT}: {suffix}"
-            yield Target(name, load, SECURED_AT, "per second", limit, rival, is_least=True)
+        name = f"{title}, {SECURED_AT}: rate against plain"
+        yield Target(name, load, SECURED_AT, "per second", least, PLAIN, is_least=True)
 
 
 def _pauses() -> Iterator[Target]:
@@ -110,11 +114,8 @@ def _pauses() -> Iterator[Target]:
 
 
 TARGETS = (
-    Target("put, 1 connection: p50", "put", "1 connection", "p50 ms", 0.8, ETCD),
-    *_rates(),
-    *_etcd_calls(),
+    *_go_client(),
     *_secured(),
-    Target("put, 64 connections: p99", "put", "64 connections", "p99 ms", 1.0, ETCD),
     Target(
         "put with 1 M keys against 1 k keys",
         "put",
@@ -137,9 +138,10 @@ TARGETS = (
     Target("the same: p99", SNAPSHOT, SNAPSHOT_AT, "p99 ms", 3.0, BEFORE, DURING),
     Target("the same: longest request", SNAPSHOT, SNAPSHOT_AT, "longest ms", 50, of=DURING),
     Target("resident memory of the leader with 1 M keys", RESIDENT, MILLION, "MiB", 1.0, ETCD),
-    Target("time to serve again after kill -9, 1 M keys", SERVING, SERVING_AT, "s", 5.0),
+    Target("time to serve again after kill -9, 1 M keys", SERVING, SERVING_AT, "s", 1.0, ETCD),
     *_pauses(),
     Target("1,000 watchers, 1,000 puts/s: put to event, p99", WATCH, WATCH_AT, "p99 ms", 50),
+    Target("the same over gRPC", GRPC_WATCH, WATCH_AT, "p99 ms", 1.0, ETCD),
 )
 
 

@@ -24,7 +24,7 @@ CHECK_S = 2.0
 
 @dataclass(frozen=True)
 class Timed:
-    """A generator run and the leader's CPU time per request."""
+    """A generator run and the CPU time of all nodes per request."""
 
     run: Run
     processor_us: float
@@ -133,12 +133,12 @@ def _same_store(name: str, found: Mapping[str, list[Timed]]) -> Sequence[list[Ti
 
 
 def timed(system: System, run: Callable[[], Run]) -> Timed:
-    """Call ``run`` and measure the leader's CPU time per request."""
+    """Call ``run`` and measure the CPU time of all nodes per request."""
     leader = system.cluster.leader()
-    before_s = system.processor_s(leader)
+    before_s = system.total_processor_s()
     ran = run()
     if system.cluster.leader() != leader:
         raise DisturbedError(f"{system.name}: the leader changed during the run")
-    took_s = system.processor_s(leader) - before_s
+    took_s = system.total_processor_s() - before_s
     system.rest()
     return Timed(ran, 1e6 * took_s / max(1, ran.requests))

@@ -1,16 +1,13 @@
 """Installs the dependencies of the client programs once, under ``.cache/``."""
 
-import os
 import subprocess
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from tools.ensure_programs import ROOT, ensure_packages
+from tools.ensure_programs import ROOT
 
 CACHE = ROOT / ".cache" / "programs"
-GO_LIBRARIES = Path("/usr/share/gocode")
-"""The GOPATH of Debian's Go packages."""
 
 
 def python_with(*packages: str, python: str = sys.executable) -> Path:
@@ -33,21 +30,6 @@ def node_modules_with(*packages: str) -> Path:
     return _installed(packages, install) / "node_modules"
 
 
-def go_program(source: Path) -> Path:
-    """Build a single-file Go program against Debian's etcd client library."""
-    library = GO_LIBRARIES / "src/go.etcd.io/etcd/clientv3"
-    ensure_packages({"go": "golang-go", str(library): "golang-etcd-server-dev"})
-    program = CACHE / "go" / source.stem
-    environ = {
-        "GO111MODULE": "off",
-        "GOPATH": str(GO_LIBRARIES),
-        "GOCACHE": str(CACHE / "go" / "cache"),
-        "CGO_ENABLED": "0",
-    }
-    _run(["go", "build", "-o", str(program), str(source)], {**os.environ, **environ})
-    return program
-
-
 def _installed(packages: Sequence[str], install: Callable[[Path], None]) -> Path:
     directory = CACHE / packages[0].replace("[", "-").replace("]", "")
     wanted, has = " ".join(packages), directory / "installed.txt"
@@ -59,5 +41,5 @@ def _installed(packages: Sequence[str], install: Callable[[Path], None]) -> Path
     return directory
 
 
-def _run(command: Sequence[str], environ: Mapping[str, str] | None = None) -> None:
-    subprocess.run(command, env=environ, check=True)
+def _run(command: Sequence[str]) -> None:
+    subprocess.run(command, check=True)

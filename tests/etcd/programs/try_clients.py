@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from bench.programs import go_program
 from tests.etcd.programs.cluster import EtcdCluster
-from tests.etcd.programs.environments import go_program, node_modules_with, python_with
+from tests.etcd.programs.environments import node_modules_with, python_with
 from tools.ensure_programs import ROOT
 
 Action = Callable[[int], None]

@@ -30,8 +30,8 @@ FULL = replace(
     RESULTS,
     is_quick=False,
     rows=[
-        Row("put", "256 connections", "per second", RIVALS),
-        Row("pause of writes", "kill -9 of the leader, 3 nodes", "s", {"kvorum": [0.5, 0.7]}),
+        Row("Go client: put", "64 clients", "per second", RIVALS),
+        Row("pause of writes", "kill -9 of the leader, 3 nodes", "s", {"kvorum": [0.9, 1.1]}),
     ],
 )
 
@@ -54,20 +54,22 @@ def test_a_terminal_shows_medians_ratios_and_verdicts() -> None:
     assert "8,500 (8,000–9,000)" in shown
     assert "2.50 (2.00–3.00)" in shown
     assert "… etcd gRPC" in shown
-    assert "put, 256 connections: rate  " in shown
+    assert "Go client: put, 64 clients: rate  " in shown
     assert "MISSED" in shown
     assert "targets were not measured" in shown
 
 
 def test_the_document_summarises_rows_measured_for_both_systems() -> None:
     written = for_document(FULL)
-    assert "| put, 256 connections | per second | 8,500 | 3,500 | 2.50 (2.00–3.00) |" in written
+    assert (
+        "| Go client: put, 64 clients | per second | 8,500 | 3,500 | 2.50 (2.00–3.00) |" in written
+    )
     assert "pause of writes" not in written
 
 
 def test_the_report_has_results_and_no_targets() -> None:
     written = for_report(FULL)
-    assert "| put, 256 connections: rate | 2.50 × | 2.00–3.00 |" in written
+    assert "| Go client: put, 64 clients: rate | 2.50 × | 2.00–3.00 |" in written
     assert "MISSED" not in written
     assert "not measured" not in written
 

@@ -2,15 +2,19 @@
 
 from msgspec.structs import replace
 
-from bench.etcd_calls import EtcdCalls
 from bench.failover import Failover
-from bench.million import Million
+from bench.go_client import GoClient, Kubernetes
+from bench.million import Million, Restart
 from bench.plan import QUICK, chosen, full_plan, quick_plan
+from bench.python_client import PythonClient
 from bench.results import Row
 from bench.secured import Secured
 from bench.targets import (
     BEFORE,
     DURING,
+    GO_LOADS,
+    KUBERNETES,
+    KUBERNETES_MEASURES,
     MILLION,
     PAUSE,
     RESIDENT,
@@ -35,15 +39,18 @@ def test_every_target_is_measured_by_a_step_of_the_full_plan() -> None:
     measured: set[tuple[str, str]] = set()
     for step in full_plan():
         match step:
-            case Throughput() | EtcdCalls() | Secured():
+            case Throughput() | GoClient() | PythonClient() | Secured():
                 measured.add((step.load, step.at))
             case Failover():
                 measured.add((PAUSE, step.at))
             case Watching():
                 measured.add((step.load, step.at))
+            case Kubernetes():
+                measured |= {(step.load, at) for at, _ in KUBERNETES_MEASURES}
+            case Restart():
+                measured |= {(RESIDENT, MILLION), (SERVING, SERVING_AT)}
             case Million():
-                measured |= {(RESIDENT, MILLION), (SERVING, SERVING_AT), (SNAPSHOT, SNAPSHOT_AT)}
-                measured |= {("put", f"64 connections, {MILLION}")}
+                measured |= {(SNAPSHOT, SNAPSHOT_AT), ("put", f"64 connections, {MILLION}")}
             case _:
                 raise AssertionError(step)
     assert {(target.load, target.at) for target in TARGETS} <= measured
@@ -54,12 +61,11 @@ def test_what_was_not_measured_has_no_verdict() -> None:
 
 
 def test_more_is_better_for_rates_and_less_for_latencies() -> None:
-    at = "64 connections"
-    good = Row("put", at, "per second", {"kvorum": [30.0], "etcd": [10.0]})
-    slow = Row("put", at, "p99 ms", {"kvorum": [1.1], "etcd": [1.0]})
+    good = Row(GO_LOADS["put"], "64 clients", "per second", {"kvorum": [30.0], "etcd": [10.0]})
+    slow = Row(KUBERNETES, "write", "p99 ms", {"kvorum": [1.1], "etcd": [1.0]})
     found = verdicts(good, slow)
-    assert found["put, 64 connections: rate"] is True
-    assert found["put, 64 connections: p99"] is False
+    assert found["Go client: put, 64 clients: rate"] is True
+    assert found[f"{KUBERNETES}, write: p99 ms"] is False
 
 
 def test_the_worst_trial_counts_where_the_worst_is_bounded() -> None:

@@ -1,0 +1,180 @@
+"""Benchmarks with etcd's Go client, which sends the same gRPC calls to all nodes of both systems.
+
+``etcd_load.go`` generates the load and checks every response, revision and watch event.
+"""
+
+import subprocess
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from statistics import median
+
+import msgspec
+from msgspec import Struct
+
+from bench.checking import DisturbedError, WrongDataError
+from bench.dialects import Keys
+from bench.programs import go_program
+from bench.results import Measure, Row
+from bench.stage import Effort, Scene, Stage
+from bench.systems import System
+from bench.targets import GO_LOADS, KUBERNETES, clients_of
+
+PODS = Keys("/registry/pods/", count=20_000, value_bytes=2048)
+MANY_PODS = Keys("/registry/pods/", count=150_000, value_bytes=4096)
+WARM_UP_S = 1
+KUBERNETES_S = 25
+"""Long enough for two compactions."""
+
+
+class Report(Struct):
+    """The result of one run. The generator prints all fields but the last two."""
+
+    requests: float
+    seconds: float
+    p50_ms: float
+    p99_ms: float
+    watch_p99_ms: float = 0.0
+    list_s: float = 0.0
+    cpu_us: float = 0.0
+    """The CPU time of all nodes per request."""
+    resident_mib: float = 0.0
+    """The resident memory of the largest node after the run."""
+
+
+@cache
+def _generator() -> Path:
+    return go_program(Path(__file__).with_name("etcd_load.go"))
+
+
+def _command(system: System, load: str, keys: Keys, *options: str) -> list[str]:
+    urls = ",".join(map(system.grpc_url, system.cluster.nodes))
+    sizes = f"-keys={keys.count}", f"-value-bytes={keys.value_bytes}"
+    return [str(_generator()), f"-endpoints={urls}", f"-load={load}", *sizes, *options]
+
+
+def fill(stage: Stage, keys: Keys) -> None:
+    """Write the pods and node leases to both systems, unless they already have them."""
+    if keys not in stage.filled:
+        for system in stage.systems.values():
+            subprocess.run(_command(system, "fill", keys), check=True, stdout=subprocess.DEVNULL)
+            system.rest()
+        stage.filled.add(keys)
+
+
+def generate(system: System, load: str, keys: Keys, clients: int, seconds: float) -> Report:
+    """Run a workload once. Raises ``WrongDataError`` if one of the generator's checks fails."""
+    leader = system.cluster.leader()
+    command = _command(system, load, keys, f"-clients={clients}", f"-seconds={seconds}")
+    pipe, cpu_s, printed = subprocess.PIPE, [], ""
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, bufsize=1) as process:
+        assert process.stdin is not None
+        assert process.stdout is not None
+        for printed in process.stdout:
+            if printed.strip() in {"start", "end"}:
+                cpu_s.append(system.total_processor_s())
+                process.stdin.write("\n")
+    if system.cluster.leader() != leader:
+        raise DisturbedError(f"{system.name}: the leader changed during the run")
+    if process.returncode:
+        raise WrongDataError(f"{system.name}, {load}: the load generator failed, see above")
+    report = msgspec.json.decode(printed, type=Report)
+    report.cpu_us = 1e6 * (cpu_s[1] - cpu_s[0]) / report.requests
+    report.resident_mib = max(map(system.resident_mib, system.cluster.nodes))
+    system.rest()
+    return report
+
+
+def _alternate(stage: Stage, run: Callable[[System], Report]) -> Mapping[str, Sequence[Report]]:
+    reports: dict[str, list[Report]] = {name: [] for name in stage.systems}
+    for _ in range(stage.effort.rounds):
+        for name, system in stage.systems.items():
+            reports[name].append(run(system))
+    return reports
+
+
+def _row(
+    load: str,
+    at: str,
+    measure: Measure,
+    reports: Mapping[str, Sequence[Report]],
+    pick: Callable[[Report], float],
+) -> Row:
+    return Row(load, at, measure, {name: list(map(pick, each)) for name, each in reports.items()})
+
+
+def _show(stage: Stage, row: Row) -> None:
+    medians = ", ".join(f"{name} {median(each):,.1f}" for name, each in row.values.items())
+    stage.progress.found(f"{row.at}, {row.measure}: {medians}")
+
+
+@dataclass(frozen=True)
+class GoClient:
+    """A closed-loop workload from ``GO_LOADS``, with ``clients`` goroutines on one client."""
+
+    name: str
+    clients: int
+    group: str = "go"
+    scene: Scene = Scene("etcd's Go client")  # noqa: RUF009 - it is frozen
+
+    @property
+    def load(self) -> str:
+        return GO_LOADS[self.name]
+
+    @property
+    def at(self) -> str:
+        return clients_of(self.clients)
+
+    @property
+    def title(self) -> str:
+        return f"{self.load}: {self.at}"
+
+    def takes_s(self, effort: Effort) -> float:
+        return 2 * (WARM_UP_S + 0.5 + effort.rounds * (effort.seconds + 0.5))
+
+    def run(self, stage: Stage) -> Sequence[Row]:
+        fill(stage, PODS)
+        for system in stage.systems.values():
+            generate(system, self.name, PODS, self.clients, WARM_UP_S)
+        seconds = stage.effort.seconds
+        reports = _alternate(
+            stage, lambda system: generate(system, self.name, PODS, self.clients, seconds)
+        )
+        rows = [
+            _row(self.load, self.at, "per second", reports, lambda r: r.requests / r.seconds),
+            _row(self.load, self.at, "p50 ms", reports, lambda r: r.p50_ms),
+            _row(self.load, self.at, "p99 ms", reports, lambda r: r.p99_ms),
+            _row(self.load, self.at, "µs", reports, lambda r: r.cpu_us),
+        ]
+        _show(stage, rows[0])
+        return rows
+
+
+@dataclass(frozen=True)
+class Kubernetes:
+    """The traffic of a Kubernetes cluster with 5,000 nodes and 150,000 pods, at fixed rates."""
+
+    load: str = KUBERNETES
+    title: str = KUBERNETES
+    group: str = "kubernetes"
+    scene: Scene = Scene("Kubernetes")  # noqa: RUF009 - it is frozen
+
+    def takes_s(self, effort: Effort) -> float:
+        return 60 + 2 * effort.rounds * (KUBERNETES_S + 5)
+
+    def run(self, stage: Stage) -> Sequence[Row]:
+        fill(stage, MANY_PODS)
+        reports = _alternate(
+            stage, lambda system: generate(system, "kubernetes", MANY_PODS, 1, KUBERNETES_S)
+        )
+        rows = [
+            _row(self.load, "write", "p99 ms", reports, lambda r: r.p99_ms),
+            _row(self.load, "watch delay", "p99 ms", reports, lambda r: r.watch_p99_ms),
+            _row(self.load, "memory of a node", "MiB", reports, lambda r: r.resident_mib),
+            _row(self.load, "list of all pods", "s", reports, lambda r: r.list_s),
+            _row(self.load, "CPU time per write", "µs", reports, lambda r: r.cpu_us),
+        ]
+        for row in rows:
+            _show(stage, row)
+        return rows
