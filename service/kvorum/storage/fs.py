@@ -374,7 +374,10 @@ class OsFile:
         self._write_all(os.pwritev, buffers, offset)
 
     def allocate(self, size_bytes: int) -> None:
-        os.posix_fallocate(self._descriptor, 0, size_bytes)
+        if hasattr(os, "posix_fallocate"):
+            os.posix_fallocate(self._descriptor, 0, size_bytes)
+        else:  # macOS, where nodes run only in tests
+            os.ftruncate(self._descriptor, max(size_bytes, os.fstat(self._descriptor).st_size))
 
     def write_durably(self, buffers: Sequence[bytes], offset: int) -> None:
         try:
@@ -544,7 +547,7 @@ def _write_and_sync(descriptor: int, buffers: _Buffers, offset: int) -> int:
 
 def _write_then_sync(descriptor: int, buffers: _Buffers, offset: int) -> int:
     written = os.pwritev(descriptor, buffers, offset)
-    os.fdatasync(descriptor)
+    getattr(os, "fdatasync", os.fsync)(descriptor)  # macOS has no fdatasync
     return written
 
 

@@ -1,4 +1,7 @@
-"""A deterministic simulator for kvorum clusters, shipped so that users can test with it too.
+"""Test support: real nodes for applications' tests, and a deterministic simulator.
+
+:class:`kvorum.testing.cluster.LocalCluster` runs temporary nodes, and ``pytest_plugin`` offers them
+as fixtures. The other modules are the simulator.
 
 :func:`kvorum.testing.simulation.run_seed` runs real nodes, clients and injected faults in virtual
 time. It checks invariants after every step, and the client history at the end. ``python -m

@@ -54,7 +54,11 @@ class Relays:
         """Call ``listen`` with a temporary path at which grpcio must create its Unix socket.
 
         The path is then deleted, so other processes cannot connect and a crash leaves no file.
+        This needs Linux. Elsewhere, where nodes run only in tests, all clients are rejected.
         """
+        if not hasattr(os, "O_PATH"):
+            self._clients_max = 0
+            return
         with _directory() as directory:
             path = Path(directory) / "grpc"
             listen(str(path))

@@ -1,0 +1,211 @@
+"""Real nodes on free ports, for the tests of applications that use kvorum."""
+
+import json
+import os
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Mapping
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from shutil import rmtree
+from tempfile import TemporaryDirectory
+from threading import Thread
+from typing import Self
+
+from kvorum.client import Client
+from kvorum.client.errors import ClientError, LeaseNotFound
+
+_READY_TIMEOUT_S = 60.0
+_POLL_S = 0.02
+_SINGLE_NODE = {
+    "BROADCAST_TIME_MS": "20",
+    "MIN_ELECTION_TIMEOUT_MS": "100",
+    "MAX_ELECTION_TIMEOUT_MS": "150",
+}
+"""A single node cannot lose an election, so short timeouts only make it start sooner."""
+
+
+class LocalCluster:
+    """A temporary cluster of real node processes, which run while the context is entered.
+
+    ::
+
+        with LocalCluster(3) as cluster, Client(cluster.endpoints) as client:
+            client.put("colour", "green")
+            cluster.kill_leader()
+            assert client.value("colour") == "green"
+
+    The nodes ignore settings in the environment, and exit if this process dies.
+
+    Args:
+        size: The number of nodes.
+        settings: Node settings by variable name, such as ``{"QUOTA_BYTES": "1MiB"}``.
+
+    Attributes:
+        endpoints: The REST URLs of all nodes. They stay the same after a restart.
+        etcd_endpoints: The ``host:port`` addresses of their etcd API.
+    """
+
+    def __init__(self, size: int = 1, *, settings: Mapping[str, str] | None = None) -> None:
+        if size < 1:
+            raise ValueError(f"a cluster needs at least one node, not {size}")
+        self.endpoints: list[str] = []
+        self.etcd_endpoints: list[str] = []
+        self._size = size
+        self._common = {**(_SINGLE_NODE if size == 1 else {}), **(settings or {})}
+        self._settings: dict[str, dict[str, str]] = {}
+        self._processes: dict[str, subprocess.Popen[bytes]] = {}
+        self._initial: object = None
+        self._stack = ExitStack()
+
+    def __enter__(self) -> Self:
+        with ExitStack() as stack:
+            directory = Path(stack.enter_context(TemporaryDirectory(prefix="kvorum-")))
+            peers, rests, self.etcd_endpoints = (
+                [_reserve_address(stack) for _ in range(self._size)] for _ in range(3)
+            )
+            self.endpoints = [f"http://{address}" for address in rests]
+            self._settings = {
+                url: {
+                    "SELF_ID": f"node-{number + 1}",
+                    "SELF_ADDRESS": peers[number],
+                    "OTHER_NODES": ",".join(peer for peer in peers if peer != peers[number]),
+                    "REST_ADDRESS": rests[number],
+                    "ETCD_ADDRESS": self.etcd_endpoints[number],
+                    "DATA_DIR": str(directory / f"node-{number + 1}"),
+                    **self._common,
+                }
+                for number, url in enumerate(self.endpoints)
+            }
+            self._client = stack.enter_context(Client(self.endpoints))
+            stack.callback(self._kill_all)
+            self.restart()
+            self._initial = self._configuration()
+            self._stack = stack.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._stack.close()
+
+    def leader(self) -> str:
+        """Wait until all running nodes follow one of them, and return that node's URL.
+
+        Raises ``RuntimeError`` with the nodes' logs if a node exits or there is no leader.
+        """
+        if len(self._processes) <= self._size // 2:
+            raise RuntimeError("a majority of the nodes is down; call restart() first")
+        deadline_s = time.monotonic() + _READY_TIMEOUT_S
+        while time.monotonic() < deadline_s:
+            with Client(list(self._processes)) as client:
+                statuses = client.cluster.status(timeout_s=_POLL_S * 10)
+            leaders = [status for status in statuses if status.is_leader]
+            if leaders and all(status.leader_id == leaders[0].leader_id for status in statuses):
+                return leaders[0].endpoint
+            for url, process in self._processes.items():
+                with suppress(subprocess.TimeoutExpired):
+                    code = process.wait(_POLL_S)
+                    raise RuntimeError(f"{url} exited with code {code}:\n{self.logs()}")
+        raise RuntimeError(f"no leader after {_READY_TIMEOUT_S:.0f} s:\n{self.logs()}")
+
+    def kill_leader(self) -> str:
+        """Kill the leader and return its URL, without waiting for the next election."""
+        url = self.leader()
+        self.kill(url)
+        return url
+
+    def kill(self, url: str) -> None:
+        """Kill the node with this URL, as a crash would. Its data is kept."""
+        if url not in self._processes:
+            raise ValueError(f"{url} is not one of the running nodes: {list(self._processes)}")
+        with self._processes.pop(url) as process:
+            process.kill()
+
+    def restart(self) -> None:
+        """Start all nodes that are down, and wait until they have joined the cluster."""
+        for url, settings in self._settings.items():
+            if url not in self._processes:
+                with self._log_file(url).open("ab") as log:
+                    command = [sys.executable, "-m", __name__, json.dumps(settings)]
+                    self._processes[url] = subprocess.Popen(  # noqa: S603 - this module
+                        command, stdin=subprocess.PIPE, stdout=log, stderr=log
+                    )
+        self.leader()
+
+    def reset(self) -> None:
+        """Start all nodes that are down, and delete all keys, leases and history.
+
+        If users, roles or members were changed, the cluster is created again, which takes longer.
+        """
+        if len(self._processes) < self._size:
+            self.restart()
+        if self._initial is None or self._configuration() != self._initial:
+            self._kill_all()
+            for settings in self._settings.values():
+                rmtree(settings["DATA_DIR"])
+            self.restart()
+            return
+        client = self._client
+        for lease in list(client.leases.list()):
+            with suppress(LeaseNotFound):  # It has just expired.
+                client.leases.revoke(lease.id)
+        while client.delete_range(everything=True, limit=10_000).more:
+            pass
+        client.cluster.compact(keep_revisions=0)
+
+    def logs(self) -> str:
+        """Return the logs of all nodes."""
+        texts = ((url, self._log_file(url).read_text(errors="replace")) for url in self.endpoints)
+        return "\n".join(f"--- {url} ---\n{text}" for url, text in texts)
+
+    def _log_file(self, url: str) -> Path:
+        return Path(f"{self._settings[url]['DATA_DIR']}.log")
+
+    def _kill_all(self) -> None:
+        for url in list(self._processes):
+            self.kill(url)
+
+    def _configuration(self) -> object:
+        """Return the state that deleting keys does not reset, or None if it cannot be read."""
+        users = self._client.users
+        try:
+            return users.list(), users.roles.list(), self._client.cluster.members().index
+        except ClientError:  # Usually because a test has enabled authentication.
+            return None
+
+
+def _reserve_address(stack: ExitStack) -> str:
+    """Reserve a port until ``stack`` closes, so that no other process gets it while a node is down.
+
+    With SO_REUSEADDR, both Linux and the BSDs let a node listen on 127.0.0.1 while this socket is
+    bound to the wildcard address without listening.
+    """
+    reservation = stack.enter_context(socket.socket())
+    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reservation.bind(("", 0))
+    return f"127.0.0.1:{reservation.getsockname()[1]}"
+
+
+def _serve(variables: Mapping[str, str]) -> int:
+    """Run one node. Unlike `kvorum serve`, this also runs where a sync is not durable (macOS)."""
+    from kvorum.app.process import run  # noqa: PLC0415 - only the node's process needs the server
+    from kvorum.errors import StartError  # noqa: PLC0415
+    from kvorum.settings import load_settings  # noqa: PLC0415
+    from kvorum.telemetry.logs import configure_logs  # noqa: PLC0415
+
+    def exit_with_parent() -> None:
+        os.read(sys.stdin.fileno(), 1)  # Returns when the parent's end of the pipe closes.
+        os._exit(1)
+
+    Thread(target=exit_with_parent, daemon=True).start()
+    try:
+        settings = load_settings(None, variables)
+        configure_logs(settings.log_level, "human", sys.stderr)
+        return run(settings)
+    except StartError as error:
+        sys.exit(str(error))
+
+
+if __name__ == "__main__":
+    sys.exit(_serve(json.loads(sys.argv[1])))
