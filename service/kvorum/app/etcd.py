@@ -16,6 +16,7 @@ from kvorum.asgi import ASGIApp
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.cluster import Promotions
 from kvorum.etcd.gateway import EtcdHttp
+from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.metrics import CallCounts
 from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers, Limits
@@ -29,7 +30,7 @@ from kvorum.tls.connection import Gate
 
 _STOPPED = "etcdserver: server stopped"
 """etcd clients retry on another endpoint when they see this error."""
-_LONG_CALLS = STREAMS | {"Lock", "Campaign"}
+_LONG_CALLS = STREAMS - {"RangeStream"} | {"Lock", "Campaign"}
 _SHORT_CALLS = frozenset(each.path for name, each in METHODS.items() if name not in _LONG_CALLS)
 """The calls that finish quickly. The server implements some of them as streams."""
 _STREAMS_MAX = 1 << 16
@@ -73,6 +74,9 @@ class EtcdServer:
             etcd_address_of=node.etcd_address_of,
             progress_s=settings.etcd_progress_interval_s,
             ttl_s_min=ttl_s_min(settings.max_election_timeout_ms),
+            wait_limits=WaitLimits(
+                settings.pending_reads_max, settings.pending_writes_max, settings.pending_bytes_max
+            ),
         )
         self._calls = CallCounts(durations)
         if sockets:
@@ -178,10 +182,10 @@ class EtcdServer:
         self._go_away(spared)
         self._web.shed_clients()
 
-    def send_to_leader(self) -> None:
-        """Disconnect clients while this node has no leader, so that they try another node.
+    def send_elsewhere(self) -> None:
+        """Disconnect clients while this node falls behind its leader, so that they try another.
 
-        Snapshot downloads need no leader, so they continue.
+        Snapshot downloads continue.
         """
         self.shed_clients(spared=_SHORT_CALLS | {METHODS["Snapshot"].path})
 

@@ -432,7 +432,7 @@ class _Process:
         )
         node.member.availability.on_change = etcd.set_serving
         etcd.set_serving(node.member.availability.state)
-        node.member.periodic.cut_off.shed_clients = partial(_send_to_leader, web, etcd)
+        node.member.periodic.cut_off.shed_clients = partial(_send_elsewhere, web, etcd)
         self._metrics.clients.sample_from("rest", web.sample)
         if self._sockets.etcd:
             self._metrics.clients.sample_from("etcd", etcd.sample)
@@ -547,10 +547,14 @@ async def _trim_when_settled(node: Node) -> None:
     await asyncio.to_thread(trim_memory)
 
 
-def _send_to_leader(web: WebServer, etcd: EtcdServer) -> None:
-    """Disconnect clients, so that a load balancer can route them to a node that has a leader."""
+def _send_elsewhere(web: WebServer, etcd: EtcdServer, has_leader: bool) -> None:
+    """Disconnect clients, so that a load balancer can route them to a healthy node.
+
+    etcd clients stay connected without a leader, unless their calls require one.
+    """
     web.shed_clients()
-    etcd.send_to_leader()
+    if has_leader:
+        etcd.send_elsewhere()
 
 
 async def _stop(

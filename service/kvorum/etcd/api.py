@@ -41,6 +41,7 @@ from kvorum.node.auth.login import Caller
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.status import MemberView
+from kvorum.tls.peer_certificate import PeerCertificate
 
 # --- Handlers -------------------------------------------------------------------------------------
 
@@ -60,6 +61,37 @@ def service(
         unary={f"/{name}/{method}": handler for method, handler in (unary or {}).items()},
         stream={f"/{name}/{method}": handler for method, handler in (stream or {}).items()},
     )
+
+
+class CallWrapper:
+    """The base class of objects that wrap a call. It forwards the call's attributes."""
+
+    __slots__ = ("_call",)
+
+    _call: Call
+
+    @property
+    def path(self) -> str:
+        return self._call.path
+
+    @property
+    def metadata(self) -> Mapping[str, str]:
+        return self._call.metadata
+
+    @property
+    def peer(self) -> str:
+        return self._call.peer
+
+    @property
+    def is_tls(self) -> bool:
+        return self._call.is_tls
+
+    @property
+    def certificate(self) -> PeerCertificate | None:
+        return self._call.certificate
+
+    def on_end(self, ended: Callable[[], None]) -> None:
+        self._call.on_end(ended)
 
 
 class CallWaiter(ABC, Generic[_Result]):
@@ -204,7 +236,7 @@ def failure(error: Exception) -> CallFailed:
 
 # --- Method table ---------------------------------------------------------------------------------
 
-STREAMS = frozenset({"Watch", "LeaseKeepAlive", "Snapshot", "Observe"})
+STREAMS = frozenset({"Watch", "LeaseKeepAlive", "Snapshot", "Observe", "RangeStream"})
 """The streaming methods. All others are unary."""
 
 
@@ -217,7 +249,7 @@ class Method(NamedTuple):
 
 
 _SERVICES = {
-    "etcdserverpb.KV": "Range Put DeleteRange Txn Compact",
+    "etcdserverpb.KV": "Range RangeStream Put DeleteRange Txn Compact",
     "etcdserverpb.Watch": "Watch",
     "etcdserverpb.Lease": "LeaseGrant LeaseRevoke LeaseKeepAlive LeaseTimeToLive LeaseLeases",
     "etcdserverpb.Cluster": "MemberAdd MemberRemove MemberUpdate MemberList MemberPromote",
@@ -236,7 +268,8 @@ def _method(service: str, name: str) -> Method:
     stem = _MESSAGE_STEMS.get(name, name)
     if service.endswith(".Auth") and not name.startswith("Auth"):
         stem = f"Auth{name}"
-    request: type[Message] = getattr(pb, f"{stem}Request", pb.EmptyRequest)
+    request_stem = "Range" if name == "RangeStream" else stem
+    request: type[Message] = getattr(pb, f"{request_stem}Request", pb.EmptyRequest)
     response: type[Message] = getattr(pb, f"{stem}Response", pb.HeaderResponse)
     return Method(f"/{service}/{name}", request, response)
 

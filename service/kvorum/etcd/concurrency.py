@@ -202,9 +202,8 @@ class Candidates:
     async def observe(self, name: bytes) -> LeaderWatch[Item | None]:
         """Watch the leader of an election. The caller must close the watch."""
         await self._node.catch_up()
-        return LeaderWatch(
-            *await self._queues.follow(self._node, prefix_range(name + b"/")), lambda first: first
-        )
+        keys, watch = prefix_range(name + b"/"), partial(self._node.watch, needs_leader=False)
+        return LeaderWatch(*await self._queues.follow(self._node, keys, watch), lambda first: first)
 
 
 def _predecessor(queue: WaitQueue, candidate: Candidate) -> bytes | None:

@@ -16,7 +16,7 @@ from kvorum.http2.calls import Handlers, StreamCall, UnaryCall
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.service import KvService
-from kvorum.node.types import LeaseView
+from kvorum.node.types import LeaseView, wait_until_caught_up
 from kvorum.node.writes import TTL_MS_MAX
 
 LEASES_PER_SLICE: Final = 1000
@@ -192,8 +192,8 @@ class Leases:
         )
 
     async def _list(self, _request: pb.EmptyRequest) -> pb.LeaseLeasesResponse:
-        """List all leases, those closest to expiry first."""
-        await self._node.catch_up()
+        """List all leases, those closest to expiry first. As in etcd, this needs no leader."""
+        await wait_until_caught_up(self._node)
         response, after = pb.LeaseLeasesResponse(header=self._headers.now()), ""
         pages: list[list[tuple[int, str]]] = []
         while leases := self._node.leases(after, limit=LEASES_PER_SLICE):

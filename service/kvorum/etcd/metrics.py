@@ -6,7 +6,7 @@ exports kvorum's own metrics under their etcd names.
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from time import perf_counter
 from types import MappingProxyType
 
@@ -14,10 +14,9 @@ from prometheus_client import CollectorRegistry
 from prometheus_client.metrics_core import CounterMetricFamily, Metric
 from prometheus_client.registry import Collector
 
-from kvorum.etcd.api import STREAMS
+from kvorum.etcd.api import STREAMS, CallWrapper
 from kvorum.etcd.errors import go_status_name
 from kvorum.http2.calls import (
-    Call,
     CallFailed,
     Handlers,
     ResponseMemory,
@@ -28,7 +27,6 @@ from kvorum.http2.calls import (
     UnaryHandler,
 )
 from kvorum.telemetry.metrics.distribution import Distribution
-from kvorum.tls.peer_certificate import PeerCertificate
 
 _METHOD = ("grpc_type", "grpc_service", "grpc_method")
 
@@ -156,41 +154,10 @@ class CallCounts(Collector):
         return "bidi_stream" if method in STREAMS else "unary", service, method
 
 
-class _Counted:
-    """The base class of the call wrappers, which forwards the attributes of the call."""
-
-    __slots__ = ("_call", "_counts")
-
-    _call: Call
-
-    @property
-    def path(self) -> str:
-        return self._call.path
-
-    @property
-    def metadata(self) -> Mapping[str, str]:
-        return self._call.metadata
-
-    @property
-    def peer(self) -> str:
-        return self._call.peer
-
-    @property
-    def is_tls(self) -> bool:
-        return self._call.is_tls
-
-    @property
-    def certificate(self) -> PeerCertificate | None:
-        return self._call.certificate
-
-    def on_end(self, ended: Callable[[], None]) -> None:
-        self._call.on_end(ended)
-
-
-class _CountedCall(_Counted):
+class _CountedCall(CallWrapper):
     """Wraps a unary call to record its status, response size and duration."""
 
-    __slots__ = ("_started_s",)
+    __slots__ = ("_counts", "_started_s")
 
     _call: UnaryCall
 
@@ -219,10 +186,10 @@ class _CountedCall(_Counted):
         self._counts.durations.observe(perf_counter() - self._started_s)
 
 
-class _CountedStream(_Counted):
+class _CountedStream(CallWrapper):
     """Wraps a streaming call to count the bytes that it receives and sends."""
 
-    __slots__ = ()
+    __slots__ = ("_counts",)
 
     _call: StreamCall
 

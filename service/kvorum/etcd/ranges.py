@@ -1,28 +1,35 @@
 """Builds ``Range`` responses from local state: filtering, sorting, limits and counts.
 
 Concatenated protobuf messages merge their repeated fields, so each slice of keys is encoded
-separately and appended to the response.
+separately and appended to the response. ``RangeStream`` sends each slice as a message instead.
 """
 
+import asyncio
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from heapq import merge
 from io import BytesIO
 from types import MappingProxyType
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
-from kvorum.etcd.convert import pair, pair_without_value, size_of_pairs
+from kvorum.etcd.api import Headers, Messages, service, stream
+from kvorum.etcd.convert import key_range, pair, pair_without_value, size_of_pairs
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.slicing import Building, Reservation
+from kvorum.http2.calls import CallFailed, Handlers, Status
+from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import KeyRange, Record
 from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
+from kvorum.node.types import is_present, wait_until_caught_up
 
 SLICE_KEYS: Final = 512
 """The number of keys per slice. Reading and encoding them takes about a millisecond."""
 SLICE_EVENTS: Final = 4096
 """The number of history events per slice, when counting keys at a past revision."""
+CHUNK_BYTES: Final = 1 << 20
+"""A ``RangeStream`` message ends at this size. Most clients reject messages above 4 MiB."""
 
 Item = tuple[bytes, Record]
 Part = tuple[KeyRange, int]
@@ -95,7 +102,12 @@ class LocalState:
         return count
 
     def pages(
-        self, parts: Sequence[Part], *, reverse: bool = False, limit: int = SLICE_KEYS
+        self,
+        parts: Sequence[Part],
+        *,
+        reverse: bool = False,
+        limit: int = SLICE_KEYS,
+        bytes_max: int = RANGE_BYTES_MAX,
     ) -> Iterator[tuple[Sequence[Item], bool]]:
         """Yield the key-value pairs in ``parts`` in pages, each with whether more may follow.
 
@@ -107,7 +119,7 @@ class LocalState:
         while left:
             keys, revision = left.pop()
             page = self._node.local_store().range(
-                keys, revision=revision, limit=limit, bytes_max=RANGE_BYTES_MAX, reverse=reverse
+                keys, revision=revision, limit=limit, bytes_max=bytes_max, reverse=reverse
             )
             if page.more:
                 assert page.last is not None, "a truncated page has a last key"
@@ -143,6 +155,8 @@ class CountCache:
 
 
 _Request = pb.RangeRequest
+_Response = pb.RangeResponse
+_Result = TypeVar("_Result")
 _Found = Building[bool]
 """Steps that add keys to a response, and return whether the limit left some out."""
 
@@ -322,6 +336,71 @@ class Ranges:
             if left:
                 yield None
         return total > _limit(request)
+
+
+class RangeStreams:
+    """The ``RangeStream`` method for one caller. It holds one chunk at a time, at one revision."""
+
+    def __init__(self, node: KvService, headers: Headers, leases: LeaseIndex) -> None:
+        self._node = node
+        self._headers = headers
+        self._leases = leases
+
+    def handlers(self) -> Handlers:
+        return service("etcdserverpb.KV", stream={"RangeStream": stream(_Request, self._serve)})
+
+    async def _serve(self, messages: Messages[pb.RangeRequest]) -> None:
+        request = await messages.receive() or _Request()
+        _check_streamable(request)
+        keys = key_range(request.key, request.range_end)
+        state = LocalState(self._node.checked((Access.READ, keys)), self._leases)
+        if not request.serializable:
+            await self._node.catch_up()
+        elif not is_present(self._node):
+            await wait_until_caught_up(self._node)
+        header = self._headers.now()
+        revision = request.revision if request.revision > 0 else header.revision
+        state.check(revision)
+        parts = ((keys, revision),)
+        if request.count_only or request.sort_target != _Request.KEY:
+            ranges = Ranges(state, CountCache())
+            whole = await _finish(ranges.build_response(request, parts, header, Reservation()))
+            await messages.send(pb.RangeStreamResponse(range_response=_Response.FromString(whole)))
+            return
+        to_pair = pair_without_value if request.keys_only else pair
+        sent, limit = 0, _limit(request)
+        for page, more in state.pages(parts, limit=min(limit, SLICE_KEYS), bytes_max=CHUNK_BYTES):
+            items = page[: limit - sent]
+            sent += len(items)
+            chunk = _Response(kvs=[to_pair(*item) for item in items])
+            if sent == limit or not more:
+                is_complete = not more and len(items) == len(page)
+                count = sent if is_complete else await _finish(state.count(parts))
+                chunk.MergeFrom(_Response(header=header, count=count, more=count > sent))
+            await messages.send(pb.RangeStreamResponse(range_response=chunk))
+            if sent == limit:
+                return
+            await asyncio.sleep(0)  # sending does not yield while the client keeps up
+
+
+def _check_streamable(request: pb.RangeRequest) -> None:
+    check_range(request)
+    is_by_key = (request.sort_target, request.sort_order) == (_Request.KEY, _Request.ASCEND)
+    if request.sort_order != _Request.NONE and not is_by_key:
+        raise CallFailed(Status.UNIMPLEMENTED, "RangeStream does not support custom sort orders")
+    if _has_filters(request):
+        raise CallFailed(Status.UNIMPLEMENTED, "RangeStream does not support revision filters")
+
+
+async def _finish(steps: Generator[object, None, _Result]) -> _Result:
+    """Run one step per loop iteration, and return the result."""
+    while True:
+        try:
+            next(steps)
+        except StopIteration as end:
+            result: _Result = end.value
+            return result
+        await asyncio.sleep(0)
 
 
 def _limit(request: pb.RangeRequest) -> int:

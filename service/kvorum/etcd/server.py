@@ -12,8 +12,10 @@ from kvorum.etcd.cluster import Cluster, Promotions
 from kvorum.etcd.concurrency import Candidates, Elections, Locks, queues_of, with_unknown_status
 from kvorum.etcd.errors import failure_of
 from kvorum.etcd.kv import KeyValues, SharedState
+from kvorum.etcd.leader import LeaderGate, WaitLimits
 from kvorum.etcd.lease import KeepAlives, LeaseIndex, Leases
 from kvorum.etcd.maintenance import Health, Maintenance
+from kvorum.etcd.ranges import RangeStreams
 from kvorum.etcd.watch import Watches
 from kvorum.http2.calls import Handlers, StreamCall, StreamHandler, UnaryCall, UnaryHandler
 from kvorum.node.authenticator import SERVICES_MAX, Authenticator
@@ -59,7 +61,7 @@ class PerCallerHandlers:
         return made
 
     def _unary(self, path: str) -> UnaryHandler:
-        callers, handlers_for = self._callers, self._handlers_for
+        callers, made = self._callers, self._made
 
         def handle(call: UnaryCall, request: bytes) -> None:
             service = callers.cached_service(call)
@@ -68,7 +70,7 @@ class PerCallerHandlers:
                 self._authenticating.add(task)
                 task.add_done_callback(self._authenticating.discard)
             else:
-                handlers_for(service).unary[path](call, request)
+                (made.get(service) or self._handlers_for(service)).unary[path](call, request)
 
         return handle
 
@@ -110,56 +112,22 @@ class FirstRevision:
         self._auth = auth
         self._node = auth.internal
         self._made: Future[None] | None = None
-        self._waiting: set[Task[None]] = set()
 
-    def wrap(self, handlers: Handlers) -> Handlers:
-        """Wrap ``handlers`` so that calls wait until the store's revision is above 0."""
-        return Handlers(
-            unary={path: self._unary(handler) for path, handler in handlers.unary.items()},
-            stream={path: self._stream(handler) for path, handler in handlers.stream.items()},
-        )
-
-    def _unary(self, handler: UnaryHandler) -> UnaryHandler:
-        node, auth = self._node, self._auth
-
-        def handle(call: UnaryCall, request: bytes) -> None:
-            # with no users yet, the handler rejects the call
-            if node.revision or auth.awaits_users:
-                handler(call, request)
-                return
-            waiting = asyncio.ensure_future(self._call(handler, call, request))
-            self._waiting.add(waiting)
-            waiting.add_done_callback(self._waiting.discard)
-
-        return handle
-
-    async def _call(self, handler: UnaryHandler, call: UnaryCall, request: bytes) -> None:
-        try:
-            await self._make()
-            handler(call, request)
-        except Exception as error:  # noqa: BLE001 - reported to the client
-            failed = failure(error)
-            call.fail(failed.status, failed.text)
-
-    def _stream(self, handler: StreamHandler) -> StreamHandler:
-        async def handle(call: StreamCall) -> None:
-            if not (self._node.revision or self._auth.awaits_users):
-                try:
-                    await self._make()
-                except Exception as error:
-                    raise failure(error) from error
-            await handler(call)
-
-        return handle
-
-    async def _make(self) -> None:
+    async def make(self) -> None:
         """Raise the store's revision above 0 by writing and deleting a temporary key.
 
         Concurrent calls share one attempt, which can fail like any write.
         """
+        if self._auth.awaits_users:  # the handler rejects the call
+            return
         if self._made is None or self._made.done():
             self._made = asyncio.ensure_future(self._write())
-        await asyncio.shield(self._made)  # other calls share it
+            # All callers may leave before it fails.
+            self._made.add_done_callback(lambda made: made.cancelled() or made.exception())
+        try:
+            await asyncio.shield(self._made)
+        except KvorumError as error:
+            raise failure_of(error) from error
 
     async def _write(self) -> None:
         node = self._node
@@ -186,6 +154,7 @@ def services(
     etcd_address_of: Callable[[str], str],
     progress_s: float,
     ttl_s_min: int,
+    wait_limits: WaitLimits,
 ) -> Handlers:
     """Return the handlers of etcd's API. Other methods fail with UNIMPLEMENTED.
 
@@ -211,26 +180,28 @@ def services(
         parts = Auth(node, headers), Users(node, headers), Roles(node, headers)
         return _merge(part.handlers() for part in parts)
 
-    watches = Watches(callers, own, headers, progress_s=progress_s)
+    gate = LeaderGate(own, wait_limits)
+    watches = Watches(callers, own, headers, gate, progress_s=progress_s)
     key_handlers = _merge(
         (
             KeepAlives(callers, headers, leases).handlers(),
             watches.handlers(),
             with_unknown_status(per_caller(concurrency_handlers)),
             per_caller(lambda node: KeyValues(node, common).handlers()),
+            per_caller(lambda node: RangeStreams(node, headers, leases).handlers()),
             per_caller(lambda node: Leases(node, headers, leases, ttl_s_min=ttl_s_min).handlers()),
         )
     )
-    return _merge(
+    others = _merge(
         (
             Health(own).handlers(),
             Logins(auth, headers).handlers(),
-            FirstRevision(auth).wrap(key_handlers),
             per_caller(auth_handlers),
             per_caller(lambda node: Cluster(node, headers, promotions, etcd_address_of).handlers()),
             per_caller(lambda node: Maintenance(node, own, headers).handlers()),
         )
     )
+    return _merge((gate.wrap(key_handlers, FirstRevision(auth).make), gate.wrap(others)))
 
 
 def _merge(parts: Iterable[Handlers]) -> Handlers:

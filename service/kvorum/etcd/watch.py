@@ -7,10 +7,9 @@ history, and is cancelled only if that history has been compacted.
 """
 
 import asyncio
-from asyncio import Future, Task, Timeout, TimerHandle
+from asyncio import Future, Task, TimerHandle
 from collections import deque
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator, Callable, Collection, Sequence
 from io import BytesIO
 from typing import Final
 
@@ -27,7 +26,7 @@ from kvorum.errors import (
 from kvorum.etcd.api import Callers, Headers, Messages, failure, service, stream
 from kvorum.etcd.convert import key_range, pair
 from kvorum.etcd.errors import EtcdError, failure_of, go_error_string, raise_unavailable
-from kvorum.etcd.gateway import JsonCall
+from kvorum.etcd.leader import LeaderGate
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.http2.calls import CallFailed, Handlers, Status, host_of
@@ -38,8 +37,9 @@ from kvorum.node.watches.feed import Change, Changes, FrameCache, ProgressNotifi
 from kvorum.node.watches.watch import Watch
 
 _BATCH_MAX: Final = 1000
-_BATCH_BYTES_MAX: Final = 8 << 20
-"""The limits of one response of historical events, for clients that accept fragments."""
+_BATCH_BYTES_MAX: Final = 1 << 20
+_FRAGMENTED_BATCH_BYTES_MAX: Final = 8 << 20
+"""The limits of one response of historical events. Most clients reject messages above 4 MiB."""
 
 
 class ClientWatch:
@@ -72,9 +72,10 @@ class ClientWatch:
         self._first_revision = create.start_revision
         self._batch: list[Change] = []
         self._batch_bytes = 0
-        self.sent_revision = self.opened_revision = self._watch.revision
-        """The highest header revision that was sent for this watch."""
-        self.resume_revision = (create.start_revision or self.sent_revision) - 1
+        self.opened_revision = self._watch.revision
+        self.progress_min = max(self.opened_revision, create.start_revision - 1)
+        """The highest revision that the client has seen. Less progress would repeat events."""
+        self.resume_revision = (create.start_revision or self.opened_revision) - 1
         """The revision at or after which the client would resume on another node.
 
         A client that gave no start revision resumes at the revision of the create response.
@@ -91,8 +92,9 @@ class ClientWatch:
             from_revision=from_revision,
             puts=self._puts or is_silent,
             deletes=self._deletes or is_silent,
+            needs_leader=False,
         )
-        self._is_catching_up = watch.notifies_synced = self.allows_fragments and watch.feed is None
+        self._is_catching_up = watch.notifies_synced = watch.feed is None
         return watch
 
     @property
@@ -119,7 +121,7 @@ class ClientWatch:
 
     def mark_progress_sent(self, revision: int) -> None:
         """Record that the client was sent a progress notification for ``revision``."""
-        self.sent_revision = self.resume_revision = revision
+        self.progress_min = self.resume_revision = revision
 
     def wait(self) -> None:
         """Arrange for the ``on_ready`` callback to run when the watch has pending events."""
@@ -156,13 +158,14 @@ class ClientWatch:
         """
         self._batch += changes
         self._batch_bytes += sum(
-            len(event.record.value)
+            len(event.key) + len(record.value if record else b"")
             for change in changes
             for event in change.events
-            if event.record is not None
+            for record in (event.record, event.previous)[: 1 + self.with_previous]
         )
+        bytes_max = _FRAGMENTED_BATCH_BYTES_MAX if self.allows_fragments else _BATCH_BYTES_MAX
         self._is_catching_up = self._watch.feed is None
-        is_full = len(self._batch) >= _BATCH_MAX or self._batch_bytes >= _BATCH_BYTES_MAX
+        is_full = len(self._batch) >= _BATCH_MAX or self._batch_bytes >= bytes_max
         return self._take_batch() if is_full or not self._is_catching_up else ()
 
     def _take_batch(self) -> Changes:
@@ -277,12 +280,14 @@ class WatchStream:
         encoder: EventEncoder,
         messages: Messages[pb.WatchRequest],
         *,
+        gate: LeaderGate,
         progress_s: float,
     ) -> None:
         self._callers = callers
         self._headers = headers
         self._encoder = encoder
         self._messages = messages
+        self._gate = gate
         self._progress_s = progress_s
         self._watches: dict[int, ClientWatch] = {}
         self._ready: deque[ClientWatch] = deque()
@@ -290,7 +295,6 @@ class WatchStream:
         self._wakeup = asyncio.Event()
         self._timer: TimerHandle | None = None
         self._is_progress_due = False
-        self._is_resuming_due = False
 
     async def run(self) -> None:
         """Serve the stream until it is cancelled or the node can no longer serve watches.
@@ -309,9 +313,6 @@ class WatchStream:
                 await self._send_ready()
                 if self._is_progress_due:
                     await self._send_watch_progress()
-                if self._is_resuming_due:
-                    self._is_resuming_due = False
-                    await self._send_stream_progress()
         finally:
             receiving.cancel()
             if self._timer is not None:
@@ -320,7 +321,7 @@ class WatchStream:
                 watch.close()
 
     def _receive(self) -> "Task[_Request | None]":
-        receiving = asyncio.create_task(_next_request(self._messages, self._callers))
+        receiving = asyncio.create_task(_next_request(self._messages, self._callers, self._gate))
         receiving.add_done_callback(lambda _: self._wakeup.set())
         return receiving
 
@@ -360,7 +361,7 @@ class WatchStream:
             await self._reject(failed.text)
         else:
             self._watches[number] = watch
-            header = self._headers.at(watch.sent_revision)
+            header = self._headers.at(watch.opened_revision)
             await self._send(pb.WatchResponse(header=header, watch_id=number, created=True))
             watch.wait()
             if watch.wants_progress and self._timer is None:
@@ -445,9 +446,9 @@ class WatchStream:
         revision = changes[-1].revision
         if revision <= watch.opened_revision:  # historical events; there may be no more
             revision = max(revision, watch.progress)
-        watch.sent_revision, watch.sent_events = revision, True
+        watch.progress_min, watch.sent_events = max(watch.progress_min, revision), True
         watch.resume_revision = changes[-1].revision
-        header = self._headers.at(watch.sent_revision)
+        header = self._headers.at(revision)
         head = pb.WatchResponse(header=header, watch_id=watch.number).SerializeToString()
         with_previous, allows_fragments = watch.with_previous, watch.allows_fragments
         send = self._messages.call.send
@@ -466,30 +467,23 @@ class WatchStream:
     def keep_resumable(self, compaction_horizon: int, /) -> None:
         """Schedule a progress notification for watches whose resume revision nears compaction.
 
-        Watches without ``progress_notify`` get a notification for the whole stream. The Go client
-        applies it to every watch. Python's ``etcd3`` ignores it, but would mistake one for a single
-        watch for an event. npm's ``etcd3`` would treat it as an error, but always sets
-        ``progress_notify``. Gateway clients get none, because APISIX treats every response as a
-        change and can reread its keys when needed.
+        Only watches with ``progress_notify`` get one. Others assume that a response has events.
         """
         for watch in self._watches.values():
-            if watch.needs_progress(compaction_horizon):
-                if watch.wants_progress:
-                    self._is_progress_due = True
-                elif not isinstance(self._messages.call, JsonCall):
-                    self._is_resuming_due = True
+            if watch.wants_progress and watch.needs_progress(compaction_horizon):
+                self._is_progress_due = True
                 self._wakeup.set()
 
     async def _send_stream_progress(self) -> None:
         """Send one progress notification that covers all watches of the stream.
 
-        If a watch is behind a revision that was already sent, nothing is sent, and the client asks
-        again.
+        Clients resume every watch from its revision. So if one watch is behind a revision that the
+        client has seen for any of them, nothing is sent, and the client asks again.
         """
         await self._send_ready()
         watches = self._watches.values()
         revision = min((watch.progress for watch in watches), default=0)
-        if revision and revision >= max(watch.sent_revision for watch in watches):
+        if revision and revision >= max(watch.progress_min for watch in watches):
             for watch in watches:
                 watch.mark_progress_sent(revision)
             header = self._headers.at(revision)
@@ -509,7 +503,7 @@ class WatchStream:
         for watch in tuple(self._watches.values()):
             is_quiet, watch.sent_events = not watch.sent_events, False
             revision = watch.progress
-            if watch.wants_progress and is_quiet and revision >= watch.sent_revision:
+            if watch.wants_progress and is_quiet and revision >= watch.progress_min:
                 watch.mark_progress_sent(revision)
                 header = self._headers.at(revision)
                 await self._send(pb.WatchResponse(header=header, watch_id=watch.number))
@@ -518,9 +512,12 @@ class WatchStream:
 _Caller = KvService | Exception | None
 """The service of the caller who is creating a watch, or the error that prevents it."""
 _Request = tuple[pb.WatchRequest, _Caller]
+_TRANSIENT: Final = (Status.UNAVAILABLE, Status.RESOURCE_EXHAUSTED)
 
 
-async def _next_request(messages: Messages[pb.WatchRequest], callers: Callers) -> _Request | None:
+async def _next_request(
+    messages: Messages[pb.WatchRequest], callers: Callers, gate: LeaderGate
+) -> _Request | None:
     """Receive a watch stream's next request, or None after the last. Authenticate a create request.
 
     A rate-limited user's new watches are delayed, because the Go client treats a rejection as
@@ -532,13 +529,19 @@ async def _next_request(messages: Messages[pb.WatchRequest], callers: Callers) -
         return None
     if request.WhichOneof("request_union") != "create_request":
         return request, None
-    try:
+
+    async def authenticate() -> KvService:
         service = await callers.service_for(messages.call, may_wait=True)
         if not (request.create_request.start_revision or is_present(service)):
             await wait_until_caught_up(service)
+        return service
+
+    try:
+        return request, await gate.retry(messages.call, authenticate)
     except (CallFailed, KvorumError) as error:
+        if isinstance(error, CallFailed) and error.status in _TRANSIENT:
+            raise CallFailed(Status.UNAVAILABLE, error.text) from error  # the client resumes
         return request, error
-    return request, service
 
 
 def _rejection_reason(create: pb.WatchCreateRequest, taken: Collection[int]) -> str:
@@ -551,49 +554,6 @@ def _rejection_reason(create: pb.WatchCreateRequest, taken: Collection[int]) -> 
     return _IS_COMPACTED if create.start_revision < 0 else ""
 
 
-_POLL_S: Final = 0.5
-
-
-class LeaderMonitor:
-    """Ends streams that require a leader when there is none. It polls only while there are any."""
-
-    def __init__(self, node: KvService) -> None:
-        self._node = node
-        self._streams: set[Timeout] = set()
-        self._timer: TimerHandle | None = None
-
-    @asynccontextmanager
-    async def require_leader(self) -> AsyncIterator[None]:
-        """Cancel the body and raise "no leader" once the node has been leaderless for a while.
-
-        A normal leader change does not trigger it, because the Go client ends its watches on that
-        error.
-        """
-        if self._node.is_leaderless():
-            raise EtcdError.NO_LEADER.error()
-        stream = asyncio.timeout(None)
-        try:
-            async with stream:
-                self._streams.add(stream)
-                if self._timer is None:
-                    self._poll()
-                yield
-        except TimeoutError as error:
-            if not stream.expired():
-                raise
-            raise EtcdError.NO_LEADER.error() from error
-        finally:
-            self._streams.discard(stream)
-
-    def _poll(self) -> None:
-        loop = asyncio.get_running_loop()
-        if self._node.is_leaderless():
-            for timeout in self._streams:
-                timeout.reschedule(loop.time())
-            self._streams.clear()
-        self._timer = loop.call_later(_POLL_S, self._poll) if self._streams else None
-
-
 class Watches:
     """The ``Watch`` service for all callers."""
 
@@ -602,6 +562,7 @@ class Watches:
         callers: Callers,
         own: KvService,
         headers: Headers,
+        gate: LeaderGate,
         *,
         progress_s: float,
     ) -> None:
@@ -610,26 +571,23 @@ class Watches:
         ``own`` is the node's unrestricted service. Watches use the caller's service instead.
         """
         self._callers = callers
-        self._own = own
+        self._gate = gate
         self._headers = headers
         self._progress_s = progress_s
         self._encoder = EventEncoder()
-        self._leader_monitor = LeaderMonitor(own)
         self._progress_notifier = ProgressNotifier(own)
 
     def handlers(self) -> Handlers:
         return service("etcdserverpb.Watch", stream={"Watch": stream(pb.WatchRequest, self._watch)})
 
     async def _watch(self, messages: Messages[pb.WatchRequest]) -> None:
-        if messages.call.metadata.get("hasleader") == "true":
-            async with self._leader_monitor.require_leader():
-                await self._serve(messages)
-        else:
-            await self._serve(messages)
-
-    async def _serve(self, messages: Messages[pb.WatchRequest]) -> None:
         watch_stream = WatchStream(
-            self._callers, self._headers, self._encoder, messages, progress_s=self._progress_s
+            self._callers,
+            self._headers,
+            self._encoder,
+            messages,
+            gate=self._gate,
+            progress_s=self._progress_s,
         )
         with self._progress_notifier.register(watch_stream):
             await watch_stream.run()

@@ -212,10 +212,12 @@ class KvService:
         from_revision: int | None = None,
         puts: bool = True,
         deletes: bool = True,
+        needs_leader: bool = True,
     ) -> Watch:
         """Watch a range from ``from_revision`` on, or from the next revision if that is None.
 
-        Raises ``Compacted`` or ``Overloaded``.
+        With ``needs_leader``, it ends when this node has had no leader for some seconds. Raises
+        ``Compacted`` or ``Overloaded``.
         """
         self._fence.check()
         self.check_age()
@@ -226,6 +228,7 @@ class KvService:
             deletes=deletes,
             permissions=self._permissions,
         )
+        watch.needs_leader = needs_leader
         if self._auditor is not None:
             watch.address = ADDRESS.get() or ""
             self._auditor.record_read("watch", (keys,))
@@ -324,6 +327,11 @@ class KvService:
         if watch.is_leader:
             return self._is_leader
         return Leadership(False, self._name_of(watch.leader)) if watch.leader else self._no_leader
+
+    @property
+    def has_leader(self) -> bool:
+        """Whether this node knows a leader right now."""
+        return self._leadership.leader is not None
 
     def is_leaderless(self) -> bool:
         """Return whether no leader has been known for so long that requests fail at once."""

@@ -65,7 +65,7 @@ async def read(handlers: Handlers) -> bytes:
 def begin(
     handlers: Handlers, method: str, request: Message
 ) -> "tuple[FakeStreamCall, asyncio.Task[None]]":
-    call = FakeStreamCall()
+    call = FakeStreamCall(f"/etcdserverpb.{method}")
     call.request(request)
     return call, asyncio.ensure_future(handlers.stream[f"/etcdserverpb.{method}"](call))
 
@@ -116,9 +116,16 @@ async def test_a_node_that_finds_no_other_waits_for_them() -> None:
         await cluster.crash(*cluster.ids)
         cluster.start(leader)
         handlers = authenticated_services(cluster[leader].member.auth)
-        with pytest.raises(CallFailed, match="no leader"):
-            await read(handlers)
+        with pytest.raises(CallFailed, match="request timed out"):
+            await read(handlers)  # it has no deadline
+        watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=KEY))
+        watching, serving = begin(handlers, "Watch/Watch", watch)
+        saving, saved = begin(handlers, "Maintenance/Snapshot", pb.EmptyRequest())
+        await asyncio.sleep(30)
+        reading = asyncio.ensure_future(read(handlers))
         cluster.start(*cluster.others(leader))
-        await write(cluster, await cluster.leader(), KEY, b'"new"', "after")
-        await cluster.level()
-        assert await read(handlers) == b'"new"'
+        assert await reading == b'"old"'
+        assert not (await watching.answered(pb.WatchResponse)).canceled
+        await saved
+        assert saving.sent(pb.SnapshotResponse)
+        serving.cancel()

@@ -55,6 +55,7 @@ ROWS: Mapping[str, Sequence[Row]] = {
         Row(pb.RangeRequest(key=b"jobs/", range_end=b"jobs0", count_only=True), [may(R, JOBS)]),
         Row(pb.RangeRequest(key=b"jobs/", range_end=b"\0"), [may(R, KeyRange(b"jobs/", None))]),
     ],
+    "RangeStream": [Row(pb.RangeRequest(key=b"jobs/", range_end=b"jobs0"), [may(R, JOBS)])],
     "Put": [
         Row(PUT, [may(W)]),
         Row(pb.PutRequest(key=b"jobs/1", prev_kv=True), [may(W), may(R, JOBS)]),

@@ -255,7 +255,7 @@ async def test_a_node_that_is_cut_off_sends_its_watches_on() -> None:
         leader, (cut, other), (lone, well) = await watched(cluster)
         sent_away: list[str] = []
         for node in (cut, other):
-            tell = partial(sent_away.append, node)
+            tell = partial(lambda node, _has_leader: sent_away.append(node), node)
             cluster[node].member.periodic.cut_off.shed_clients = tell
         cluster.network.isolate([cut], [leader, other])
         with pytest.raises(WatchEnded) as ended:

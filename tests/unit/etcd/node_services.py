@@ -1,6 +1,7 @@
 """Builds the etcd services of an in-memory node."""
 
 from kvorum.etcd.cluster import Promotions
+from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.server import services
 from kvorum.http2.calls import Handlers
 from kvorum.node.authenticator import Authenticator
@@ -9,6 +10,7 @@ from tests.unit.rest.fake_auth import auth_disabled
 
 CLUSTER_ID, MEMBER, ETCD_ADDRESS = "00000000000000ff", "localhost:8001", "localhost:2379"
 PROGRESS_S = 5.0
+WAIT_LIMITS = WaitLimits(reads_max=600, writes_max=20, bytes_max=100_000)
 
 
 def node_services(node: KvService, *, progress_s: float = PROGRESS_S) -> Handlers:
@@ -25,4 +27,5 @@ def authenticated_services(auth: Authenticator, *, progress_s: float = PROGRESS_
         etcd_address_of=lambda member: ETCD_ADDRESS if member == MEMBER else "",
         progress_s=progress_s,
         ttl_s_min=2,
+        wait_limits=WAIT_LIMITS,
     )

@@ -172,7 +172,7 @@ async def test_a_stream_takes_several_requests() -> None:
 
 
 def test_every_method_has_a_route() -> None:
-    assert set(ROUTES.values()) == set(METHODS)
+    assert set(ROUTES.values()) == set(METHODS) - {"RangeStream"}  # gRPC only, as in etcd
 
 
 async def test_a_stream_lasts_until_the_client_leaves() -> None:

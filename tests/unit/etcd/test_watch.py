@@ -34,7 +34,7 @@ class Client:
         handlers: Handlers | None = None,
     ) -> None:
         handlers = handlers or node_services(node)
-        self.call = call or FakeStreamCall()
+        self.call = call or FakeStreamCall(PATH)
         self.task: Task[None] = asyncio.create_task(handlers.stream[PATH](self.call))
 
     async def create(self, key: bytes = b"k", **wish: object) -> pb.WatchResponse:
@@ -213,15 +213,16 @@ async def test_a_node_that_stops_sends_its_clients_on(node: FakeService, client:
 async def test_require_leader_is_rejected_without_a_leader(node: FakeService) -> None:
     node.leader_id = ""
     with pytest.raises(CallFailed, match="UNAVAILABLE: etcdserver: no leader"):
-        await Client(node, FakeStreamCall(metadata={"hasleader": "true"})).task
+        await Client(node, FakeStreamCall(PATH, {"hasleader": "true"})).task
 
 
 async def test_require_leader_survives_a_leader_change(node: FakeService) -> None:
     """The Go client ends its watches on a "no leader" error."""
     node.leader_id, node.is_between_leaders = "", True
-    client = Client(node, FakeStreamCall(metadata={"hasleader": "true"}))
+    client = Client(node, FakeStreamCall(PATH, {"hasleader": "true"}))
     await turns()
     assert not client.task.done()
+    node.leader_id = "Node-2"
     await client.create()
     put(node)
     assert await client.revisions(1) == [node.machine.revision]
@@ -233,7 +234,7 @@ async def test_require_leader_ends_when_the_leader_is_lost() -> None:
     node = FakeService()
     handlers = node_services(node)
     wants, other = (
-        Client(node, FakeStreamCall(metadata=metadata), handlers)
+        Client(node, FakeStreamCall(PATH, metadata), handlers)
         for metadata in ({"hasleader": "true"}, {})
     )
     for client in (wants, other):
@@ -345,18 +346,17 @@ def let_time_pass(node: FakeService, history_ages: float) -> None:
 
 
 @in_virtual_time
-async def test_a_quiet_watch_can_be_resumed_after_any_time() -> None:
+async def test_a_quiet_watch_with_progress_notify_can_be_resumed_after_any_time() -> None:
     node = FakeService()
     put(node, 2)
-    client = Client(node)
-    await client.create()
-    await client.create(b"l", start_revision=1)
-    resume_revision = 1
+    client = Client(node, handlers=node_services(node, progress_s=1e6))
+    await client.create(progress_notify=True)
+    resume_revision = 2
     for _ in range(8):
         let_time_pass(node, 0.4)
         await asyncio.sleep(60)
         for answer in client.call.sent(pb.WatchResponse):
-            assert (answer.watch_id, len(answer.events)) == (-1, 0)
+            assert (answer.watch_id, len(answer.events)) == (0, 0)
             resume_revision = answer.header.revision + 1
         assert node.machine.compacted_revision < resume_revision
     assert node.machine.compacted_revision > 2
@@ -369,36 +369,53 @@ async def test_a_quiet_watch_can_be_resumed_after_any_time() -> None:
 
 
 @in_virtual_time
-async def test_unrequested_progress_is_sent_only_before_compaction() -> None:
+async def test_progress_is_never_sent_unrequested() -> None:
+    """Go programs commonly read the first event of every response."""
     node = FakeService()
     put(node)
     client = Client(node)
     await client.create()
-    let_time_pass(node, 0.4)
-    await asyncio.sleep(3600)
+    for _ in range(4):
+        let_time_pass(node, 0.4)
+        await asyncio.sleep(60)
+    assert node.machine.compacted_revision > 1
     assert not client.call.sent(pb.WatchResponse)
-    let_time_pass(node, 0.4)
-    await asyncio.sleep(3600)
-    assert len(client.call.sent(pb.WatchResponse)) == 1
-    node.pass_time(10 * HISTORY_AGE_S)
-    await asyncio.sleep(3600)
-    assert not client.call.sent(pb.WatchResponse)  # nothing was written that could be forgotten
     client.task.cancel()
 
 
-@in_virtual_time
-async def test_a_watch_of_an_idle_store_can_be_resumed() -> None:
-    """The Go client resumes at the revision of the create response, not at the next one."""
-    node = FakeService()
-    put(node, 2)
+@pytest.mark.parametrize("is_resumed_ahead", [False, True])
+async def test_progress_never_goes_back(*, is_resumed_ahead: bool) -> None:
+    """A watch that replays history must not lower the revision from which clients resume."""
+    node, seen = FakeService(history_revisions_max=10_000), 3000
+    put(node)
     client = Client(node)
-    created = await client.create()
-    node.pass_time(HISTORY_AGE_S / 2 + 1)
-    await asyncio.sleep(60)
-    assert node.machine.compacted_revision < created.header.revision
-    [answer] = client.call.sent(pb.WatchResponse)
-    assert (answer.watch_id, answer.header.revision) == (-1, created.header.revision)
+    if is_resumed_ahead:  # the client comes from a node that is ahead of this one
+        await client.create(b"quiet", start_revision=seen + 1)
+        client.call.reads.clear()
+        create = pb.WatchCreateRequest(key=b"k", start_revision=1)
+        client.call.request(pb.WatchRequest(create_request=create))
+        await turns()
+    put(node, seen)
+    if not is_resumed_ahead:
+        await client.create(start_revision=1)
+    client.call.reads.set()
+    progress: list[int] = []
+    for _ in range(500):
+        client.ask_for_progress()
+        await asyncio.sleep(0)
+        responses = client.call.sent(pb.WatchResponse)
+        assert not any(each.canceled for each in responses)
+        progress += [each.header.revision for each in responses if each.watch_id == NO_WATCH]
+    assert min(progress) >= seen
     client.task.cancel()
+
+
+async def test_history_arrives_in_batches_of_many_revisions(
+    node: FakeService, client: Client
+) -> None:
+    put(node, 799)
+    await client.create(start_revision=1)
+    assert len((await client.next()).events) == 800
 
 
 @in_virtual_time

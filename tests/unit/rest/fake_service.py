@@ -423,6 +423,10 @@ class FakeService(KvService):
             self.leads, self.leader_id = False, self.names[target] if target else "Node-2"
         return await self._future(self.leadership())
 
+    @property
+    def has_leader(self) -> bool:
+        return bool(self.leader_id)
+
     def is_leaderless(self) -> bool:
         return not self.leader_id and not self.is_between_leaders
 

@@ -328,7 +328,8 @@ New watches are still accepted, and are ended at the same interval.
 class IsolationMonitor:
     """Ends all watches while this node receives no updates, so that clients fail over.
 
-    ``shed_clients`` is called too, to close connections that would outlive their watches.
+    Without a leader, only the watches that need one end. ``shed_clients`` is called too, with
+    whether a leader is known, to close connections that would outlive their watches.
     """
 
     def __init__(self, context: NodeContext, stall: StallDetector, hub: WatchHub) -> None:
@@ -339,7 +340,7 @@ class IsolationMonitor:
         self._rounds = 0  # times that watches were ended during this isolation
         self._has_warned = False
         self._lag_start_s: float | None = None  # the state's age when the lag was noticed
-        self.shed_clients: Callable[[], None] = lambda: None
+        self.shed_clients: Callable[[bool], None] = lambda _: None
 
     def tick(self) -> None:
         """End all watches, so that clients fail over, if this node is cut off from updates.
@@ -355,15 +356,18 @@ class IsolationMonitor:
         self._rounds = rounds
 
     def _cancel_watches(self, isolated_s: float, reason: str) -> None:
-        if self._hub.watchers and not self._has_warned:
+        has_leader = self._leadership.leader is not None
+        watches = [watch for watch in self._hub.watches if has_leader or watch.needs_leader]
+        if watches and not self._has_warned:
             self._has_warned = True
             _log.warning(
                 "ending watches so that their clients move to another node: %s",
                 reason,
-                extra={"watches": self._hub.watchers, "seconds": round(isolated_s)},
+                extra={"watches": len(watches), "seconds": round(isolated_s)},
             )
-        self._hub.end_all()
-        self.shed_clients()
+        for watch in watches:
+            self._hub.leave(watch, "stopping")
+        self.shed_clients(has_leader)
 
     def _reasons(self) -> tuple[tuple[float, str], ...]:
         """Return (seconds, reason) for each way that this node can be cut off from updates.
@@ -383,10 +387,10 @@ class IsolationMonitor:
     def _lagging_s(self) -> float:
         """Return how many seconds this node's state has been stale.
 
-        It is briefly stale after a process pause.
+        It is briefly stale after a process pause or a time without a leader.
         """
         age_s = self._leadership.freshness.age_s(self._core.state.log) or 0.0
-        if age_s <= ISOLATION_S:
+        if age_s <= ISOLATION_S or self._leadership.leader is None:
             self._lag_start_s = None
             return 0.0
         if self._lag_start_s is None or age_s < self._lag_start_s:

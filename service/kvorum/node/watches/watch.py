@@ -77,6 +77,7 @@ class Watch:
         "address",
         "feed",
         "is_queued",
+        "needs_leader",
         "notifies_synced",
         "permissions",
         "position",
@@ -106,6 +107,8 @@ class Watch:
         self.feed: Feed[Watch] | None = None  # None while unsynced
         self.is_queued = False  # whether the hub has queued it for a history read
         self.woken_s = 0.0  # when the reader was last woken
+        self.needs_leader = True
+        """Whether the watch ends when the node has no leader, so that its client fails over."""
         self.notifies_synced = False
         """Whether to wake the reader when the watch becomes synced, even without changes."""
         self._hub = hub
