@@ -6402,9 +6402,9 @@ components:
           - colour: green
         type:
           description: '`set`, `compare_and_set` or `delete`. For all other types, `newValue` is an object
-            with the details: `put` (with a lease, TTL or content type), `txn`, `lease_grant`, `lease_keepalive`,
-            `lease_revoke`, `compact`, `introduce` (the SELF_ID and data directory id of the member `key`)
-            and `advertise` (its client address).'
+            with the details: `put` (with a lease, TTL or content type), `txn`, `increment`, `lease_grant`,
+            `lease_keepalive`, `lease_revoke`, `compact`, `introduce` (the SELF_ID and data directory
+            id of the member `key`) and `advertise` (its client address).'
           examples:
           - set
           type: string

@@ -173,7 +173,7 @@ REQUESTS = (
             Edit(
                 StateMachine,
                 "_execute_one",
-                "outcome = recorded.get(command.request_id)",
+                "outcome = self._earlier_outcome(command)",
                 "outcome = None\n    if recorded.get(command.request_id) is not None:\n"
                 "        outcome = execution.execute(command, time_ms, index)",
             ),
@@ -187,8 +187,8 @@ REQUESTS = (
             Edit(
                 Applier,
                 "apply",
-                "self._state_machine.apply(entry.index, entry.data)",
-                "self._state_machine.apply(entry.index, _restamped(self, entry.data))",
+                "self._state_machine.start(entry.index, entry.data)",
+                "self._state_machine.start(entry.index, _restamped(self, entry.data))",
             ),
             Edit(
                 Applier,

@@ -19,6 +19,7 @@ from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.metrics import CallCounts
 from kvorum.etcd.server import services
+from kvorum.etcd.txn import RequestLimits
 from kvorum.http2.calls import Handlers, Limits
 from kvorum.http2.server import Handshakes, RejectingProtocol, Server
 from kvorum.node.health import Serving
@@ -77,6 +78,7 @@ class EtcdServer:
             wait_limits=WaitLimits(
                 settings.pending_reads_max, settings.pending_writes_max, settings.pending_bytes_max
             ),
+            limits=RequestLimits(settings.etcd_max_txn_ops, settings.etcd_max_request_bytes),
         )
         self._calls = CallCounts(durations)
         if sockets:
@@ -99,7 +101,11 @@ class EtcdServer:
         streams_max = max(_STREAMS_MAX, 2 * settings.watchers_max)
         self._server = Server(
             Handlers(handlers.unary, streams),
-            limits=Limits(streams_max=streams_max, announces_streams_max=False),
+            limits=Limits(
+                message_bytes_max=settings.etcd_max_request_bytes + (512 << 10),  # as in etcd
+                streams_max=streams_max,
+                announces_streams_max=False,
+            ),
             http1=self._web.protocol,
             app=http,
         )

@@ -25,8 +25,8 @@ from kvorum.node.locks import (
     Item,
     LeaderWatch,
     LeaseRenewal,
-    WaitQueue,
     WaitQueues,
+    retry_in_background,
     revoke,
     wait_for_delete,
     withdraw_in_background,
@@ -38,6 +38,8 @@ _TTL_MS: Final = 60_000
 _POLL_S: Final = 60.0
 """A waiter rereads the queue at this interval, even if it sees no change."""
 _HELD_MAX: Final = 10_000
+_HISTORY_MAX: Final = 2
+"""If a key was put after a revision, one of its last two changes is such a put."""
 
 
 class Candidate(NamedTuple):
@@ -73,7 +75,8 @@ class Candidates:
     async def hold(self, name: bytes, lease: int, value: bytes) -> Held:
         """Acquire a lock or win an election: put a key, and wait until no older one remains.
 
-        On failure, the key is deleted.
+        On failure, the key is deleted. Requests with the same lease share a key, so if another one
+        deletes it, this request joins the queue again.
 
         If ``lease`` is 0, a new lease is granted and kept alive during the wait, so its full TTL
         starts when the lock is acquired. Raises ``CallFailed`` if the key is deleted while waiting.
@@ -87,27 +90,32 @@ class Candidates:
         started_s = asyncio.get_running_loop().time()
         number = lease or await self._new_lease()
         renewal = None if lease else LeaseRenewal(self._node, lease_id(number), _TTL_MS, started_s)
-        enqueuing = asyncio.ensure_future(
-            self._enqueue(prefix, b"%s/%x" % (name, number), number, value)
-        )
-        has_waited = False
+        enqueue = partial(self._enqueue, prefix, b"%s/%x" % (name, number), number, value)
+        enqueuing = asyncio.ensure_future(enqueue())
         try:
             candidate = await asyncio.shield(enqueuing)
             with self._queues.waiting(prefix):
                 while True:
                     queue = await self._queues.read_local(self._node, prefix)
-                    predecessor = _predecessor(queue, candidate)
+                    place = queue.place(candidate.key)
+                    if place is None or place.record.create_revision != candidate.create_revision:
+                        if not await self._was_shared(candidate):
+                            raise EtcdError.LEASE_NOT_FOUND.error()  # noqa: TRY301 - cleaned up below
+                        enqueuing = asyncio.ensure_future(enqueue())
+                        candidate = await asyncio.shield(enqueuing)
+                        continue
+                    predecessor = place.before
                     if predecessor is None:
                         if renewal is not None:
                             await renewal.hand_over()
                         self._remember(candidate)
                         return Held(candidate, queue.revision)
-                    has_waited, revision = True, queue.revision  # the queue changes at any await
+                    revision = queue.revision  # the queue changes at any await
                     pause_s = _POLL_S if renewal is None else await renewal.renew_if_due()
                     await wait_for_delete(self._node, predecessor, revision, pause_s)
         except BaseException:  # includes cancellation by the client
             if lease:
-                enqueuing.add_done_callback(partial(self._withdraw, has_waited=has_waited))
+                enqueuing.add_done_callback(partial(self._withdraw, prefix))
             else:
                 revoke(self._node, lease_id(number))
             raise
@@ -153,9 +161,14 @@ class Candidates:
         put = await self._put(key, lease, value)
         outcome = check(await self._node.write(self._node.new_request_id(), (), (put,)))
         record = self._node.get_stale("", key).record
-        if record is None:
-            raise EtcdError.LEASE_NOT_FOUND.error()
+        if record is None or record.create_revision > outcome.revision:  # already deleted again
+            return Candidate(key, lease, outcome.revision, outcome.revision)
         return Candidate(key, lease, record.create_revision, outcome.revision)
+
+    async def _was_shared(self, candidate: Candidate) -> bool:
+        """Return whether another request has written a waiter's key, which is now gone."""
+        read = await self._node.history("", candidate.key, limit=_HISTORY_MAX, stale=True)
+        return any(one.record and one.revision > candidate.revision for one in read.changes)
 
     async def put_if(self, key: bytes, create_revision: int, lease: int, value: bytes) -> Outcome:
         """Put the key if it has this create revision, with a new lease if ``lease`` is 0.
@@ -181,17 +194,38 @@ class Candidates:
             await self._leases.find(lease)
         return PutOp(key, value, self._leases.id_of(lease), 0, content_type_of(value))
 
-    def _withdraw(self, enqueuing: "Future[Candidate]", *, has_waited: bool) -> None:
+    def _withdraw(self, prefix: KeyRange, enqueuing: "Future[Candidate]") -> None:
         """Delete in the background the key of a lock or campaign request that was abandoned.
 
-        A key that existed before the request stays if its client may hold the lock. A key that
-        another request has written since stays too.
+        A key that another request has written since stays. Every request writes the key before it
+        is granted, so only one that wrote it earlier than this one can hold the lock.
         """
         if enqueuing.cancelled() or enqueuing.exception() is not None:
             return
         candidate = enqueuing.result()
-        if has_waited or candidate.revision == candidate.create_revision:
+        if candidate.revision == candidate.create_revision:
             withdraw_in_background(self._node, candidate.key, candidate.revision)
+        else:
+            retry_in_background(
+                lambda: asyncio.ensure_future(self._delete_unless_first(prefix, candidate)),
+                f"queue entry {candidate.key!r}",
+            )
+
+    async def _delete_unless_first(self, prefix: KeyRange, candidate: Candidate) -> None:
+        """Delete an unchanged key, atomically with a check that another key is still ahead."""
+        key, node = candidate.key, self._node
+        unchanged = Compare(key, Field.MOD_REVISION, Relation.EQUAL, candidate.revision)
+        while True:
+            queue = await self._queues.read_local(node, prefix)
+            place, first = queue.place(key), queue.first()
+            if place is None or first is None or place.before is None:
+                return
+            if place.record.mod_revision != candidate.revision:
+                return
+            ahead = Compare(
+                first[0], Field.CREATE_REVISION, Relation.EQUAL, first[1].create_revision
+            )
+            await node.write(node.new_request_id(), (unchanged, ahead), (DeleteOp(key),))
 
     # --- observing the leader --------------------------------------------------------------
 
@@ -204,17 +238,6 @@ class Candidates:
         await self._node.catch_up()
         keys, watch = prefix_range(name + b"/"), partial(self._node.watch, needs_leader=False)
         return LeaderWatch(*await self._queues.follow(self._node, keys, watch), lambda first: first)
-
-
-def _predecessor(queue: WaitQueue, candidate: Candidate) -> bytes | None:
-    """Return the key just ahead of a lock waiter or candidate, or None if it is first.
-
-    Raises an error if the candidate's own key was deleted.
-    """
-    place = queue.place(candidate.key)
-    if place is None or place.record.create_revision != candidate.create_revision:
-        raise EtcdError.LEASE_NOT_FOUND.error()
-    return place.before
 
 
 def queues_of(own: KvService) -> WaitQueues:

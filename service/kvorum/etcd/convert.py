@@ -7,10 +7,8 @@ API is stored under its number in hexadecimal. The number of a lease granted thr
 of its ID, which :class:`kvorum.etcd.lease.LeaseIndex` maps back.
 """
 
-import re
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
-from hashlib import sha256
 from operator import attrgetter
 from typing import Final
 
@@ -20,27 +18,16 @@ from msgspec import Raw
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.json_compare import check_nesting
 from kvorum.mvcc.types import KeyRange, Record, single_key
+from kvorum.mvcc.types import lease_number as lease_number  # noqa: PLC0414 - inverse of lease_id
 
 # --- Lease IDs ------------------------------------------------------------------------------------
 
-_BITS: Final = 64
-_ALL: Final = (1 << _BITS) - 1
-_ETCD_LEASE_ID: Final = re.compile(r"[0-9a-f]{16}")
+_ALL: Final = (1 << 64) - 1
 
 
 def lease_id(number: int) -> str:
     """Return the store's ID for an etcd lease number, or "" for 0, which means no lease."""
     return f"{number & _ALL:016x}" if number else ""
-
-
-def lease_number(lease: str) -> int:
-    """Return the etcd number for a store lease ID. The result is 0 only for "" (no lease)."""
-    if not lease:
-        return 0
-    if _ETCD_LEASE_ID.fullmatch(lease):
-        number = int(lease, 16)
-        return number - (1 << _BITS) if number >> (_BITS - 1) else number
-    return int.from_bytes(sha256(lease.encode()).digest()[:8]) >> 1 or 1
 
 
 # --- Key-value pairs ------------------------------------------------------------------------------

@@ -31,7 +31,12 @@ from kvorum.errors import (
     WatchEnded,
 )
 from kvorum.http2.calls import CallFailed, Status
-from kvorum.mvcc.types import LEASES_FULL_MESSAGE, TOO_MANY_COMPARED_MESSAGE, Outcome
+from kvorum.mvcc.types import (
+    LEASES_FULL_MESSAGE,
+    TOO_MANY_COMPARED_MESSAGE,
+    TOO_MANY_DELETED_MESSAGE,
+    Outcome,
+)
 from kvorum.mvcc.types import Status as WriteStatus
 
 _PREFIX = "etcdserver: "
@@ -50,11 +55,10 @@ class EtcdError(Enum):
     TOO_LARGE = Status.INVALID_ARGUMENT, "request is too large"
     TOO_MUCH_NESTED = (
         Status.INVALID_ARGUMENT,
-        "request is too large: at most 4096 operations and comparisons, including nested ones",
-    )
-    TOO_MUCH_WRITTEN = (
-        Status.INVALID_ARGUMENT,
-        "request is too large: at most 512 nested writes, which depend on at most 512 comparisons",
+        (
+            "request is too large: at most 16384 operations and comparisons including nested ones, "
+            "or three times ETCD_MAX_TXN_OPS if that is more"
+        ),
     )
     MEMBER_URLS = Status.INVALID_ARGUMENT, "given member URLs are invalid"
     USER_EMPTY = Status.INVALID_ARGUMENT, "user name is empty"
@@ -147,7 +151,9 @@ _BY_EXCEPTION: Mapping[type[KvorumError], EtcdError] = MappingProxyType(
 
 _OWN_LIMITS: Final = (TooLarge, UserLimited)
 """Limits that etcd does not have. Their message is appended to etcd's closest error string."""
-_OWN_LIMIT_MESSAGES = frozenset((TOO_MANY_COMPARED_MESSAGE, LEASES_FULL_MESSAGE))
+_OWN_LIMIT_MESSAGES = frozenset(
+    (TOO_MANY_COMPARED_MESSAGE, TOO_MANY_DELETED_MESSAGE, LEASES_FULL_MESSAGE)
+)
 """The messages of such limits that are enforced when a write is applied."""
 
 _BY_WRITE_STATUS: Mapping[WriteStatus, EtcdError] = MappingProxyType(

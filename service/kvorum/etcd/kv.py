@@ -1,34 +1,24 @@
 """The ``etcdserverpb.KV`` service: ranges, puts, deletes, transactions and compaction.
 
-Single-key requests and native transactions go directly to the node's service. Other reads wait for
-a read index, and are then served from local state in time slices.
-
-Some transactions cannot be expressed natively: they are nested, preserve a key's value or lease,
-compare values, or read past revisions. These run optimistically:
-
-- The transaction is evaluated against local state. If it writes nothing, it is a read and needs no
-  log entry.
-- Its writes are submitted as a native transaction, guarded by comparisons that the keys it depends
-  on have not changed.
-- If a guard fails, nothing was applied, and it is evaluated again. Another write succeeded in that
-  case, so the system as a whole makes progress.
-- Transactions that lost a race queue per key, so that only one per node retries at a time.
+A plain get, put or delete of one key, and kube-apiserver's conditional put, take short paths. Other
+reads wait for a read index, and are then served from local state in time slices. Other writes
+become one ``EtcdTxn`` command, which :class:`GuardedTxns` emulates during a rolling upgrade.
 """
 
 import asyncio
 from asyncio import Future
-from collections import deque
-from collections.abc import Callable, Generator, Iterable
-from contextvars import Context, copy_context
+from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import suppress
 from functools import partial
 from io import BytesIO
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeVar, cast
+from weakref import WeakValueDictionary
 
-from google.protobuf.message import Message
+from msgspec.structs import replace
 
-from kvorum.errors import Compacted, KvorumError
+from kvorum.errors import Compacted, KvorumError, LeaseNotFound, TooLarge
 from kvorum.etcd.api import CachedResponses, Headers, Reply, async_unary, service, unary
-from kvorum.etcd.convert import key_range, pair, size_of_pairs
+from kvorum.etcd.convert import key_range, pair, size_of_pairs, split, union
 from kvorum.etcd.errors import EtcdError, check, failure_of
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -36,32 +26,41 @@ from kvorum.etcd.ranges import CountCache, LocalState, Ranges, check_range, is_s
 from kvorum.etcd.slicing import Reservation, Scheduler, Steps, Then, delegated
 from kvorum.etcd.txn import (
     Accesses,
-    Comparisons,
-    NativeTxn,
+    RequestLimits,
     TxnResponseBuilder,
-    Writes,
     applied,
     check_delete,
     check_put,
-    check_size,
-    check_txn,
     conditional_put,
     delete_accesses,
-    delete_op,
+    is_native,
+    is_serializable,
     lease_numbers_in,
-    native_txn,
     put_accesses,
     put_op,
     range_accesses,
+    translate,
     txn_accesses,
 )
 from kvorum.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.mvcc.auth import OPERATOR
-from kvorum.mvcc.commands import Compare, Delete, Put
-from kvorum.mvcc.types import Outcome, Record, Status
-from kvorum.node.options import TXN_OPS_MAX
+from kvorum.mvcc.commands import (
+    Compare,
+    Delete,
+    DeleteOp,
+    EtcdTxn,
+    Field,
+    Put,
+    PutOp,
+    Relation,
+    WriteOp,
+    parts_of,
+)
+from kvorum.mvcc.etcd_txn import Decision
+from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
+from kvorum.mvcc.types import BranchRejected, KeyRange, Outcome, Record, Status
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import Transaction, revision_before
+from kvorum.node.txn_results import Transaction
 from kvorum.node.types import (
     Action,
     KeyQuery,
@@ -71,71 +70,101 @@ from kvorum.node.types import (
     wait_until_caught_up,
 )
 
-# --- Retry queues ---------------------------------------------------------------------------------
+_T = TypeVar("_T")
+
+# --- Local evaluation -----------------------------------------------------------------------------
 
 
-class Slot:
-    """A transaction's turn to retry on a contended key. The next one starts when it is released."""
+def _evaluate(node: KvService, txn: EtcdTxn) -> Generator[None, None, tuple[Decision, Outcome]]:
+    """Evaluate a transaction against local state. The outcome is that of writing nothing."""
 
-    __slots__ = ("_release",)
+    def has_lease(lease: str) -> bool:
+        try:
+            node.lease(lease)
+        except LeaseNotFound:
+            return False
+        return True
 
-    def __init__(self, release: Callable[[], None] | None) -> None:
-        self._release = release
-
-    def release(self) -> None:
-        """Let the next transaction that waits to retry on this key start. This is idempotent."""
-        release, self._release = self._release, None
-        if release is not None:
-            release()
-
-
-NO_SLOT: Final = Slot(None)
-"""The slot of a transaction that has not lost a race, and is not in a queue."""
-
-Start = Callable[[Slot], None]
-
-WAITING_MAX: Final = 1000
-"""The length limit of one queue. At one or two milliseconds each, this bounds the wait."""
+    decision = Decision(node.local_store, has_lease)
+    try:
+        yield from decision.evaluate(txn)
+    except BranchRejected as error:
+        return decision, Outcome("", error.status, error.message, decision.revision, 0)
+    return decision, decision.outcome("", decision.revision, 0, 0)
 
 
-class RetryQueues:
-    """Per-key queues for the transactions on this node that lost a race.
+ATTEMPTS: Final = 64
+"""How often a guarded transaction may retry before it fails with "too many requests"."""
 
-    Without them, all losers would retry at once, and only one would succeed per round.
+
+class GuardedTxns:
+    """Emulates ``EtcdTxn`` in a cluster that is below format level 8.
+
+    A transaction that a ``Txn`` cannot express is evaluated locally. Its writes are submitted with
+    guards: comparisons that the keys it depends on have not changed. If a guard fails, nothing was
+    applied, and it is evaluated again. Retries take turns per key, or they would defeat each other.
     """
 
     def __init__(self) -> None:
-        self._waiting: dict[bytes, deque[tuple[Start, Context]]] = {}
+        self._turns = WeakValueDictionary[bytes, asyncio.Lock]()
 
-    def __contains__(self, key: bytes) -> bool:
-        """Return whether a transaction is retrying or waiting for this key."""
-        return key in self._waiting
+    async def run(self, node: KvService, txn: EtcdTxn) -> Outcome:
+        """Execute a transaction that may write, and return the outcome that it would have."""
+        ops = (*txn.then, *txn.orelse)
+        if all(map(is_native, txn.compares)) and all(isinstance(op, WriteOp) for op in ops):
+            then, orelse = _disjoint(txn.then), _disjoint(txn.orelse)
+            return await node.write(txn.request_id, txn.compares, then, orelse)
+        await node.catch_up()
+        if (outcome := await self._attempt(node, txn)) is not None:
+            return outcome
+        async with self._turns.setdefault(next(parts_of(txn)).key, asyncio.Lock()):
+            for _ in range(ATTEMPTS):
+                if (outcome := await self._attempt(node, txn)) is not None:
+                    return outcome
+        raise EtcdError.TOO_MANY_REQUESTS.error()
 
-    def join(self, key: bytes, start: Start) -> None:
-        """Queue a transaction's retry on a contended key, and call ``start`` when it is first.
+    async def _attempt(self, node: KvService, txn: EtcdTxn) -> Outcome | None:
+        decision, outcome = await _in_slices(_evaluate(node, txn))
+        if outcome.status not in (Status.SUCCESS, Status.OTHERWISE) or not decision.writes:
+            return outcome
+        guards = tuple(dict.fromkeys(_guards(node, decision)))
+        written = check(await node.write(node.new_request_id(), guards, _disjoint(decision.writes)))
+        if not written.success:
+            return None
+        return replace(outcome, revision=written.revision, changed=written.changed)
 
-        ``start`` is never called synchronously. Raises ``CallFailed`` if the queue is full.
-        """
-        context = copy_context()  # otherwise it would run in the releaser's context
-        waiting = self._waiting.get(key)
-        if waiting is None:
-            self._waiting[key] = deque()
-            self._start(key, start, context)
-        elif len(waiting) < WAITING_MAX:
-            waiting.append((start, context))
-        else:
-            raise EtcdError.TOO_MANY_REQUESTS.error()
 
-    def _start(self, key: bytes, start: Start, context: Context) -> None:
-        slot = Slot(lambda: self._next(key))
-        asyncio.get_running_loop().call_soon(start, slot, context=context)
+async def _in_slices(steps: Generator[None, None, _T]) -> _T:
+    while True:
+        try:
+            next(steps)
+        except StopIteration as end:
+            return cast("_T", end.value)
+        await asyncio.sleep(0)
 
-    def _next(self, key: bytes) -> None:
-        waiting = self._waiting[key]
-        if waiting:
-            self._start(key, *waiting.popleft())
-        else:
-            del self._waiting[key]
+
+def _guards(node: KvService, decision: Decision) -> Iterator[Compare]:
+    """Yield comparisons that hold for as long as the decision would be the same."""
+    for key in decision.read_keys:
+        record = node.local_store().get_at(key, decision.revision)
+        yield Compare(key, Field.MOD_REVISION, Relation.EQUAL, record.mod_revision if record else 0)
+    for keys in decision.read_ranges:
+        unwritten = decision.revision + 1
+        yield Compare(keys.start, Field.MOD_REVISION, Relation.LESS, unwritten, keys.end or b"")
+
+
+def _disjoint(ops: Iterable[object]) -> list[WriteOp]:
+    """Return the writes among ``ops``, with deleted ranges trimmed so that they do not overlap."""
+    writes, deleted = list[WriteOp](), list[KeyRange]()
+    for op in ops:
+        if isinstance(op, PutOp):
+            writes.append(op)
+        elif isinstance(op, DeleteOp):
+            keys = KeyRange(op.key, op.key + b"\0" if op.end is None else op.end or None)
+            left = (part for part, is_gone in split(keys, deleted) if not is_gone)
+            writes += (DeleteOp(part.start, part.end or b"") for part in left)
+            deleted = union((*deleted, keys))
+    return writes
 
 
 class SharedState(NamedTuple):
@@ -145,210 +174,20 @@ class SharedState(NamedTuple):
     responses: CachedResponses
     own: LocalState  # without permission checks
     scheduler: Scheduler
-    retry_queues: RetryQueues
+    guarded: GuardedTxns
     leases: LeaseIndex
     counts: CountCache
+    limits: RequestLimits
 
     @classmethod
-    def of_node(cls, own: KvService, headers: Headers, leases: LeaseIndex) -> "SharedState":
-        """Create the caches, scheduler and retry queues that all callers' KV handlers share.
-
-        ``own`` is the node's unrestricted service.
-        """
-        state = LocalState(own, leases)
-        responses = CachedResponses(headers)
-        return cls(headers, responses, state, Scheduler(), RetryQueues(), leases, CountCache())
-
-
-# --- Optimistic transactions ----------------------------------------------------------------------
-
-ATTEMPTS: Final = 64
-"""How often a transaction may lose a race before it fails with "too many requests"."""
-
-Transform = Callable[[pb.TxnResponse], Message]
-"""Converts the transaction's response to the message that the client expects."""
-
-
-class _Decision:
-    """The writes of a transaction, evaluated against the state at ``revision``.
-
-    ``branches`` has the result of the comparisons of each executed transaction, nested ones
-    included, in order.
-    """
-
-    def __init__(self, state: LocalState, revision: int) -> None:
-        self._state = state
-        self._revision = revision
-        self._comparisons = Comparisons(state, revision)
-        self.branches: list[bool] = []
-        self.writes = Writes(state.leases)
-
-    @property
-    def guards(self) -> tuple[Compare, ...]:
-        """The comparisons to submit with the writes, which fail if the keys read have changed."""
-        return tuple(self._comparisons.guards)
-
-    def evaluate(self, request: pb.TxnRequest) -> Generator[None, None, None]:
-        """Evaluate a transaction against local state and collect its writes, without applying them.
-
-        Raises an error at the first operation that cannot be performed.
-        """
-        succeeded = yield from self._comparisons.all_hold(request.compare)
-        self.branches.append(succeeded)
-        for op in request.success if succeeded else request.failure:
-            match op.WhichOneof("request"):
-                case "request_range":
-                    if op.request_range.revision:
-                        self._state.check(op.request_range.revision)
-                case "request_put":
-                    self._put(op.request_put)
-                case "request_delete_range":
-                    self.writes.delete(op.request_delete_range)
-                case "request_txn":
-                    yield from self.evaluate(op.request_txn)
-
-    def _put(self, request: pb.PutRequest) -> None:
-        record: Record | None = None
-        if request.ignore_value or request.ignore_lease:
-            record = self._state.get(request.key, self._revision)
-            if record is None:
-                raise EtcdError.KEY_NOT_FOUND.error()
-            self._comparisons.keep(request.key, record)
-        if request.lease:
-            self._state.check_lease(request.lease)
-        self.writes.put(request, record)
-
-
-class _Txn(NamedTuple):
-    """A transaction request, with the call that waits for its response."""
-
-    call: UnaryCall
-    request: pb.TxnRequest
-    transform: Transform
-
-
-class _Cancellation:
-    """Records whether the client has abandoned a call."""
-
-    __slots__ = ("is_over",)
-
-    def __init__(self, call: UnaryCall) -> None:
-        self.is_over = False
-        call.on_end(self._end)
-
-    def _end(self) -> None:
-        self.is_over = True
-
-
-class _SlotWaiter(Then[Outcome]):
-    """A future-like object for a retried write, which lets the next retry start if it fails."""
-
-    __slots__ = ("_slot",)
-
-    def __init__(
-        self,
-        call: UnaryCall,
-        submit: Callable[[UnaryCall, Steps], None],
-        proceed: Callable[[Outcome], Steps],
-        slot: Slot,
-    ) -> None:
-        super().__init__(call, submit, proceed)
-        self._slot = slot
-
-    def set_exception(self, error: Exception) -> None:
-        self._slot.release()
-        super().set_exception(error)
-
-
-class OptimisticTxns:
-    """Runs the transactions that the store cannot apply directly (see the module docstring)."""
-
-    def __init__(
-        self, node: KvService, state: LocalState, ranges: Ranges, shared: SharedState
-    ) -> None:
-        self._node = node
-        self._state = state
-        self._ranges = ranges
-        self._headers, self._scheduler, self._retry_queues = (
-            shared.headers,
-            shared.scheduler,
-            shared.retry_queues,
+    def of_node(
+        cls, own: KvService, headers: Headers, leases: LeaseIndex, limits: RequestLimits
+    ) -> "SharedState":
+        """Create the shared state. ``own`` is the node's unrestricted service."""
+        state, responses = LocalState(own, leases), CachedResponses(headers)
+        return cls(
+            headers, responses, state, Scheduler(), GuardedTxns(), leases, CountCache(), limits
         )
-
-    def attempt(self, call: UnaryCall, request: pb.TxnRequest, transform: Transform) -> Steps:
-        """Evaluate a transaction locally and submit its writes, retrying on a conflict.
-
-        The node must have caught up with all acknowledged writes.
-        """
-        return self._attempt(_Txn(call, request, transform), ATTEMPTS, NO_SLOT)
-
-    def _attempt(self, pending: _Txn, attempts: int, slot: Slot) -> Steps:
-        """Make one attempt at an optimistic transaction.
-
-        Afterwards release ``slot``, its turn in the retry queue, unless a write is in progress.
-        """
-        try:
-            encoded = yield from self._try(pending, attempts, slot)
-        except BaseException:  # includes cancellation by the client
-            slot.release()
-            raise
-        if encoded is not None:
-            slot.release()
-        return encoded
-
-    def _try(self, pending: _Txn, attempts: int, slot: Slot) -> Steps:
-        if not attempts:
-            raise EtcdError.TOO_MANY_REQUESTS.error()
-        revision = self._state.revision
-        decision = _Decision(self._state, revision)
-        try:
-            yield from decision.evaluate(pending.request)
-            if not decision.writes.ops:
-                return (yield from self._build_response(pending, decision, revision, revision))
-        except Compacted:  # the revision was compacted during evaluation
-            return (yield from self._try(pending, attempts - 1, slot))
-        writes, guards = decision.writes.ops, decision.guards
-        if max(len(writes), len(guards)) > TXN_OPS_MAX:
-            raise EtcdError.TOO_MUCH_WRITTEN.error()
-        if slot is NO_SLOT and guards and guards[0].key in self._retry_queues:
-            self._wait(pending, guards[0].key)
-            return None
-
-        def ended(outcome: Outcome) -> Steps:
-            if check(outcome).success:
-                slot.release()
-                before = revision_before(outcome)
-                return applied(self._build_response(pending, decision, before, outcome.revision))
-            if slot is not NO_SLOT:
-                return self._attempt(pending, attempts - 1, slot)
-            self._wait(pending, guards[0].key)
-            return delegated()
-
-        then = _SlotWaiter(pending.call, self._scheduler.start, ended, slot)
-        self._node.submit(Transaction(self._node.new_request_id(), guards, writes, ()), then)
-        return None
-
-    def _wait(self, pending: _Txn, key: bytes) -> None:
-        """Queue a transaction that lost a race on ``key`` for a retry.
-
-        Raise if the queue is full.
-        """
-        cancellation = _Cancellation(pending.call)
-
-        def start(slot: Slot) -> None:
-            if cancellation.is_over:
-                slot.release()
-            else:
-                self._scheduler.start(pending.call, self._attempt(pending, ATTEMPTS, slot))
-
-        self._retry_queues.join(key, start)
-
-    def _build_response(self, pending: _Txn, decision: _Decision, before: int, after: int) -> Steps:
-        builder = TxnResponseBuilder(
-            self._state, self._ranges, decision.branches, before=before, after=after
-        )
-        response = yield from builder.steps(pending.request, self._headers.at(after))
-        return pending.transform(response).SerializeToString()
 
 
 # --- Request execution ----------------------------------------------------------------------------
@@ -375,7 +214,7 @@ class KeyRequests:
         self._responses = shared.responses
         self._state = LocalState(node, shared.leases)
         self._ranges = Ranges(self._state, shared.counts)
-        self._optimistic = OptimisticTxns(node, self._state, self._ranges, shared)
+        self._counts, self._guarded = shared.counts, shared.guarded
 
     def read(self, request: pb.RangeRequest) -> Steps:
         """Build the response to any ``Range`` request from local state."""
@@ -411,12 +250,17 @@ class KeyRequests:
         put = Put(request_id, op.key, op.value, lease=op.lease, content_type=op.content_type)
         self._node.submit(put, Reply(call, transform))
 
-    def put_preserving(self, call: UnaryCall, request: pb.PutRequest) -> Steps:
+    def update(self, call: UnaryCall, request: pb.PutRequest) -> None:
         """Run a ``Put`` that keeps the key's current value or lease, as a transaction."""
-        if request.lease:
+        if request.lease:  # Outside a transaction, etcd checks the lease before the key.
             self._state.check_lease(request.lease)
-        txn = pb.TxnRequest(success=[pb.RequestOp(request_put=request)])
-        return (yield from self._optimistic.attempt(call, txn, _unwrap_put))
+        txn = self.translate(pb.TxnRequest(success=[pb.RequestOp(request_put=request)]))
+        self._submit(call, txn, partial(self._update_response, request))
+
+    def _update_response(self, request: pb.PutRequest, outcome: Outcome) -> Steps:
+        response = pb.PutResponse(header=self._headers.at(outcome.revision))
+        yield from self._builder(outcome).put(request, response)
+        return response.SerializeToString()
 
     def _put_response(self, outcome: Outcome) -> bytes:
         return self._responses.put(check(outcome).revision)
@@ -429,18 +273,13 @@ class KeyRequests:
         return response.SerializeToString()
 
     def delete(self, call: UnaryCall, request: pb.DeleteRangeRequest) -> None:
-        request_id = self._node.new_request_id()
         if not request.range_end:
             reply = Reply(call, partial(self._delete_response, request))
-            self._node.submit(Delete(request_id, request.key), reply)
-            return
-        keys = key_range(request.key, request.range_end)
-        then: Then[Outcome] = Then(
-            call,
-            self._scheduler.start,
-            lambda outcome: applied(self._delete_range_response(request, outcome)),
-        )
-        self._node.submit(Transaction(request_id, (), (delete_op(keys),), ()), then)
+            with suppress(TooLarge):  # Such a key can still be deleted as a range.
+                self._node.submit(Delete(self._node.new_request_id(), request.key), reply)
+                return
+        txn = self.translate(pb.TxnRequest(success=[pb.RequestOp(request_delete_range=request)]))
+        self._submit(call, txn, partial(self._delete_range_response, request))
 
     def _delete_response(self, request: pb.DeleteRangeRequest, outcome: Outcome) -> bytes:
         header = self._headers.at(outcome.revision)
@@ -454,18 +293,17 @@ class KeyRequests:
         return response.SerializeToString()
 
     def _delete_range_response(self, request: pb.DeleteRangeRequest, outcome: Outcome) -> Steps:
-        header = self._headers.at(check(outcome).revision)
+        header = self._headers.at(outcome.revision)
         response = pb.DeleteRangeResponse(header=header, deleted=outcome.changed)
         body, reservation = BytesIO(), Reservation()
         body.write(response.SerializeToString())
-        if request.prev_kv and outcome.changed:
-            parts = ((key_range(request.key, request.range_end), revision_before(outcome)),)
-            for items, more in self._state.pages(parts):
+        if request.prev_kv:
+            builder, keys = self._builder(outcome), key_range(request.key, request.range_end)
+            while items := builder.take_deleted(keys):
                 yield from reservation.add(size_of_pairs(items))
                 deleted = pb.DeleteRangeResponse(prev_kvs=[pair(*item) for item in items])
                 body.write(deleted.SerializeToString())
-                if more:
-                    yield None
+                yield None
         return body.getvalue()
 
     def _previous(self, outcome: Outcome, key: bytes) -> Record | None:
@@ -474,47 +312,61 @@ class KeyRequests:
         except Compacted as gone:
             raise EtcdError.TIMED_OUT.error() from gone
 
-    def txn(self, call: UnaryCall, request: pb.TxnRequest) -> Steps:
-        """Run a ``Txn``: evaluate it locally, submit its writes, and retry on a conflict."""
-        return self._optimistic.attempt(call, request, lambda response: response)
+    def translate(self, request: pb.TxnRequest) -> EtcdTxn:
+        """Convert a transaction to a command with a new request ID."""
+        return translate(self._node.new_request_id(), request, self._leases)
 
-    def native_txn(self, call: UnaryCall, request: pb.TxnRequest, native: NativeTxn) -> None:
-        """Submit a transaction that the store can apply directly."""
+    def read_txn(self, request: pb.TxnRequest, txn: EtcdTxn) -> Steps:
+        """Build the response to a transaction without writes from local state."""
+        for _ in range(_READ_ATTEMPTS):
+            try:
+                _, outcome = yield from _evaluate(self._node, txn)
+                return (yield from self._txn_response(request, check(outcome)))
+            except Compacted:
+                yield None
+        raise EtcdError.TIMED_OUT.error()
+
+    def write_txn(self, call: UnaryCall, request: pb.TxnRequest, txn: EtcdTxn) -> None:
+        """Submit a transaction that may write."""
+        self._submit(call, txn, partial(self._txn_response, request))
+
+    def _submit(self, call: UnaryCall, txn: EtcdTxn, respond: Callable[[Outcome], Steps]) -> None:
         then: Then[Outcome] = Then(
-            call,
-            self._scheduler.start,
-            lambda outcome: applied(self._txn_response(request, outcome)),
+            call, self._scheduler.start, lambda outcome: applied(respond(check(outcome)))
         )
-        self._node.submit(Transaction(self._node.new_request_id(), *native), then)
+        if self._node.format_level >= ETCD_TXN_LEVEL:
+            self._node.submit(txn, then)
+            return
+        task = asyncio.ensure_future(self._guarded.run(self._node, txn))
 
-    def conditional_put(self, call: UnaryCall, request: pb.TxnRequest, put: NativeTxn) -> None:
+        def cancel() -> None:
+            task.cancel()
+
+        call.on_end(cancel)
+        task.add_done_callback(lambda _: None if task.cancelled() else then.wait_for(task))
+
+    def conditional_put(
+        self, call: UnaryCall, request: pb.TxnRequest, compare: Compare, put: PutOp
+    ) -> None:
         """Submit a transaction of one comparison and one put, as kube-apiserver sends it."""
         reply = Reply(call, partial(self._conditional_put_response, call, request))
-        self._node.submit(Transaction(self._node.new_request_id(), *put), reply)
+        self._node.submit(Transaction(self._node.new_request_id(), (compare,), (put,)), reply)
 
     def _conditional_put_response(
         self, call: UnaryCall, request: pb.TxnRequest, outcome: Outcome
     ) -> bytes | None:
         if outcome.success:
             return self._responses.put_by_txn(outcome.revision)
-        self._scheduler.start(call, applied(self._txn_response(request, outcome)))
+        self._scheduler.start(call, applied(self._txn_response(request, check(outcome))))
         return None
 
     def _txn_response(self, request: pb.TxnRequest, outcome: Outcome) -> Steps:
-        after = check(outcome).revision
-        before, branches = revision_before(outcome), (outcome.success,)
-        builder = TxnResponseBuilder(
-            self._state, self._ranges, branches, before=before, after=after
-        )
-        response = yield from builder.steps(request, self._headers.at(after))
+        response = pb.TxnResponse(header=self._headers.at(outcome.revision))
+        yield from self._builder(outcome).txn(request, response)
         return response.SerializeToString()
 
-
-def _unwrap_put(response: pb.TxnResponse) -> pb.PutResponse:
-    """Extract the response of a put that ran as a transaction."""
-    put = response.responses[0].response_put
-    put.header.CopyFrom(response.header)
-    return put
+    def _builder(self, outcome: Outcome) -> TxnResponseBuilder:
+        return TxnResponseBuilder(self._node, self._leases, self._counts, outcome)
 
 
 # --- Handlers -------------------------------------------------------------------------------------
@@ -579,7 +431,10 @@ class KeyValues:
         return handle
 
     def _get(self, call: UnaryCall, key: bytes) -> None:
-        self._node.read(KeyQuery("", key), Reply(call, partial(self._get_response, key)))
+        try:
+            self._node.read(KeyQuery("", key), Reply(call, partial(self._get_response, key)))
+        except TooLarge:  # The key cannot be written, but etcd clients expect an empty result.
+            self._range(call, pb.RangeRequest(key=key, range_end=key + b"\0"))
 
     def _range(self, call: UnaryCall, request: pb.RangeRequest) -> None:
         check_range(request)
@@ -587,8 +442,12 @@ class KeyValues:
             self._get(call, request.key)
             return
         read = partial(self._authorize(range_accesses(request)).read, request)
-        if not request.serializable:
-            self._after_read_index(call, read)
+        self._read(call, read, is_serializable=request.serializable)
+
+    def _read(self, call: UnaryCall, read: Callable[[], Steps], *, is_serializable: bool) -> None:
+        """Start ``read``, after this node has applied all acknowledged writes if necessary."""
+        if not is_serializable:
+            self._after(self._node.catch_up(), call, read)
         elif is_present(self._node):
             self._scheduler.start_later(call, read())
         else:
@@ -600,10 +459,6 @@ class KeyValues:
             return pb.RangeResponse(header=self._headers.at(result.revision)).SerializeToString()
         return self._shared.responses.found(result.revision, key, record)
 
-    def _after_read_index(self, call: UnaryCall, read: Callable[[], Steps]) -> None:
-        """Start ``read`` once this node has applied all acknowledged writes."""
-        self._after(self._node.catch_up(), call, read)
-
     def _after(self, future: "Future[None]", call: UnaryCall, read: Callable[[], Steps]) -> None:
         then: Then[None] = Then(call, self._scheduler.start_later, lambda _: read())
         then.wait_for(future)
@@ -612,7 +467,7 @@ class KeyValues:
 
     def _put(self, call: UnaryCall, request: pb.PutRequest) -> None:
         check_put(request)
-        check_size(request)
+        self._shared.limits.check_size(request)
         if request.lease:
             self._with_leases(call, (request.lease,), partial(self._submit_put, call, request))
         else:
@@ -636,8 +491,7 @@ class KeyValues:
 
     def _submit_put(self, call: UnaryCall, request: pb.PutRequest) -> None:
         if request.ignore_value or request.ignore_lease:
-            allowed = self._authorize(put_accesses(request))
-            self._after_read_index(call, lambda: allowed.put_preserving(call, request))
+            self._authorize(put_accesses(request)).update(call, request)
         elif request.prev_kv:
             self._authorize(put_accesses(request)).put(call, request)
         else:
@@ -653,21 +507,22 @@ class KeyValues:
     def _txn(self, call: UnaryCall, request: pb.TxnRequest) -> None:
         put = None if self._node.is_bounded else conditional_put(request)
         if put is None:
-            check_txn(request)
-        check_size(request)
+            self._shared.limits.check_txn(request)
+        self._shared.limits.check_size(request)
         if put is not None:
-            self._requests.conditional_put(call, request, put)
+            self._requests.conditional_put(call, request, *put)
             return
         self._with_leases(call, lease_numbers_in(request), partial(self._submit_txn, call, request))
 
     def _submit_txn(self, call: UnaryCall, request: pb.TxnRequest) -> None:
         leases = (self._leases.id_of(number) for number in lease_numbers_in(request) if number)
         allowed = self._authorize(txn_accesses(request), leases)
-        native = native_txn(request, self._leases)
-        if native is None:
-            self._after_read_index(call, lambda: allowed.txn(call, request))
+        txn = allowed.translate(request)
+        if any(not isinstance(part, Compare) for part in parts_of(txn)):
+            allowed.write_txn(call, request, txn)
         else:
-            allowed.native_txn(call, request, native)
+            read = partial(allowed.read_txn, request, txn)
+            self._read(call, read, is_serializable=is_serializable(request))
 
     # --- compaction ----------------------------------------------------------------------
 

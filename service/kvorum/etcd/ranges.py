@@ -26,8 +26,6 @@ from kvorum.node.types import is_present, wait_until_caught_up
 
 SLICE_KEYS: Final = 512
 """The number of keys per slice. Reading and encoding them takes about a millisecond."""
-SLICE_EVENTS: Final = 4096
-"""The number of history events per slice, when counting keys at a past revision."""
 CHUNK_BYTES: Final = 1 << 20
 """A ``RangeStream`` message ends at this size. Most clients reject messages above 4 MiB."""
 
@@ -83,21 +81,8 @@ class LocalState:
         return count
 
     def _count(self, keys: KeyRange, revision: int) -> Generator[None, None, int]:
-        """Count keys at a past revision by undoing later creations and deletions."""
-        store = self._node.local_store()
-        present = store.revision
-        if present - revision <= SLICE_EVENTS:
-            return store.count(keys, revision)
-        count = store.count(keys)
-        while revision < present:
-            for event in self._node.local_store().events(revision, SLICE_EVENTS):
-                revision = event.revision
-                if revision > present:
-                    break
-                if event.previous is None:
-                    count -= event.key in keys
-                elif event.record is None:
-                    count += event.key in keys
+        steps = self._node.local_store().counting(keys, revision)
+        while (count := next(steps)) is None:
             yield
         return count
 

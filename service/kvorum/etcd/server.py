@@ -16,6 +16,7 @@ from kvorum.etcd.leader import LeaderGate, WaitLimits
 from kvorum.etcd.lease import KeepAlives, LeaseIndex, Leases
 from kvorum.etcd.maintenance import Health, Maintenance
 from kvorum.etcd.ranges import RangeStreams
+from kvorum.etcd.txn import RequestLimits
 from kvorum.etcd.watch import Watches
 from kvorum.http2.calls import Handlers, StreamCall, StreamHandler, UnaryCall, UnaryHandler
 from kvorum.node.authenticator import SERVICES_MAX, Authenticator
@@ -155,6 +156,7 @@ def services(
     progress_s: float,
     ttl_s_min: int,
     wait_limits: WaitLimits,
+    limits: RequestLimits,
 ) -> Handlers:
     """Return the handlers of etcd's API. Other methods fail with UNIMPLEMENTED.
 
@@ -166,7 +168,7 @@ def services(
     own, callers = auth.internal, Callers(auth)
     headers = Headers(own, cluster_id=cluster_id, member=member)
     leases, queues = LeaseIndex(own), queues_of(own)
-    common = SharedState.of_node(own, headers, leases)
+    common = SharedState.of_node(own, headers, leases, limits)
 
     def per_caller(make: HandlerFactory) -> Handlers:
         return PerCallerHandlers(callers, make).handlers(auth.anonymous)

@@ -3,11 +3,13 @@
 :class:`Execution` applies one command and returns its outcome. A command is fully validated before
 it changes a key, so a rejected command changes none. :class:`PlainPuts` is a fast path for runs of
 simple puts. :func:`expire_leases` runs after every batch.
+
+Work of unbounded size is a generator, which pauses so that the node can send heartbeats and serve
+reads. It pauses in the middle of a revision only while the store hides its changes.
 """
 
 import re
-from collections.abc import Iterable, Sequence
-from operator import eq, gt, lt, ne
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from typing import Final, assert_never
 
 from kvorum.mvcc.auth import AuthChangeRejected, UsersTable, change_users
@@ -23,6 +25,7 @@ from kvorum.mvcc.commands import (
     CompareAndSet,
     Delete,
     DeleteOp,
+    EtcdTxn,
     Field,
     Increment,
     Introduce,
@@ -37,6 +40,7 @@ from kvorum.mvcc.commands import (
     Txn,
     WriteOp,
 )
+from kvorum.mvcc.etcd_txn import RELATIONS, STEP_KEYS, Decision
 from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.leases import Lease, Leases
 from kvorum.mvcc.members import Introduction, Introductions
@@ -57,6 +61,7 @@ from kvorum.mvcc.types import (
     SUCCESS_MESSAGE,
     TOO_MANY_COMPARED_MESSAGE,
     TOO_MANY_DELETED_MESSAGE,
+    BranchRejected,
     KeyRange,
     Outcome,
     Record,
@@ -77,8 +82,6 @@ COMPARED_BYTES_MAX: Final = 4 << 20
 """The most JSON that one transaction may parse. Comparisons that need no parsing are free."""
 
 _UNBOUNDED: Final = 1 << 62
-_RELATIONS: Final = (eq, ne, lt, gt)
-"""The operators, indexed by ``Relation``."""
 # Cached, because enum member lookup is slow.
 _VALUE: Final = Field.VALUE
 _LEASE: Final = Field.LEASE
@@ -141,7 +144,7 @@ class _Comparing:
             actual = _attribute(compare.field, record)
         if isinstance(actual, bytes) is not isinstance(operand, bytes):
             return relation is Relation.NOT_EQUAL
-        return bool(_RELATIONS[relation](actual, operand))
+        return bool(RELATIONS[relation](actual, operand))
 
     def _json_holds(self, relation: Relation, value: bytes, operand: bytes) -> bool:
         has_order = relation is Relation.LESS or relation is Relation.GREATER
@@ -309,13 +312,72 @@ class Writes:
         """
         keys = lease.keys(keys_max)
         if keys:
-            revision = self._store.next_revision()
-            for key in keys:
-                self.delete(revision, key)
+            self._delete_all(self._store.next_revision(), keys)
         if not lease.key_count:
             self._emptied.append(lease)
         self.tidy()
         return len(keys)
+
+    def end_whole(self, lease: Lease) -> Generator[None, None, int]:
+        """Remove a lease and delete all its keys at one revision, and return their number."""
+        count = lease.key_count
+        if count <= DELETE_KEYS_MAX:
+            return self.end(lease, count)
+        yield from self._store.hide_changes()
+        revision = self._store.next_revision()
+        while lease.key_count:
+            self._delete_all(revision, lease.keys(STEP_KEYS))
+            yield
+        self.end(lease, 0)
+        yield from self._store.show_changes()
+        return count
+
+    def write_all(self, ops: Sequence[WriteOp]) -> Generator[None, None, int]:
+        """Apply writes in order at one new revision, and return the number of events.
+
+        The leases of the puts must exist. Without events, there is no new revision.
+        """
+        store, most = self._store, len(ops)
+        for op in ops:
+            if isinstance(op, DeleteOp) and op.end is not None and most <= DELETE_KEYS_MAX:
+                most += store.count(KeyRange(op.key, op.end or None))
+        if most > DELETE_KEYS_MAX:
+            yield from store.hide_changes()
+        revision, changed, paused_at = store.revision + 1, 0, 0
+        for op in ops:
+            count = STEP_KEYS
+            while count == STEP_KEYS:
+                count = self._write_some(revision, op)
+                changed += count
+                if store.shadow is not None and changed - paused_at >= STEP_KEYS:
+                    paused_at = changed
+                    yield
+        if changed:
+            store.next_revision()
+        self.tidy()
+        if store.shadow is not None:
+            yield from store.show_changes()
+        return changed
+
+    def _write_some(self, revision: int, op: WriteOp) -> int:
+        """Apply an operation to at most ``STEP_KEYS`` keys, and return their number."""
+        if isinstance(op, PutOp):
+            lease = self._leases.find(op.lease) if op.lease else None
+            self.put(revision, op.key, op.value, lease, op.content_type)
+            return 1
+        if op.end is None:
+            if self._store.get(op.key) is None:
+                return 0
+            self.delete(revision, op.key)
+            return 1
+        keys = self._store.first_keys(KeyRange(op.key, op.end or None), STEP_KEYS)
+        if keys:
+            self._delete_all(revision, keys)
+        return len(keys)
+
+    def _delete_all(self, revision: int, keys: Sequence[bytes]) -> None:
+        for key, lease_id in self._store.delete_all(revision, keys):
+            self._detach(lease_id, key)
 
     def _detach(self, lease_id: str, key: bytes) -> None:
         lease = self._leases.detach(lease_id, key)
@@ -365,15 +427,6 @@ class PlainPuts:
 # --- Transactions -------------------------------------------------------------------------
 
 _RANGE_BYTES_MAX: Final = 1 << 62  # A range delete is limited by key count instead.
-
-
-class BranchRejected(Exception):
-    """A transaction branch was rejected, with this status and message."""
-
-    def __init__(self, status: Status, message: str) -> None:
-        super().__init__(message)
-        self.status = status
-        self.message = message
 
 
 class Branch:
@@ -531,8 +584,41 @@ class Execution:
                 return self._increment(command, time_ms)
             case LeaseGrant() | LeaseKeepAlive() | LeaseRevoke():
                 return self._change_lease(command, time_ms)
+            case EtcdTxn():
+                raise AssertionError("an EtcdTxn is executed in steps")
             case _:
                 return self._execute_rare(command, time_ms, index)
+
+    def execute_in_steps(
+        self, command: EtcdTxn | LeaseRevoke, time_ms: int
+    ) -> Generator[None, None, Outcome]:
+        """Apply a command that may delete any number of keys, at log time ``time_ms``."""
+        store, leases = self._store, self._leases
+        if isinstance(command, LeaseRevoke):
+            lease = leases.get(command.lease, time_ms)
+            if lease is None:
+                return self._missing_lease(command, time_ms)
+            changed = yield from self._writes.end_whole(lease)
+            return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
+        decision = Decision(lambda: store, lambda one: leases.get(one, time_ms) is not None)
+        try:
+            yield from decision.evaluate(command)
+        except BranchRejected as error:
+            return self._outcome(command, error.status, error.message, time_ms)
+        puts = [op for op in decision.writes if isinstance(op, PutOp)]
+        charged_bytes = sum(map(charge_of_put, puts))
+        if puts and store.size_bytes + charged_bytes > self._quota.limit_bytes:
+            replaced_bytes = sum(charge_of(put.key, store.get(put.key)) for put in puts)
+            if self._quota.rejects(store.size_bytes, charged_bytes - replaced_bytes):
+                return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+        if PUTS_MIN <= len(puts) == len(decision.writes) <= DELETE_KEYS_MAX and len(
+            {put.key for put in puts if not put.lease}
+        ) == len(puts):
+            self._writes.put_in_one_revision(puts)
+            changed = len(puts)
+        else:
+            changed = yield from self._writes.write_all(decision.writes)
+        return decision.outcome(command.request_id, store.revision, time_ms, changed)
 
     def _execute_rare(
         self,
@@ -722,18 +808,22 @@ class Execution:
 # --- Lease expiry -------------------------------------------------------------------------
 
 EXPIRE_KEYS_MAX: Final = 512
-"""The most keys that lease expiry deletes per batch. A lease without keys counts as one."""
+"""A batch expires no more leases after deleting this many keys. An empty lease counts as one."""
 
 
-def expire_leases(leases: Leases, writes: Writes, now_ms: int) -> None:
+def expire_leases(leases: Leases, writes: Writes, now_ms: int, *, whole: bool) -> Iterator[None]:
     """Remove the leases that have expired at ``now_ms`` and delete their keys.
 
-    Leases expire in order of deadline, then ID. Each one's keys are deleted at one revision, or at
-    several if they exceed the batch's limit. The following batches handle what is left.
+    Leases expire in order of deadline, then ID. With ``whole``, each one's keys are deleted at one
+    revision; otherwise the batch's limit can split them. The following batches handle what is left.
     """
     left = EXPIRE_KEYS_MAX
     while left > 0:
         deadline_ms = leases.first_deadline_ms
         if deadline_ms is None or deadline_ms > now_ms:
             return
-        left -= max(1, writes.end(leases.first(), left))
+        if whole:
+            count = yield from writes.end_whole(leases.first())
+        else:
+            count = writes.end(leases.first(), left)
+        left -= max(1, count)

@@ -31,7 +31,7 @@ whole batch is skipped. The node then checks again and proposes the commands tha
 """
 
 import struct
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from enum import IntEnum
 
 import msgspec
@@ -344,7 +344,7 @@ class DeleteOp(Row, frozen=True, tag=2):
 WriteOp = PutOp | DeleteOp
 
 DELETE_KEYS_MAX = 10_000
-"""The most keys that one command may delete, because applying it blocks all other work."""
+"""The most keys that are deleted without a pause, and so the most that a ``Txn`` may delete."""
 
 
 class Txn(Row, frozen=True, tag=5):
@@ -386,7 +386,7 @@ class LeaseKeepAlive(Row, frozen=True, tag=7):
 class LeaseRevoke(Row, frozen=True, tag=8):
     """Revoke a lease and delete its keys.
 
-    Keys beyond the first DELETE_KEYS_MAX are deleted by the following batches.
+    Below format level 8, keys beyond the first DELETE_KEYS_MAX are deleted by following batches.
     """
 
     request_id: str
@@ -461,6 +461,55 @@ class Increment(Row, frozen=True, tag=14):
     after_index: int = FIRST_ATTEMPT
 
 
+class UpdateOp(Row, frozen=True, tag=3):
+    """A put to an existing key that keeps its value, its lease or both."""
+
+    put: PutOp
+    keeps_value: bool
+    keeps_lease: bool
+
+
+class ReadOp(Row, frozen=True, tag=4):
+    """A read at ``revision``. It fails the transaction if that revision is not available."""
+
+    revision: int
+
+
+class NestedOp(Row, frozen=True, tag=5):
+    """A transaction inside an :class:`EtcdTxn`."""
+
+    compares: tuple[Compare, ...]
+    then: "tuple[EtcdOp, ...]"
+    orelse: "tuple[EtcdOp, ...]"
+
+
+EtcdOp = PutOp | DeleteOp | UpdateOp | ReadOp | NestedOp
+
+
+class EtcdTxn(Row, frozen=True, tag=15):
+    """A transaction with etcd's semantics, which :mod:`kvorum.mvcc.etcd_txn` describes.
+
+    Unlike a :class:`Txn`, it may compare and delete any number of keys. Its puts have no TTL and
+    its deletes no limit.
+    """
+
+    request_id: str
+    compares: tuple[Compare, ...]
+    then: tuple[EtcdOp, ...]
+    orelse: tuple[EtcdOp, ...] = ()
+    after_index: int = FIRST_ATTEMPT
+
+
+def parts_of(txn: Txn | EtcdTxn | NestedOp) -> Iterator[Compare | WriteOp]:
+    """Yield the comparisons and writes in all branches of a transaction, at all levels."""
+    yield from txn.compares
+    for op in (*txn.then, *txn.orelse):
+        if isinstance(op, NestedOp):
+            yield from parts_of(op)
+        elif not isinstance(op, ReadOp):
+            yield op.put if isinstance(op, UpdateOp) else op
+
+
 Command = (
     Put
     | CompareAndSet
@@ -476,8 +525,9 @@ Command = (
     | SetAlarm
     | Advertise
     | Increment
+    | EtcdTxn
 )
-KeyCommand = Put | CompareAndSet | Delete | Increment | Txn
+KeyCommand = Put | CompareAndSet | Delete | Increment | Txn | EtcdTxn
 """The commands that name the keys that they write."""
 
 

@@ -13,8 +13,9 @@ level  what it adds
 6      stores that start at revision 1 (:class:`kvorum.mvcc.commands.Begin`), and alarms
        (:class:`kvorum.mvcc.commands.SetAlarm`)
 7      client addresses of members (:class:`kvorum.mvcc.commands.Advertise`)
-8      counters (:class:`kvorum.mvcc.commands.Increment`), and bcrypt password hashes
-       (:class:`kvorum.mvcc.commands.RehashPassword`)
+8      counters (:class:`kvorum.mvcc.commands.Increment`), bcrypt password hashes
+       (:class:`kvorum.mvcc.commands.RehashPassword`), etcd's transactions
+       (:class:`kvorum.mvcc.commands.EtcdTxn`), and leases of any size that end at one revision
 =====  ===========================================================================
 """
 
@@ -30,6 +31,8 @@ BEGIN_LEVEL: Final = 6
 ALARMS_LEVEL: Final = 6
 CLIENT_ADDRESSES_LEVEL: Final = 7
 INCREMENT_LEVEL: Final = 8
+ETCD_TXN_LEVEL: Final = 8
+WHOLE_LEASES_LEVEL: Final = 8
 BCRYPT_LEVEL: Final = 8
 
 

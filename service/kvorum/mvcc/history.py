@@ -12,9 +12,9 @@ event loop never stalls.
 
 from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterable, Iterator, MutableSequence
+from collections.abc import Callable, Generator, Iterable, Iterator, MutableSequence
 from itertools import chain, islice
-from operator import itemgetter, methodcaller
+from operator import attrgetter, itemgetter, methodcaller, mul
 from typing import Final, cast
 from zlib import crc32
 
@@ -27,6 +27,7 @@ FEW_EVENTS: Final = 16
 
 Entry = Event | list[Event]
 """The events of one revision: a single event, or a list if there are several or none."""
+_key_of: Final = attrgetter("key")
 
 
 class Segment:
@@ -96,6 +97,10 @@ class Segment:
         for event in islice(entry, FEW_EVENTS):
             if event.key == key:
                 return event
+        # A large revision usually deletes one range or lease in key order, and needs no index.
+        event = entry[bisect_left(entry, key, 0, len(entry) - 1, key=_key_of)]
+        if event.key == key and event.previous and event.previous.mod_revision < revision:
+            return event
         length, index = self._indexes.get(revision, (0, {}))
         if length != len(entry):
             index = {event.key: event for event in reversed(entry)}
@@ -135,6 +140,10 @@ class Deletions:
         self._shards: list[dict[bytes, int]] = [{} for _ in range(shards)]
         self.keys: OrderedKeys[bytes] = OrderedKeys()
 
+    @property
+    def shards(self) -> int:
+        return len(self._shards)
+
     def find(self, key: bytes) -> int:
         """Return the revision that deleted ``key``, or 0."""
         return self._shards[crc32(key) & self._mask].get(key, 0)
@@ -143,6 +152,20 @@ class Deletions:
         """Record the deletion of a key that has no tombstone."""
         self._shards[crc32(key) & self._mask][key] = revision
         self.keys.add(key)
+
+    def add_all(self, keys: list[bytes], revision: int) -> None:
+        """Record the deletion of many keys that have no tombstones."""
+        shards, mask = self._shards, self._mask
+        for key in keys:
+            shards[crc32(key) & mask][key] = revision
+        self.keys.add_all(keys)
+
+    def copy_from(self, other: "Deletions") -> Iterator[None]:
+        """Copy the tombstones of a table with as many shards, in steps."""
+        self.keys.copy_from(other.keys)
+        for number, shard in enumerate(other._shards):  # noqa: SLF001 - same class
+            self._shards[number] = shard.copy()
+            yield
 
     def take(self, key: bytes) -> int:
         """Remove the tombstone of ``key`` and return its deletion revision, or 0 if it has none."""
@@ -198,6 +221,7 @@ class History:
         "_segments",
         "_size",
         "_starts",
+        "_unswept",
         "compacted_revision",
         "gone",
         "newest",
@@ -213,6 +237,7 @@ class History:
         self._full_size = SEGMENT_BYTES  # the total at which the last segment is full
         self._added = 0  # events since the last sweep
         self._deletions = Deletions(shards)
+        self._unswept: list[Event] = []  # the remaining deletions of the last freed segment
         self.gone: OrderedKeys[bytes] = self._deletions.keys
         self.compacted_revision = self.newest = compacted_revision
         self.steps = 0  # backward steps taken by all reads, to bound the work of each
@@ -229,7 +254,9 @@ class History:
 
     @property
     def needs_sweep(self) -> bool:
-        """Whether compacted segments are waiting for :meth:`sweep` to free them."""
+        """Whether compacted events are waiting for :meth:`sweep` to free them."""
+        if self._unswept:
+            return True
         return len(self._starts) > 1 and self._starts[1] <= self.compacted_revision + 1
 
     def time_ms(self, revision: int) -> int | None:
@@ -307,6 +334,33 @@ class History:
                 if event.previous is None:
                     self._link(event.key, event.revision, segment)
 
+    def add_deletions(self, events: list[Event], changes: list[int], time_ms: int) -> None:
+        """Append delete events of one revision, like :meth:`add` but faster.
+
+        They do not raise the budget of :meth:`sweep`, which they could make arbitrarily large.
+        """
+        self.add(events[0], time_ms, changes[0])
+        rest, segment = events[1:], self._segments[-1]
+        if not rest:
+            return
+        place = segment.add_more(rest[0])
+        cast("list[Event]", segment.entries[-1]).extend(rest[1:])
+        factors = event_places(self.newest, place + len(rest), time_ms)[place:]
+        self._digest += sum(map(mul, changes[1:], factors))
+        for event in rest:
+            assert event.previous is not None, "a deleted key had a record"
+            self._size += EVENT_BYTES + len(event.key) + len(event.previous.value)
+        segment.deleted += rest
+        self._deletions.add_all(list(map(_key_of, rest)), self.newest)
+
+    def copy(self) -> Generator[None, None, "History"]:
+        """Return a read-only copy, made in steps. The append-only segments are shared."""
+        copy = History(self._deletions.shards, compacted_revision=self.compacted_revision)
+        copy._segments, copy._starts = self._segments[:], self._starts[:]
+        copy._size, copy._first_size, copy.newest = self._size, self._first_size, self.newest
+        yield from copy._deletions.copy_from(self._deletions)
+        return copy
+
     # --- Reading --------------------------------------------------------------------------
 
     def record_at(
@@ -351,10 +405,17 @@ class History:
     def after(self, revision: int, limit: int) -> list[Event]:
         """Return about ``limit`` events after ``revision``, never splitting a revision."""
         events: list[Event] = []
-        for event in self.later(revision):
-            if len(events) >= limit and event.revision != events[-1].revision:
-                break
-            events.append(event)
+        while revision < self.newest and len(events) < limit:
+            segment = self._segment_of(revision + 1)
+            first = revision + 1 - segment.start
+            for entry in segment.entries[first : first + min(limit, self.newest - revision)]:
+                revision += 1
+                if isinstance(entry, Event):
+                    events.append(entry)
+                else:
+                    events += entry
+                if len(events) >= limit:
+                    break
         return events
 
     def later(self, revision: int) -> Iterator[Event]:
@@ -408,11 +469,15 @@ class History:
         budget = max(SWEEP_EVENTS, 2 * self._added)
         self._added = 0
         while budget > 0 and self.needs_sweep:
-            segment = self._segments.pop(0)
-            del self._starts[0]
-            budget -= segment.event_count
-            for event in segment.deleted:
+            if not self._unswept:
+                segment = self._segments.pop(0)
+                del self._starts[0]
+                self._unswept = segment.deleted
+                budget -= segment.event_count - len(segment.deleted)
+            for _ in range(min(len(self._unswept), max(budget, SWEEP_EVENTS // 4))):
+                event = self._unswept.pop()
                 self._deletions.forget(event.key, event.revision)
+                budget -= 1
 
     def drain(self) -> Iterator[None]:
         """Discard all events and tombstones in small steps, yielding to avoid a long pause."""

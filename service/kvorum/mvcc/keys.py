@@ -114,6 +114,27 @@ class OrderedKeys(Generic[K]):
         if len(chunk) < _SHORT_KEYS and len(self._chunks) > 1:
             self._merge(number)
 
+    def remove_all(self, keys: Sequence[K]) -> None:
+        """Remove sorted keys, which must be present. Adjacent keys are removed together."""
+        chunks, firsts, start = self._chunks, self._firsts, 0
+        self._len -= len(keys)
+        while start < len(keys):
+            number = bisect_right(firsts, keys[start]) - 1
+            chunk = chunks[number]
+            end = bisect_right(keys, chunk[-1], start)
+            if end - start == len(chunk):
+                del chunks[number], firsts[number]
+            else:
+                _replace(chunks, firsts, number, sorted(set(chunk).difference(keys[start:end])))
+                if len(chunks[number]) < _SHORT_KEYS and len(chunks) > 1:
+                    self._merge(number)
+            start = end
+
+    def copy_from(self, other: "OrderedKeys[K]") -> None:
+        """Replace the keys with those of ``other``, in time linear in the number of chunks."""
+        self._chunks, self._firsts = other._chunks[:], other._firsts[:]  # noqa: SLF001 - same class
+        self._len = len(other)
+
     def extend(self, keys: Sequence[K]) -> None:
         """Append sorted keys that are greater than all present ones, or raise ``ValueError``."""
         if not keys:

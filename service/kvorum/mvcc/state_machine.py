@@ -4,7 +4,7 @@ The state is a function of the applied entries alone. Nothing here reads a clock
 environment, or depends on the interpreter's limits.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Generator, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from typing import Final, NamedTuple, cast
 
@@ -14,13 +14,15 @@ from kvorum.mvcc.commands import (
     REPEATABLE,
     UNSTAMPED,
     Command,
+    EtcdTxn,
+    LeaseRevoke,
     Mode,
     Put,
     Stamp,
     checked_index_of,
     decode_batch,
 )
-from kvorum.mvcc.format_level import FIRST_LEVEL, OUTCOMES_BYTES_LEVEL
+from kvorum.mvcc.format_level import FIRST_LEVEL, OUTCOMES_BYTES_LEVEL, WHOLE_LEASES_LEVEL
 from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.leases import Lease, Leases
 from kvorum.mvcc.members import Introduction, Introductions
@@ -38,7 +40,10 @@ class StateReads:
     and one above ``revision`` raises :class:`~kvorum.errors.FutureRevision`.
     """
 
-    __slots__ = ("_leases", "_level", "_members", "_outcomes", "_quota", "_store", "users")
+    __slots__ = (
+        *("_leases", "_level", "_members", "_outcomes"),
+        *("_quota", "_store", "_visible", "users"),
+    )
 
     _leases: Leases
     _level: int
@@ -46,13 +51,14 @@ class StateReads:
     _outcomes: OutcomeTable
     _quota: Quota
     _store: Store
+    _visible: Store  # the store, or its shadow while it is in the middle of a revision
     users: UsersTable
     """The auth table, for reading only. Installing a snapshot replaces it, so do not keep it."""
 
     @property
     def store(self) -> StoreReads:
-        """The key-value store. Installing a snapshot replaces it, so do not keep it."""
-        return self._store
+        """The key-value store. A snapshot or a large write replaces it, so do not keep it."""
+        return self._visible
 
     @property
     def level(self) -> int:
@@ -61,7 +67,7 @@ class StateReads:
 
     @property
     def revision(self) -> int:
-        return self._store.revision
+        return self._visible.revision
 
     @property
     def compacted_revision(self) -> int:
@@ -80,7 +86,7 @@ class StateReads:
     @property
     def newest_event_ms(self) -> int | None:
         """The log time of the newest revision, or None if it is compacted."""
-        return self._store.newest_event_ms
+        return self._visible.newest_event_ms
 
     def outcomes_since(self, oldest_allowed_ms: int, least: int) -> int:
         """Count the request outcomes stored since ``oldest_allowed_ms``, or ``least`` if more."""
@@ -93,7 +99,7 @@ class StateReads:
 
     @property
     def key_count(self) -> int:
-        return len(self._store)
+        return len(self._visible)
 
     @property
     def size_bytes(self) -> int:
@@ -173,7 +179,7 @@ class StateMachine(StateReads):
     """
 
     __slots__ = (
-        *("_applied_index", "_execution", "_puts", "_writes"),
+        *("_applied_index", "_execution", "_puts", "_steps", "_writes"),
         *("count", "events", "get", "get_at", "range"),
     )
 
@@ -208,6 +214,11 @@ class StateMachine(StateReads):
     def applied_index(self) -> int:
         """The index of the last applied entry, or 0."""
         return self._applied_index
+
+    @property
+    def is_applying(self) -> bool:
+        """Whether an entry is partly applied. Its state can be read, but not hashed or frozen."""
+        return self._steps is not None
 
     @property
     def state_hash(self) -> int:
@@ -275,16 +286,52 @@ class StateMachine(StateReads):
         Raises ``ValueError``, leaving the state unchanged, if this release cannot decode the data.
         The node must then stop, because skipping a committed entry would make it diverge.
         """
+        outcomes = self.start(index, data)
+        while outcomes is None:
+            outcomes = self.resume()
+        return outcomes
+
+    def start(self, index: int, data: bytes) -> list[Outcome] | None:
+        """Like :meth:`apply`, but pause and return None if the entry takes long.
+
+        Call :meth:`resume` until it returns the outcomes. Meanwhile, readers see whole revisions.
+        """
         self._check_next(index)
         stamp, commands = decode_batch(data)
+        self._steps = self._apply(index, stamp, [] if _is_outdated(data, self.users) else commands)
+        return self.resume()
+
+    def resume(self) -> list[Outcome] | None:
+        """Apply the next few milliseconds of an entry, and return its outcomes if it is done."""
+        assert self._steps is not None, "an entry has been started"
+        try:
+            next(self._steps)
+        except StopIteration as end:
+            self._steps = None
+            return cast("list[Outcome]", end.value)
+        shadow = self._store.shadow
+        self._show(self._store if shadow is None else shadow)
+        return None
+
+    def _apply(
+        self, index: int, stamp: Stamp, commands: list[Command]
+    ) -> Generator[None, None, list[Outcome]]:
         time_ms = self._outcomes.advance_time(stamp)
         self._store.begin(time_ms)
         self._quota.begin(stamp)
         results: list[Outcome] = []
-        if not _is_outdated(data, self.users):
-            for kind, run in groupby(commands, type):
+        whole = self._level >= WHOLE_LEASES_LEVEL
+        for kind, run in groupby(commands, type):
+            if kind is EtcdTxn or (kind is LeaseRevoke and whole):
+                for command in cast("list[EtcdTxn | LeaseRevoke]", list(run)):
+                    outcome = self._earlier_outcome(command)
+                    if outcome is None:
+                        outcome = yield from self._execution.execute_in_steps(command, time_ms)
+                        self._outcomes.add(outcome, index)
+                    results.append(outcome)
+            else:
                 results += self._execute(kind, list(run), index)
-        expire_leases(self._leases, self._writes, time_ms)
+        yield from expire_leases(self._leases, self._writes, time_ms, whole=whole)
         if self.users.tokens:
             expire_tokens(self.users, index, time_ms)
         self._quota.settle(self._store.size_bytes)
@@ -340,6 +387,7 @@ class StateMachine(StateReads):
         Such a state uses the lowest format level that its users allow, for older releases to read.
         The cost does not depend on the number of keys.
         """
+        assert self._steps is None, "a state is frozen between entries"
         level = self._level if with_past else self.users.least_level
         store, outcomes = self._store, self._outcomes if with_past else self._empty_outcomes()
         alarms = sorted(self._quota.alarms) if with_past else ()
@@ -380,7 +428,7 @@ class StateMachine(StateReads):
     def adopt(self, other: "StateMachine") -> None:
         """Install a loaded snapshot by swapping all state with the machine ``other``, in O(1).
 
-        A state that was frozen earlier is unaffected.
+        A state that was frozen earlier is unaffected. A partly applied entry is abandoned.
         """
         mine = self._contents()
         self._take_over(other._contents())  # noqa: SLF001 - same class
@@ -408,14 +456,21 @@ class StateMachine(StateReads):
         recorded, execution, time_ms = self._outcomes, self._execution, self._outcomes.now_ms
         if type(command) in REPEATABLE:
             return execution.execute(command, time_ms, index)
-        outcome = recorded.get(command.request_id)
+        outcome = self._earlier_outcome(command)
         if outcome is None:
-            if command.after_index < recorded.forgotten_index:
-                return execution.reject_stale(command, time_ms)
             outcome = execution.execute(command, time_ms, index)
             recorded.add(outcome, index)
-            return outcome
-        return Repeated.of(outcome)
+        return outcome
+
+    def _earlier_outcome(self, command: Command) -> Outcome | None:
+        """Return the outcome of a command that was or may have been executed before, or None."""
+        recorded = self._outcomes
+        outcome = recorded.get(command.request_id)
+        if outcome is not None:
+            return Repeated.of(outcome)
+        if command.after_index < recorded.forgotten_index:
+            return self._execution.reject_stale(command, recorded.now_ms)
+        return None
 
     def _evict(self, stamp: Stamp, time_ms: int) -> None:
         """Drop the request outcomes and history that exceed the retention limits in ``stamp``.
@@ -448,8 +503,8 @@ class StateMachine(StateReads):
         self._applied_index = index
         self._level = level
         self._store = store
-        self.get, self.get_at = store.get, store.get_at
-        self.range, self.count, self.events = store.range, store.count, store.events
+        self._steps: Generator[None, None, list[Outcome]] | None = None
+        self._show(store)
         self._leases = leases
         self._quota = quota
         self._outcomes = outcomes
@@ -460,6 +515,11 @@ class StateMachine(StateReads):
             store, leases, quota, members=members, users=users, writes=self._writes
         )
         self._puts = PlainPuts(store, quota, outcomes, self._writes)
+
+    def _show(self, store: Store) -> None:
+        self._visible = store
+        self.get, self.get_at = store.get, store.get_at
+        self.range, self.count, self.events = store.range, store.count, store.events
 
     def _check_next(self, index: int) -> None:
         expected = self._applied_index + 1

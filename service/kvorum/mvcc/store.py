@@ -463,16 +463,17 @@ class Store(StoreReads):
 
     ``size_bytes`` is the total quota cost of all keys. ``time_ms`` is the log time given to new
     events, and compaction stops at ``compactable_revision``. :meth:`begin` sets both for each
-    batch.
+    batch. While a large revision is written in steps, readers must use ``shadow`` instead.
     """
 
-    __slots__ = ("_sum", "_view", "compactable_revision", "size_bytes", "time_ms")
+    __slots__ = ("_sum", "_view", "compactable_revision", "shadow", "size_bytes", "time_ms")
 
     def __init__(self, *, compacted_revision: int = 0) -> None:
         self._shards = [{} for _ in range(SHARDS)]
         self._keys = OrderedKeys()
         self._history = History(SHARDS, compacted_revision=compacted_revision)
         self._view: StoreView | None = None
+        self.shadow: Store | None = None
         self._sum = 0
         self.revision = compacted_revision
         self.size_bytes = 0
@@ -590,6 +591,50 @@ class Store(StoreReads):
         self._keys.remove(key)
         self._history.add(Event(revision, key, None, old), self.time_ms, change)
         return old
+
+    def first_keys(self, keys: KeyRange, limit: int) -> list[bytes]:
+        """Return the first ``limit`` current keys of a range."""
+        return list(islice(self._keys.between(keys.start, keys.end), limit))
+
+    def delete_all(self, revision: int, keys: Sequence[bytes]) -> list[tuple[bytes, str]]:
+        """Delete sorted, existing keys at the newest revision, faster than one by one.
+
+        Returns the keys that had a lease, with its ID, for the caller to detach.
+        """
+        shards, events, changes = self._shards, [], []
+        for key in keys:
+            crc = crc32(key)
+            shard = shards[crc & MASK]
+            old = shard.pop(key)
+            if not shard:
+                shards[crc & MASK] = {}  # An emptied dict does not shrink.
+            if self._view is not None:
+                self._view.records.lose(key, old)
+            self.size_bytes -= charge(key, old.value, old.lease, old.content_type)
+            changes.append(-record_digest(crc, old))
+            events.append(Event(revision, key, None, old))
+        self._sum += sum(changes)
+        self._keys.remove_all(keys)
+        self._history.add_deletions(events, changes, self.time_ms)
+        return _released(events)
+
+    def hide_changes(self) -> Iterator[None]:
+        """Make ``shadow`` a read-only copy of the store, in steps. Records are not copied."""
+        shadow = Store()
+        shadow.revision = self.revision
+        shadow._keys.copy_from(self._keys)
+        for number, shard in enumerate(self._shards):
+            shadow._shards[number] = shard.copy()
+            yield
+        shadow._history = yield from self._history.copy()
+        self.shadow = shadow
+
+    def show_changes(self) -> Iterator[None]:
+        """Discard ``shadow`` in steps. Readers must stop using it at the first pause."""
+        shadow, self.shadow = self.shadow, None
+        if shadow is not None:
+            yield
+            yield from shadow.drain()
 
     def _set(
         self, revision: int, key: bytes, value: bytes, lease: str, content_type: str

@@ -3,8 +3,10 @@
 They are in a module of their own because mypyc cannot compile msgspec Structs.
 """
 
+import re
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
+from hashlib import sha256
 from typing import Final
 
 from msgspec import Struct
@@ -187,6 +189,15 @@ class Status(IntEnum):
     USERS_REFUSED = 11  # An auth change was rejected; see kvorum.mvcc.auth.
 
 
+class BranchRejected(Exception):
+    """A transaction branch was rejected, with this status and message."""
+
+    def __init__(self, status: Status, message: str) -> None:
+        super().__init__(message)
+        self.status = status
+        self.message = message
+
+
 class Outcome(Struct, frozen=True, gc=False):
     """The result of a command, stored under its request ID to deduplicate retries.
 
@@ -251,6 +262,21 @@ def implicit_lease_id(revision: int, number: int = 0) -> str:
 def is_implicit(lease_id: str) -> bool:
     """Return whether a lease is implicit. Such a lease is removed with its last key."""
     return lease_id.startswith(_IMPLICIT_PREFIX)
+
+
+_ETCD_LEASE_ID: Final = re.compile(r"[0-9a-f]{16}")
+
+
+def lease_number(lease: str) -> int:
+    """Return the signed 64-bit number by which etcd's API knows a lease, or 0 for "" (no lease).
+
+    Transactions compare these numbers, so changing them would make replicas diverge.
+    """
+    if not lease:
+        return 0
+    if _ETCD_LEASE_ID.fullmatch(lease):
+        return int.from_bytes(bytes.fromhex(lease), signed=True)
+    return int.from_bytes(sha256(lease.encode()).digest()[:8]) >> 1 or 1
 
 
 class StoreView(Struct, eq=False):

@@ -22,12 +22,14 @@ from kvorum.mvcc.commands import (
     Compare,
     CompareAndSet,
     DeleteOp,
+    EtcdTxn,
     Field,
     Increment,
     KeyCommand,
     LeaseRevoke,
     Txn,
     WriteOp,
+    parts_of,
 )
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
@@ -124,11 +126,9 @@ _WRITE: Final = Access.WRITE
 def needs_of(command: KeyCommand) -> Iterator[Need]:
     """Yield the key access that a command needs, for both branches of a transaction."""
     match command:
-        case Txn(_, compares, then, orelse):
-            for compare in compares:
-                yield _READ, _keys(compare)
-            for op in (*then, *orelse):
-                yield _WRITE, _keys(op)
+        case Txn() | EtcdTxn():
+            for part in parts_of(command):
+                yield _READ if isinstance(part, Compare) else _WRITE, _keys(part)
         case CompareAndSet(_, key) | Increment(_, key):
             yield _READ, single_key(key)
             yield _WRITE, single_key(key)
@@ -182,6 +182,16 @@ def weight_of(command: Command, machine: StateMachine) -> int:
             weight = 1 + max(_weight_of_branch(then, machine), _weight_of_branch(orelse, machine))
             for compare in compares:
                 weight += _weight_of_compare(compare, machine)
+            return weight
+        case EtcdTxn():  # Both branches count, which spares a walk of the nested ones.
+            weight = 1
+            for part in parts_of(command):
+                if isinstance(part, Compare):
+                    weight += _weight_of_compare(part, machine)
+                else:
+                    weight += _weight_of_branch((part,), machine)
+                if weight > DELETE_KEYS_MAX:  # It fills a batch. Counting further ranges is slow.
+                    break
             return weight
         case LeaseRevoke(lease=lease_id):
             lease = machine.lease(lease_id)

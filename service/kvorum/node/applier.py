@@ -5,6 +5,7 @@ from typing import Final, Protocol
 
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import Outcome
 from kvorum.node.context import NodeContext
 from kvorum.node.log_time import LogTime
 from kvorum.node.proposals import Proposals
@@ -16,6 +17,8 @@ from kvorum.raft.types import Entry, EntryKind, Index
 
 APPLY_SLICE_S = 0.02
 """After this long, applying pauses so that messages and ticks are handled."""
+LONG_SLICE_S = 0.005
+"""The slice of an entry that takes many. A heartbeat may need several loop iterations."""
 
 
 class ApplyListener(Protocol):
@@ -46,6 +49,7 @@ class Applier:
         self._clock = context.clock
         self._apply_times = context.metrics.replication.applies
         self._tracing = context.tracing
+        self._paused: tuple[Entry, int | None, float] | None = None  # with its start, in ns and s
         if context.tracing is not None:
             context.tracing.entries.reached(Index(context.machine.applied_index))
 
@@ -54,12 +58,20 @@ class Applier:
         """The index of the last applied entry."""
         return Index(self._state_machine.applied_index)
 
+    @property
+    def is_paused(self) -> bool:
+        """Whether an entry is partly applied, and :meth:`apply_committed` must be called again."""
+        return self._paused is not None
+
     def apply_committed(self) -> None:
         """Apply committed entries until none is left or the time slice is used up.
 
-        Entries are taken one at a time, because one can cost as much as thousands of others.
+        Entries are taken one at a time, because one can cost as much as thousands of others. An
+        entry that deletes many keys takes many calls, during which :attr:`is_paused` is set.
         """
         now_s = self._clock.monotonic_s()
+        if self._paused is not None and not self._resume(*self._paused, now_s + LONG_SLICE_S):
+            return
         until_s = now_s + APPLY_SLICE_S
         for _ in range(COMMITTED_MAX):
             entries = self._core.take_committed(1)
@@ -67,6 +79,8 @@ class Applier:
                 return
             start_s = now_s
             self.apply(entries)
+            if self.is_paused:
+                return
             now_s = self._clock.monotonic_s()
             self._apply_times.observe(now_s - start_s)
             if now_s >= until_s:
@@ -79,18 +93,35 @@ class Applier:
         """
         tracing = self._tracing
         for entry in entries:
+            assert self._paused is None, "an entry that pauses is the last of its call"
             start_ns = None if tracing is None else tracing.before_apply(entry)
             if entry.kind is EntryKind.COMMANDS:
-                outcomes = self._state_machine.apply(entry.index, entry.data)
+                outcomes = self._state_machine.start(entry.index, entry.data)
                 self._log_time.observe(self._state_machine.time_ms)
-                self._proposals.on_applied(entry, outcomes)
+                if outcomes is None:
+                    self._paused = entry, start_ns, self._clock.monotonic_s()
+                else:
+                    self._notify(entry, outcomes, start_ns)
             else:
                 self._apply_other(entry)
-                self._proposals.on_applied(entry, ())
-            for listener in self._listeners:
-                listener.applied(entry.index, len(entry.data))
-            if tracing is not None:
-                tracing.after_apply(entry, start_ns)
+                self._notify(entry, (), start_ns)
+
+    def _resume(self, entry: Entry, start_ns: int | None, start_s: float, until_s: float) -> bool:
+        """Continue the paused entry until ``until_s``, and return whether it is complete."""
+        while (outcomes := self._state_machine.resume()) is None:
+            if self._clock.monotonic_s() >= until_s:
+                return False
+        self._paused = None
+        self._apply_times.observe(self._clock.monotonic_s() - start_s)
+        self._notify(entry, outcomes, start_ns)
+        return True
+
+    def _notify(self, entry: Entry, outcomes: Sequence[Outcome], start_ns: int | None) -> None:
+        self._proposals.on_applied(entry, outcomes)
+        for listener in self._listeners:
+            listener.applied(entry.index, len(entry.data))
+        if self._tracing is not None:
+            self._tracing.after_apply(entry, start_ns)
 
     def _apply_other(self, entry: Entry) -> None:
         if entry.kind is EntryKind.MEMBERSHIP:
@@ -104,6 +135,7 @@ class Applier:
     def replace_state(self, machine: StateMachine) -> None:
         """Adopt the state of a snapshot, and notify listeners and pending writes."""
         self._state_machine.adopt(machine)
+        self._paused = None
         self._log_time.observe(self._state_machine.time_ms)
         for listener in self._listeners:
             listener.restored()

@@ -380,7 +380,7 @@ class Driver:
         self._periodic.settle()
         if self._is_removed and not self._core.has_more():
             self._fence.raise_for("it was removed from the cluster")
-        if self._core.has_more() and not self._defers_apply():
+        if self._has_work():
             self._scheduler.wake()
         if self._saving is not None and self._written is None:
             self._start_save(self._saving)
@@ -531,9 +531,12 @@ class Driver:
             self._leadership.freshness.on_read_state(
                 self._core.state.log, read, self._core.state.term
             )
-        if self._core.has_more() and not self._defers_apply():
+        if self._has_work():
             self._applier.apply_committed()
         self._reads.serve(self._applier.applied)
+
+    def _has_work(self) -> bool:
+        return self._applier.is_paused or (self._core.has_more() and not self._defers_apply())
 
     def _defers_apply(self) -> bool:
         """Return whether to postpone applying a committed entry until the log write has started.

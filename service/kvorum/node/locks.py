@@ -20,7 +20,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 from hashlib import sha256
 from math import inf
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, Generic, NamedTuple, Protocol, TypeVar
 from urllib.parse import quote_from_bytes, unquote
 
 from msgspec import Struct
@@ -546,7 +546,7 @@ async def _withdraw(store: LockStore, key: bytes, revision: int) -> bool:
 
 def withdraw_in_background(store: LockStore, key: bytes, revision: int) -> None:
     """Delete a lock waiter's key as written at ``revision`` in the background, with retries."""
-    _retry_in_background(lambda: _delete(store, key, revision), f"queue entry {key!r}")
+    retry_in_background(lambda: _delete(store, key, revision), f"queue entry {key!r}")
 
 
 def _delete(store: LockStore, key: bytes, revision: int) -> "Future[Outcome]":
@@ -574,17 +574,17 @@ def _unchanged_since(key: bytes, revision: int) -> Compare:
 
 def revoke(store: LockStore, lease: str) -> None:
     """Revoke a lease without waiting, and retry on failure."""
-    _retry_in_background(
+    retry_in_background(
         lambda: store.revoke_lease(store.new_request_id(), lease), f"the lease {lease}"
     )
 
 
-def _retry_in_background(
-    attempt: Callable[[], "Future[Outcome]"], subject: str, pause_s: float = _RETRY_S
+def retry_in_background(
+    attempt: Callable[[], "Future[Any]"], subject: str, pause_s: float = _RETRY_S
 ) -> None:
     """Run a cleanup write, retrying with exponential backoff. ``subject`` is for the log."""
 
-    def on_done(done: "Future[Outcome]") -> None:
+    def on_done(done: "Future[Any]") -> None:
         if not done.cancelled() and (error := done.exception()) is not None:
             again(error)
 
@@ -594,7 +594,7 @@ def _retry_in_background(
             return
         _log.debug("cannot remove %s yet, retrying: %s", subject, error)
         asyncio.get_running_loop().call_later(
-            pause_s, _retry_in_background, attempt, subject, 2 * pause_s
+            pause_s, retry_in_background, attempt, subject, 2 * pause_s
         )
 
     try:

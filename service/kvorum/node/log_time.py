@@ -105,7 +105,8 @@ class LeaseGrace:
     counts for all leases, so their number does not affect how much time is skipped. Keys with a TTL
     of their own have no renewals and cause no pause.
 
-    Time also pauses during a stall of the event loop, and while nothing commits at all.
+    Time also pauses during a stall of the event loop, while nothing commits at all, and while
+    renewals wait behind an entry that takes long to apply.
     """
 
     def __init__(self, context: NodeContext, log_time: LogTime) -> None:
@@ -126,7 +127,8 @@ class LeaseGrace:
         timeout_s = self._options.election_timeout_s_max
         stuck_s = _STUCK_TIMEOUTS * timeout_s
         waits = self._waits_for_renewal(min(max(latency_s, waiting_s), stuck_s))
-        self._log_time.run_for(0.0 if waits or waiting_s > stuck_s else timeout_s)
+        is_blocked = waiting_s > stuck_s or self._machine.is_applying
+        self._log_time.run_for(0.0 if waits or is_blocked else timeout_s)
 
     def _waits_for_renewal(self, latency_s: float) -> bool:
         slow_s = self._options.election_timeout_s_min

@@ -134,6 +134,8 @@ class PendingWrites:
         self._options = context.options
         self._clock = context.clock
         self._leadership = context.leadership
+        self._machine = context.machine
+        self._applying_s = NEVER_S  # when an entry was last seen partly applied
         self._metrics = context.metrics.raft
         self._by_id: dict[str, Write] = {}
         self._by_age: deque[Write] = deque()  # oldest first, so also in deadline order
@@ -250,6 +252,12 @@ class PendingWrites:
         self._expire_doubts(now_s)
         is_leaderless = self._leadership.is_leaderless()
         late_s = now_s - self._leadership.latency.extra_request_s()
+        if (
+            self._machine.is_applying
+        ):  # A large delete takes seconds. The timeouts restart after it.
+            self._applying_s = now_s
+        if now_s - self._applying_s < self._options.request_timeout_s:
+            late_s = NEVER_S
         while self._by_age:
             oldest = self._by_age[0]
             if oldest.is_done():

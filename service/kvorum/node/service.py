@@ -321,6 +321,11 @@ class KvService:
         """The revision of this node's store."""
         return self._machine.revision
 
+    @property
+    def format_level(self) -> int:
+        """The cluster's format version, as far as this node has applied the log."""
+        return self._machine.level
+
     def leadership(self) -> Leadership:
         """Return whether this node leads, and the name of the leader that it knows."""
         watch = self._leadership

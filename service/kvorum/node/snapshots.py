@@ -120,6 +120,7 @@ class SnapshotTaker:
         while True:
             await self._until_due()
             async with self._state_lock:
+                await _between_entries(self._machine)
                 await self._take()
             self._wanted.clear()
 
@@ -165,6 +166,12 @@ class SnapshotTaker:
         frozen = self._machine.freeze()
         sink = self._store.create(last, self._core.membership_at(last.index))
         return await write_state(frozen, sink, self._clock)
+
+
+async def _between_entries(machine: StateMachine) -> None:
+    """Wait until no entry is partly applied, so that the state can be frozen."""
+    while machine.is_applying:  # noqa: ASYNC110 - too rare to notify after every entry
+        await asyncio.sleep(0.01)
 
 
 def last_applied(core: Core, machine: StateMachine) -> EntryId:
@@ -589,6 +596,7 @@ class Backups:
                 await self._wake.wait()
                 self._wake.clear()
                 async with self._state_lock:
+                    await _between_entries(self._machine)
                     waiters, self._waiters = self._waiters, []  # later requests get the next backup
                     if not all(one.done() for one in waiters):
                         await self._make(waiters)

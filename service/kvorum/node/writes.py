@@ -30,6 +30,7 @@ from kvorum.mvcc.commands import (
     CompareAndSet,
     Delete,
     DeleteOp,
+    EtcdTxn,
     Increment,
     LeaseGrant,
     LeaseKeepAlive,
@@ -40,6 +41,7 @@ from kvorum.mvcc.commands import (
     Txn,
     WriteOp,
     encode_command,
+    parts_of,
 )
 from kvorum.mvcc.format_level import ALARMS_LEVEL
 from kvorum.mvcc.types import Outcome, Record, Repeated
@@ -62,6 +64,7 @@ WriteRequest = (
     | Delete
     | Increment
     | Transaction
+    | EtcdTxn
     | LeaseGrant
     | LeaseKeepAlive
     | LeaseRevoke
@@ -115,7 +118,7 @@ class WriteChecks:
             )
 
     def check(self, command: WriteRequest) -> None:
-        """Validate a command other than a transaction."""
+        """Validate a command other than a ``Transaction``."""
         match command:
             case Put():
                 self.check_key(command.key, command.value)
@@ -124,6 +127,8 @@ class WriteChecks:
                 self.check_key(command.key, command.value, command.expected)
             case Delete() | Increment():
                 self.check_key(command.key)
+            case EtcdTxn():
+                self._check_etcd_txn(command)
             case LeaseGrant():
                 check_lease_id(command.lease)
                 check_ttl(command.ttl_ms)
@@ -133,6 +138,13 @@ class WriteChecks:
                 raise InvalidRequest(
                     f"cannot compact at revision {command.revision}: revisions start at 1"
                 )
+
+    def _check_etcd_txn(self, txn: EtcdTxn) -> None:
+        for part in parts_of(txn):  # A key that is too long to put may be compared or deleted.
+            if isinstance(part, PutOp):
+                self.check_key(part.key, part.value)
+            elif part.key == self._internal_key and part.end is None:
+                self.check_key(part.key)
 
     def txn(self, request: Transaction) -> Txn:
         """Validate a client's transaction and return the command to log, which omits the reads."""
@@ -301,7 +313,7 @@ class WriteService:
         self._fence.check()
         permissions.check_command(command)
         encoded = encode_command(command)
-        if txn is not None:  # Other commands are far below the limit.
+        if txn is not None or type(command) is EtcdTxn:  # Others are far below the limit.
             self._checks.check_command_size(encoded)
         if self._auditor is not None:
             waiter = self._auditor.follow_write(command, txn, waiter)

@@ -201,6 +201,20 @@ class Settings(BaseSettings):
         description="Address on which this node serves the etcd v3 API. Empty: disabled.",
         examples=["localhost:2379"],
     )
+    etcd_max_txn_ops: int = Field(
+        128,
+        ge=1,
+        le=100_000,
+        description="Maximum comparisons, and operations per branch, in an etcd transaction. "
+        "More fail with `too many operations in txn request`.",
+    )
+    etcd_max_request_bytes: int = Field(
+        1_572_864,
+        ge=1024,
+        le=10 * MIB,
+        description="Maximum size of an etcd put or transaction. A larger one fails with "
+        "`request is too large`. VALUE_BYTES_MAX also applies to each value.",
+    )
     etcd_progress_interval_s: int = Field(
         5,
         ge=1,

@@ -20,6 +20,7 @@ from kvorum.mvcc.commands import (
     Stamp,
     decode_batch,
 )
+from kvorum.mvcc.format_level import WHOLE_LEASES_LEVEL, decode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Status, prefix_range
 from kvorum.raft.types import Entry, EntryKind
@@ -61,6 +62,8 @@ class Oracle:
                 raise WrongAnswer(f"no node was seen to commit entry {number}")
             if entry.kind is EntryKind.COMMANDS:
                 self._apply(entry)
+            elif entry.kind is EntryKind.LEVEL and decode_level(entry.data) >= WHOLE_LEASES_LEVEL:
+                self.store.ends_whole_leases = True
 
     @property
     def revision(self) -> int:

@@ -58,6 +58,7 @@ class PlainStore:
         self.compacted = 0
         """The revision up to which the real store has compacted its history."""
         self.is_full = False
+        self.ends_whole_leases = False  # True from format level 8 on.
         self._stamp = UNSTAMPED
         self._begun_at = 0  # A batch never compacts its own revisions.
         self._keys: dict[bytes, Kept] = {}
@@ -125,7 +126,8 @@ class PlainStore:
             dead = [(lease.deadline_ms, id_) for id_, lease in self.leases.items()]
             if not dead or min(dead)[0] > self.now_ms:
                 return
-            left -= max(1, self._end(min(dead)[1], left))
+            keys_max = len(self._keys) if self.ends_whole_leases else left
+            left -= max(1, self._end(min(dead)[1], keys_max))
 
     def _recheck_quota(self) -> None:
         quota_bytes = self._stamp.quota_bytes

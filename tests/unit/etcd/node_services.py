@@ -3,6 +3,7 @@
 from kvorum.etcd.cluster import Promotions
 from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.server import services
+from kvorum.etcd.txn import RequestLimits
 from kvorum.http2.calls import Handlers
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
@@ -28,4 +29,5 @@ def authenticated_services(auth: Authenticator, *, progress_s: float = PROGRESS_
         progress_s=progress_s,
         ttl_s_min=2,
         wait_limits=WAIT_LIMITS,
+        limits=RequestLimits(),
     )

@@ -131,6 +131,39 @@ async def test_a_request_that_was_given_up_does_not_take_the_lock_away(clients: 
     assert clients.node.value(b"n/2") == b""
 
 
+async def test_an_abandoned_request_that_wrote_last_does_not_take_the_lock_away(
+    clients: Clients,
+) -> None:
+    first = await clients.lock(1)
+    kept, abandoned = clients.lock(2), clients.lock(2)
+    await turns()
+    clients.node.append(Delete("unlock", first.key))
+    abandoned.cancel()  # It has not seen the unlock.
+    held = await kept
+    await turns()
+    assert clients.node.value(held.key) == b""
+
+
+async def test_a_waiter_whose_key_another_request_withdrew_joins_again(clients: Clients) -> None:
+    first = await clients.lock(1)
+    kept, abandoned = clients.lock(2), clients.lock(2)
+    await turns()
+    abandoned.cancel()
+    await turns()
+    await clients.unlock(first.key)
+    assert clients.node.value((await kept).key) == b""
+
+
+async def test_a_waiter_whose_key_was_deleted_fails(clients: Clients) -> None:
+    first = await clients.lock(1)
+    waiting = clients.lock(2)
+    await turns()
+    await clients.unlock(b"n/2")
+    await clients.unlock(first.key)
+    with pytest.raises(CallFailed, match="requested lease not found"):
+        await waiting
+
+
 async def test_who_gives_up_twice_leaves_the_queue(clients: Clients) -> None:
     await clients.lock(1)
     waiting = [clients.lock(2), clients.lock(2)]

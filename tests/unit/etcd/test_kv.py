@@ -9,12 +9,13 @@ from google.protobuf.message import Message
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected
 from kvorum.etcd.convert import lease_id
-from kvorum.etcd.kv import ATTEMPTS, WAITING_MAX, RetryQueues, Slot
+from kvorum.etcd.kv import ATTEMPTS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.ranges import SLICE_KEYS
-from kvorum.etcd.txn import REQUEST_BYTES_MAX
+from kvorum.etcd.txn import RequestLimits
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.mvcc.commands import Begin, Command, Compact, Delete, LeaseGrant, LeaseRevoke, Put
+from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.types import KeyRange
 from tests.unit.etcd.fake_calls import FakeUnaryCall, ask
 from tests.unit.etcd.node_services import node_services
@@ -23,9 +24,20 @@ from tests.unit.rest.fake_service import INTERNAL_KEY, FakeService
 MANY = 3 * SLICE_KEYS + 7
 
 
+def at_level(node: FakeService, level: int) -> FakeService:
+    node.machine._level = level
+    return node
+
+
+@pytest.fixture(params=[ETCD_TXN_LEVEL - 1, ETCD_TXN_LEVEL])
+def level(request: pytest.FixtureRequest) -> int:
+    """Run at a format level with guarded transactions, and at one without."""
+    return request.param
+
+
 @pytest.fixture
-async def node() -> FakeService:
-    return FakeService()
+async def node(level: int) -> FakeService:
+    return at_level(FakeService(), level)
 
 
 class Client:
@@ -172,7 +184,7 @@ async def test_a_read_without_a_leader(node: FakeService, client: Client) -> Non
 async def test_keys_of_the_past_are_counted_in_slices(
     node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.ranges.SLICE_EVENTS", 3)
+    monkeypatch.setattr("kvorum.mvcc.store.COUNTED_AT_ONCE", 3)
     for number in range(12):
         key = b"%d" % (number % 5)
         node.append(Put(f"p{number}", key, b"1"))
@@ -268,28 +280,79 @@ async def test_only_kvorums_own_limits_extend_the_error_string(client: Client) -
     with pytest.raises(CallFailed, match=r"request is too large: the key has .* KEY_BYTES_MAX"):
         await client.put(b"k" * 10_000, b"1")
     with pytest.raises(CallFailed, match=r"request is too large$"):
-        await client.put(b"k", bytes(REQUEST_BYTES_MAX))
+        await client.put(b"k", bytes(3 << 19))
 
 
-async def test_more_than_one_command_may_delete(node: FakeService, client: Client) -> None:
-    for _ in range(2):
-        fill(node, 10_001)
-    with pytest.raises(CallFailed, match="request is too large"):
-        await client.delete(b"k", b"l")
-    assert node.machine.key_count == 10_001
+only_guarded = pytest.mark.parametrize("level", [ETCD_TXN_LEVEL - 1])
+only_upgraded = pytest.mark.parametrize("level", [ETCD_TXN_LEVEL])
+ALL_EXIST = pb.Compare(
+    key=b"k", range_end=b"l", target=pb.Compare.VERSION, result=pb.Compare.NOT_EQUAL, version=9
+)
 
 
-async def test_comparing_too_many_keys_is_rejected(node: FakeService, client: Client) -> None:
-    """Read-only transactions are exempt, because they create no log entry."""
+@only_guarded
+async def test_below_format_8_large_deletes_and_comparisons_name_their_limit(
+    node: FakeService, client: Client
+) -> None:
     fill(node, 10_001)
-    compare = pb.Compare(
-        key=b"k", range_end=b"l", target=pb.Compare.VERSION, result=pb.Compare.GREATER
-    )
-    put = pb.RequestOp(request_put=pb.PutRequest(key=b"a"))
+    with pytest.raises(CallFailed, match="request is too large: it would delete too many keys"):
+        await client.delete(b"k", b"l")
     with pytest.raises(CallFailed, match="request is too large: it compares too many keys"):
-        await client.txn(pb.TxnRequest(compare=[compare], success=[put]))
-    assert node.value(b"a") is None
-    assert (await client.txn(pb.TxnRequest(compare=[compare]))).succeeded
+        await client.txn(pb.TxnRequest(compare=[ALL_EXIST], success=[put(b"a")]))
+    assert node.machine.key_count == 10_001
+    assert (await client.txn(pb.TxnRequest(compare=[ALL_EXIST]))).succeeded
+
+
+@only_upgraded
+async def test_any_number_of_keys_is_compared_and_deleted_at_one_revision(
+    node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The response is complete although the next entry compacts the deletion."""
+    monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 0)
+    fill(node, 10_001)
+    request = pb.TxnRequest(compare=[ALL_EXIST], success=[delete_op(b"k", b"l")])
+    call = client.begin("Txn", request)
+    assert not call.result.done()
+    node.append(Compact("c", 10_002))
+    assert node.machine.compacted_revision == 10_002
+    response = pb.TxnResponse.FromString(await call.result)
+    deleted = response.responses[0].response_delete_range
+    assert keys_of(deleted.prev_kvs) == [name(n) for n in range(10_001)]
+    assert (deleted.deleted, response.header.revision) == (10_001, 10_002)
+    assert node.machine.key_count == 0
+
+
+async def test_a_key_that_is_too_long_to_put_does_not_exist(client: Client) -> None:
+    key = b"k" * 10_000
+    assert (await client.get(key)).count == 0
+    assert (await client.get(key, serializable=True)).count == 0
+    assert (await client.delete(key)).deleted == 0
+
+
+async def test_the_limits_are_settings_that_the_log_names(caplog: pytest.LogCaptureFixture) -> None:
+    request = pb.TxnRequest(success=[put(b"%d" % n, bytes(10)) for n in range(200)])
+    RequestLimits(200, 5000).check_txn(request)
+    RequestLimits(200, 5000).check_size(request)
+    limits = RequestLimits(199, 2000)
+    for _ in range(2):
+        with pytest.raises(CallFailed, match=r"too many operations in txn request$"):
+            limits.check_txn(request)
+        with pytest.raises(CallFailed, match=r"request is too large$"):
+            limits.check_size(request)
+    named = [message.split()[-1] for message in caplog.messages]
+    assert named == ["ETCD_MAX_TXN_OPS", "ETCD_MAX_REQUEST_BYTES"]
+
+
+async def test_a_serializable_transaction_needs_no_read_index(
+    node: FakeService, client: Client
+) -> None:
+    await client.put(b"a", b"1")
+    read = pb.RequestOp(request_range=pb.RangeRequest(key=b"a", serializable=True))
+    caught_up = node.caught_up
+    assert (await client.txn(pb.TxnRequest(success=[read]))).responses[0].response_range.count == 1
+    assert node.caught_up == caught_up
+    await client.txn(pb.TxnRequest(success=[read, get(b"a")]))
+    assert node.caught_up == caught_up + 1
 
 
 async def test_a_lease_of_another_front_end_has_a_number(node: FakeService, client: Client) -> None:
@@ -409,7 +472,7 @@ async def test_a_new_store_can_be_compacted_to_its_first_revision(
     assert not (await client.get(b"a", revision=1)).kvs
 
 
-# --- Optimistic transactions with concurrent writers ----------------------------------------------
+# --- Transactions with concurrent writers ---------------------------------------------------------
 
 
 class Contended(FakeService):
@@ -443,8 +506,8 @@ async def carried_out(node: FakeService, request: pb.TxnRequest) -> pb.TxnRespon
     return await ask(node_services(node), "/etcdserverpb.KV/Txn", request, pb.TxnResponse)
 
 
-async def test_what_was_compared_has_changed_meanwhile() -> None:
-    node = Contended(Put("r", b"a", b"2"))
+async def test_what_was_compared_has_changed_meanwhile(level: int) -> None:
+    node = at_level(Contended(Put("r", b"a", b"2")), level)
     node.append(Put("1", b"a", b"1"))
     request = pb.TxnRequest(compare=[by_value()], success=[put(b"a")], failure=[get(b"a")])
     answer = await carried_out(node, request)
@@ -454,8 +517,8 @@ async def test_what_was_compared_has_changed_meanwhile() -> None:
     assert node.revision == answer.header.revision == 2
 
 
-async def test_what_else_changed_does_not_matter() -> None:
-    node = Contended(Put("r", b"b", b"2"))
+async def test_what_else_changed_does_not_matter(level: int) -> None:
+    node = at_level(Contended(Put("r", b"b", b"2")), level)
     node.append(Put("1", b"a", b"1"))
     entries = len(node.log)
     answer = await carried_out(node, pb.TxnRequest(compare=[by_value()], success=[put(b"a")]))
@@ -466,17 +529,17 @@ async def test_what_else_changed_does_not_matter() -> None:
 @pytest.mark.parametrize(
     "rival", [Put("r", b"b", b"2"), Put("r", b"a", b"2"), Delete("r", b"a")], ids=str
 )
-async def test_a_range_that_was_compared_has_changed(rival: Command) -> None:
+async def test_a_range_that_was_compared_has_changed(rival: Command, level: int) -> None:
     """All keys had the value, but a concurrent write adds another or empties the range."""
-    node = Contended(rival)
+    node = at_level(Contended(rival), level)
     node.append(Put("1", b"a", b"1"))
     request = pb.TxnRequest(compare=[by_value(b"c")], success=[put(b"d")])
     assert not (await carried_out(node, request)).succeeded
     assert node.value(b"d") is None
 
 
-async def test_a_range_without_keys_has_one_by_now() -> None:
-    node = Contended(Put("r", b"b", b"1"))
+async def test_a_range_without_keys_has_one_by_now(level: int) -> None:
+    node = at_level(Contended(Put("r", b"b", b"1")), level)
     node.append(Put("1", b"z", b"1"))
     there = pb.Compare(key=b"a", range_end=b"c", result=pb.Compare.GREATER)  # version > 0
     request = pb.TxnRequest(compare=[there], success=[put(b"d")], failure=[put(b"e")])
@@ -484,8 +547,8 @@ async def test_a_range_without_keys_has_one_by_now() -> None:
     assert (node.value(b"d"), node.value(b"e")) == (b"mine", None)
 
 
-async def test_a_put_keeps_the_value_that_is_there_when_it_is_applied() -> None:
-    node = Contended(Put("r", b"a", b"newer", content_type="text/plain"))
+async def test_a_put_keeps_the_value_that_is_there_when_it_is_applied(level: int) -> None:
+    node = at_level(Contended(Put("r", b"a", b"newer", content_type="text/plain")), level)
     node.append(Put("1", b"a", b"1"))
     request = pb.PutRequest(key=b"a", ignore_value=True, prev_kv=True)
     answer = await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
@@ -496,8 +559,8 @@ async def test_a_put_keeps_the_value_that_is_there_when_it_is_applied() -> None:
     assert (record.value, record.content_type, record.lease) == (b"newer", "text/plain", "")
 
 
-async def test_a_put_keeps_the_lease_of_another_front_end() -> None:
-    node = FakeService()
+async def test_a_put_keeps_the_lease_of_another_front_end(level: int) -> None:
+    node = at_level(FakeService(), level)
     node.append(Put("1", b"a", b"1", ttl_ms=60_000))
     request = pb.PutRequest(key=b"a", value=b"2", ignore_lease=True)
     await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
@@ -517,80 +580,60 @@ async def test_rivals_without_end_are_too_many_requests() -> None:
     assert node.revision == 1 + rivals, "nothing of it was applied"
 
 
-@pytest.mark.parametrize(("count", "limit"), [(10, 512), (69, 4096)])
-async def test_more_than_one_command_may_hold(count: int, limit: int) -> None:
-    node = FakeService()
-    inner = [
-        pb.RequestOp(
-            request_txn=pb.TxnRequest(success=[put(b"%d-%d" % (one, n)) for n in range(59)])
-        )
-        for one in range(count)
-    ]
-    with pytest.raises(CallFailed, match=f"request is too large: at most {limit} "):
+async def test_a_busy_key_costs_one_log_entry_from_format_8_on() -> None:
+    rivals = (Put(f"r{number}", b"a", b"1") for number in range(2 * ATTEMPTS))
+    node = at_level(Contended(*rivals), ETCD_TXN_LEVEL)
+    node.append(Put("1", b"a", b"1"))
+    response = await carried_out(node, pb.TxnRequest(compare=[by_value()], success=[put(b"b")]))
+    assert (response.succeeded, response.header.revision) == (True, 3)
+
+
+def nested(ops: Iterable[pb.RequestOp]) -> pb.RequestOp:
+    return pb.RequestOp(request_txn=pb.TxnRequest(success=ops))
+
+
+async def test_thousands_of_nested_writes_require_format_8(node: FakeService, level: int) -> None:
+    inner = [nested(put(b"%d-%d" % (one, n)) for n in range(64)) for one in range(64)]
+    if level < ETCD_TXN_LEVEL:
+        with pytest.raises(CallFailed, match="the limit is 512"):
+            await carried_out(node, pb.TxnRequest(success=inner))
+        assert not node.machine.key_count
+    else:
         await carried_out(node, pb.TxnRequest(success=inner))
-    assert not node.machine.key_count
+        assert node.machine.key_count == 64 * 64
 
 
-async def test_a_failed_retry_releases_the_queue() -> None:
-    """Both transactions lose a race, and then the first one's write fails."""
-    node = Contended(Put("r1", b"a", b"2"), Put("r2", b"a", b"3"))
+async def test_the_operations_of_all_levels_are_limited(node: FakeService) -> None:
+    inner = [nested([nested([get(b"a")] * 26)] * 26)] * 26
+    with pytest.raises(CallFailed, match=r"at most 16384 .* ETCD_MAX_TXN_OPS"):
+        await carried_out(node, pb.TxnRequest(success=inner))
+
+
+async def test_a_failed_retry_lets_the_next_one_start() -> None:
+    node = Contended(Put("r1", b"a", b"2"))
     node.append(Put("1", b"a", b"1"))
-    node.failures = [None, None, Rejected("x")]
+    node.failures = [None, Rejected("x")]
     request = pb.PutRequest(key=b"a", ignore_value=True)
-    path = "/etcdserverpb.KV/Put"
-    handlers = node_services(node)
-    answers = await asyncio.gather(
-        *(ask(handlers, path, request, pb.PutResponse) for _ in range(2)), return_exceptions=True
-    )
-    assert [type(answer) for answer in answers] == [CallFailed, pb.PutResponse]
+    send = partial(ask, node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
+    with pytest.raises(CallFailed, match="UNAVAILABLE"):
+        await send()
+    node.failure, node.rivals = None, [Put("r2", b"a", b"3")]
+    assert (await send()).header.revision == 4
 
 
-async def test_a_cancelled_transaction_is_not_retried(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Both transactions lose a race, and then the second one's client leaves."""
-    monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 60)  # both lose in the same one
-    node = Contended(Put("r1", b"a", b"2"), Put("r2", b"a", b"3"))
+async def test_a_cancelled_transaction_is_not_retried() -> None:
+    """The transaction loses a race, and its client leaves before the node learns of that."""
+    node = Contended(Put("r1", b"a", b"2"))
     node.append(Put("1", b"a", b"1"))
-    handlers, path = node_services(node), "/etcdserverpb.KV/Put"
-    request = pb.PutRequest(key=b"a", ignore_value=True).SerializeToString()
-    calls = [FakeUnaryCall(path) for _ in range(2)]
-    for call in calls:
-        handlers.unary[path](call, request)
-    while node.rivals:  # noqa: ASYNC110 - no event signals a lost race
+    node.held = []
+    call = Client(node).begin("Put", pb.PutRequest(key=b"a", ignore_value=True))
+    while node.rivals:
+        node.release()
+        node.held = []
         await asyncio.sleep(0)
-    calls[1].give_up()
-    await calls[0].result
-    entries = len(node.log)
+    call.give_up()
+    node.release()
     for _ in range(20):
         await asyncio.sleep(0)
-    assert not calls[1].result.done()
-    assert len(node.log) == entries
-
-
-# --- Retry queues ---------------------------------------------------------------------------------
-
-
-async def test_one_after_the_other_and_each_key_by_itself() -> None:
-    lines, places = RetryQueues(), dict[str, Slot]()
-    for name in ("a1", "a2", "a3", "b1"):
-        lines.join(name[:1].encode(), partial(places.__setitem__, name))
-    assert not places, "nobody begins at once"
-    await asyncio.sleep(0)
-    assert list(places) == ["a1", "b1"]
-    for _ in range(2):
-        places["a1"].release()
-        await asyncio.sleep(0)
-        assert list(places) == ["a1", "b1", "a2"], "who leaves twice lets one go on"
-    places["a2"].release()
-    await asyncio.sleep(0)
-    places["a3"].release()
-    assert b"a" not in lines
-    assert b"b" in lines
-
-
-async def test_a_line_has_an_end() -> None:
-    lines, places = RetryQueues(), list[Slot]()
-    for _ in range(1 + WAITING_MAX):
-        lines.join(b"a", places.append)
-    with pytest.raises(CallFailed, match="too many requests"):
-        lines.join(b"a", places.append)
-    lines.join(b"b", places.append)
+    assert not call.result.done()
+    assert node.revision == 2

@@ -230,7 +230,10 @@ def test_revoking_a_very_large_lease_goes_on_with_the_batches_that_follow(
     assert (machine.key_count, machine.lease_count) == (700 - EXPIRE_KEYS_MAX, 0)
     assert machine.due_ms(Stamp(1, *KEEP)) == 1
     at(1)
-    assert (machine.key_count, machine.due_ms(Stamp(1, *KEEP))) == (0, 11_001 + 100_000_000 - 1_000)
+    assert machine.key_count == 0
+    while machine.store.needs_sweep:
+        at(1)
+    assert machine.due_ms(Stamp(1, *KEEP)) == 11_001 + 100_000_000 - 1_000
 
 
 def test_oldest_deadline_first_then_by_id(machine: StateMachine, at: At) -> None:

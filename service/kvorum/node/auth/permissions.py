@@ -20,6 +20,7 @@ from kvorum.mvcc.commands import (
     Compact,
     CompareAndSet,
     Delete,
+    EtcdTxn,
     Increment,
     KeyCommand,
     LeaseGrant,
@@ -34,6 +35,7 @@ from kvorum.mvcc.commands import (
     SetAlarm,
     SetPassword,
     Txn,
+    parts_of,
 )
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
@@ -164,7 +166,7 @@ class UserPermissions(Permissions):
 
     def _check_any(self, command: Command) -> None:
         match command:
-            case Put() | CompareAndSet() | Delete() | Increment() | Txn():
+            case Put() | CompareAndSet() | Delete() | Increment() | Txn() | EtcdTxn():
                 for access, keys in needs_of(command):
                     self.check_keys(access, keys)
                 for lease in new_leases_of(command, self._machine):
@@ -430,9 +432,7 @@ def new_leases_of(command: KeyCommand, machine: StateMachine) -> Iterable[str]:
 
     Attaching a key requires write access to the lease's other keys, since it can keep them alive.
     """
-    ops: tuple[object, ...] = (command,)
-    if isinstance(command, Txn):
-        ops = (*command.then, *command.orelse)
+    ops: Iterable[object] = parts_of(command) if isinstance(command, Txn | EtcdTxn) else (command,)
     return {
         op.lease
         for op in ops

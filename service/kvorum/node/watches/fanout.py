@@ -310,6 +310,7 @@ def _unread_bytes(feed: Feed[Watch], watch: Watch) -> int:
 # --- Distributing events ----------------------------------------------------------------------
 
 COLLECT_EVENTS = 1024
+SIZED_EVENTS = 16_384
 
 WORK_MAX = 10_000
 """The work of one call of ``deliver``: about a millisecond."""
@@ -387,6 +388,9 @@ class Fanout:
         self._bytes_max = bytes_max
         self._end = end
         self._pending: deque[tuple[Event, int]] = deque()  # with their sizes in bytes
+        self._unsized: deque[Event] = (
+            deque()
+        )  # follow those; there are none unless some are pending
         self._pending_bytes = 0
         self._gathered: GatheredRevision | None = None
         self._waiting_bytes = 0  # an upper bound: reads are subtracted only by a recount
@@ -429,10 +433,19 @@ class Fanout:
                 work += self._step()
                 continue
             events = machine.events(self.seen, COLLECT_EVENTS)
-            sizes = list(map(event_bytes, events))
-            self._pending.extend(zip(events, sizes, strict=True))
-            self._pending_bytes += sum(sizes) + CHANGE_OVERHEAD_BYTES * len(events)
+            self._unsized += events
+            self._pending_bytes += CHANGE_OVERHEAD_BYTES * len(events)
+            if len(self._unsized) <= SIZED_EVENTS or not self._pending:
+                self._size_some()
             self.seen = events[-1].revision if events else machine.revision
+
+    def _size_some(self) -> None:
+        """Move collected events to the delivery queue. A huge revision takes many calls."""
+        take = self._unsized.popleft
+        events = [take() for _ in range(min(len(self._unsized), SIZED_EVENTS))]
+        sizes = list(map(event_bytes, events))
+        self._pending.extend(zip(events, sizes, strict=True))
+        self._pending_bytes += sum(sizes)
 
     def deliver(self) -> None:
         """Deliver queued events to the watches that they match, for about a millisecond."""
@@ -453,6 +466,7 @@ class Fanout:
 
     def _clear(self) -> None:
         self._pending.clear()
+        self._unsized.clear()
         self._pending_bytes = 0
         self._gathered = None
 
@@ -467,6 +481,8 @@ class Fanout:
         if gathered is not None and (not pending or pending[0][0].revision != gathered.revision):
             return self._deliver_part(gathered)
         event, size_bytes = pending.popleft()
+        if self._unsized and not pending:
+            self._size_some()
         self._pending_bytes -= CHANGE_OVERHEAD_BYTES + size_bytes
         if gathered is None:
             if not pending or pending[0][0].revision != event.revision:

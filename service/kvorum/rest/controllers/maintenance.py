@@ -20,17 +20,21 @@ from kvorum.mvcc.commands import (
     Compare,
     CompareAndSet,
     Delete,
+    EtcdOp,
+    EtcdTxn,
     Field,
     Increment,
     Introduce,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseRevoke,
+    NestedOp,
     Put,
     PutOp,
+    ReadOp,
     SetAlarm,
     Txn,
-    WriteOp,
+    UpdateOp,
 )
 from kvorum.mvcc.types import Status
 from kvorum.node.snapshots import Backup
@@ -83,7 +87,8 @@ class LogCommand(Model, frozen=True, kw_only=True, omit_defaults=False):
         str,
         doc(
             "`set`, `compare_and_set` or `delete`. For all other types, `newValue` is an object "
-            "with the details: `put` (with a lease, TTL or content type), `txn`, `lease_grant`, "
+            "with the details: `put` (with a lease, TTL or content type), `txn`, `increment`, "
+            "`lease_grant`, "
             "`lease_keepalive`, `lease_revoke`, `compact`, `introduce` (the SELF_ID and data "
             "directory id of the member `key`) and `advertise` (its client address).",
             "set",
@@ -294,7 +299,7 @@ def _log_command(command: Command) -> LogCommand:  # noqa: C901, PLR0912 - one c
             kind, key, new = "introduce", command.member, {"name": command.name, "uid": command.uid}
         case Advertise():
             kind, key, new = "advertise", command.member, {"etcdAddress": command.etcd_address}
-        case Txn():
+        case Txn() | EtcdTxn():
             kind, new = "txn", _txn_details(command)
         case LeaseGrant(_, lease, ttl_ms):
             kind, new = "lease_grant", {"lease": lease, "ttlSeconds": to_seconds(ttl_ms)}
@@ -328,7 +333,7 @@ def _put_details(put: Put | PutOp) -> dict[str, Any]:
     return fields
 
 
-def _txn_details(txn: Txn) -> dict[str, Any]:
+def _txn_details(txn: Txn | EtcdTxn | NestedOp) -> dict[str, Any]:
     return {
         "compare": [_compare_details(compare) for compare in txn.compares],
         "then": [_operation_details(op) for op in txn.then],
@@ -350,7 +355,14 @@ def _compare_details(compare: Compare) -> dict[str, Any]:
     return fields | {"value": Raw(operand)}
 
 
-def _operation_details(op: WriteOp) -> dict[str, Any]:
+def _operation_details(op: EtcdOp) -> dict[str, Any]:
+    if isinstance(op, NestedOp):
+        return {"txn": _txn_details(op)}
+    if isinstance(op, ReadOp):
+        return {"get": {"revision": op.revision}}
+    if isinstance(op, UpdateOp):
+        kept = {"keepsValue": op.keeps_value, "keepsLease": op.keeps_lease}
+        return {"put": _operation_details(op.put)["put"] | kept}
     if isinstance(op, PutOp):
         return {"put": {"key": key_text(op.key)} | _put_details(op)}
     return {"delete": _selector(op.key, op.end) | ({"limit": op.limit} if op.limit else {})}
