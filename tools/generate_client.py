@@ -13,8 +13,8 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 CLIENT = ROOT / "service" / "kvorum" / "client"
 MODULES = (
-    *("backup", "claims", "client", "cluster", "lease", "leases", "shell", "streams"),
-    "users",
+    *("backup", "claims", "client", "cluster", "lease", "leases", "recipes", "shell"),
+    *("streams", "users"),
 )
 
 _REPLACEMENTS = (

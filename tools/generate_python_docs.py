@@ -15,7 +15,7 @@ from functools import cache
 from types import ModuleType
 
 from kvorum.client import Client, errors, model, txn
-from kvorum.client.sync import backup, claims, cluster, lease, leases, streams, users
+from kvorum.client.sync import backup, claims, cluster, lease, leases, recipes, streams, users
 from tools.generated_files import ROOT, bring_up_to_date
 
 DOCUMENT = ROOT / "docs" / "reference" / "python-api.md"
@@ -44,14 +44,13 @@ _CLASSES: dict[str, type] = {
     "Lease": lease.Lease,
     "Lock": claims.Lock,
     "Leadership": claims.Leadership,
+    "Semaphore": claims.Semaphore,
+    "Mirror": recipes.Mirror,
+    "Registration": recipes.Registration,
     "Backup": backup.Backup,
 }
 
-_INTERNAL = {
-    *("Lease.keep", "Lease.owe", "Lease.tell", "Lease.tell_no_more"),
-    *("Holding.has_lost_lease", "Holding.is_over", "Holding.waits"),
-    *("TypedDictionary", "Leased", "Page", "many", "many_of", "wire_operation"),
-}
+_INTERNAL = {"TypedDictionary", "Leased", "Page", "many", "many_of", "wire_operation"}
 """Names without a leading underscore that only the client itself uses."""
 
 _WIDTH = 100
@@ -68,7 +67,11 @@ def render() -> str:
     parts += [_stubs(builders), "The result of `key()` and `keys()` has these properties:\n"]
     parts += [_stubs(_methods(txn.Subjects))]
     parts += ["## Result types\n", "These immutable types are in `kvorum.client.model`.\n"]
-    parts += [_table(model), "## Exceptions\n", "These types are in `kvorum.client.errors`.\n"]
+    parts += [
+        _table(model),
+        "## Exceptions\n",
+        "Import these from `kvorum.client` or `kvorum.client.errors`.\n",
+    ]
     return "\n".join([*parts, _table(errors)])
 
 
@@ -92,18 +95,15 @@ def _is_public(name: str) -> bool:
 
 
 def _methods(kind: type) -> list[ast.FunctionDef]:
-    """Return the constructor and the public methods and properties, including inherited ones.
-
-    Of the methods that ``Client`` inherits, only ``close`` is meant for applications.
-    """
+    """Return the constructor and the public methods and properties, including inherited ones."""
     found: dict[str, ast.FunctionDef] = {}
     for base in kind.__mro__:
         if not base.__module__.startswith("kvorum."):
             continue
         for node in _definition(base).body:
-            if not isinstance(node, ast.FunctionDef) or f"{base.__name__}.{node.name}" in _INTERNAL:
+            if not isinstance(node, ast.FunctionDef) or node.name not in dir(kind):
                 continue
-            if kind is Client and base is not Client and node.name != "close":
+            if "overload" in map(_source, node.decorator_list):
                 continue
             if node.name == "__init__" or not node.name.startswith("_"):
                 found.setdefault(node.name, node)
@@ -136,7 +136,9 @@ def _arguments(node: ast.arguments) -> list[str]:
     defaults = [None] * (len(node.args) - len(node.defaults)) + node.defaults
     positional = list(map(_argument, node.args, defaults))
     keywords = list(map(_argument, node.kwonlyargs, node.kw_defaults))
-    return [*(one for one in positional if one != "self"), *(["*", *keywords] if keywords else [])]
+    rest = [f"**{_argument(node.kwarg, None)}"] if node.kwarg else []
+    positional = [one for one in positional if one not in ("self", "cls")]
+    return [*positional, *(["*", *keywords] if keywords else []), *rest]
 
 
 def _argument(node: ast.arg, default: ast.expr | None) -> str:

@@ -86,6 +86,14 @@ def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
+@with_client
+def run_increment(client: Client, arguments: Namespace, console: Console) -> int:
+    value = client.increment(arguments.key, arguments.by, request_id=arguments.request_id)
+    is_json = arguments.output == "json"
+    console.say(json_block({"key": arguments.key, "value": value}) if is_json else str(value))
+    return Exit.DONE
+
+
 def _show_written(
     verb: str, key: str, written: Written, arguments: Namespace, console: Console
 ) -> None:

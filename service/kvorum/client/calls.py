@@ -537,14 +537,15 @@ def revoke_lease(lease: str, *, request_id: str | None = None) -> Call[int]:
 
 
 class Kind(Enum):
-    """Whether a queue belongs to a lock or an election. The value is the first path segment."""
+    """What a queue belongs to. The value is the first path segment; semaphores have no routes."""
 
     LOCK = "locks"
     ELECTION = "elections"
+    SEMAPHORE = "semaphores"
 
     @property
     def noun(self) -> str:
-        return "lock" if self is Kind.LOCK else "election"
+        return self.name.lower()
 
 
 class _Queue(Struct):
@@ -571,8 +572,11 @@ def claim_path(kind: Kind, name: str) -> str:
 def queue_key(kind: Kind, name: str) -> str:
     """Return the common start of the keys that belong to a name. Waiters are below it, after "/".
 
-    Permissions on these keys are what allows a user to use the name.
+    Permissions on these keys are what allows a user to use the name. A semaphore shares the
+    permission of locks, but is not listed as one, because ":" is always escaped in a lock's name.
     """
+    if kind is Kind.SEMAPHORE:
+        return f"{queue_key(Kind.LOCK, name)}:semaphore"
     return f"_{kind.value}/{quote(to_text(name, 'name'), safe='')}"
 
 

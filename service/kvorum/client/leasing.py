@@ -17,6 +17,7 @@ import math
 import os
 import time
 from collections.abc import Callable, Generator, Hashable, Iterator
+from contextlib import suppress
 from dataclasses import replace
 from threading import RLock
 from typing import Any, Protocol, TypeVar
@@ -27,10 +28,13 @@ from msgspec import Struct
 
 from kvorum.client import calls
 from kvorum.client.calls import Kind
+from kvorum.client.completion import HidesInternals
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
+    Compacted,
     DeadlineExceeded,
+    FutureRevision,
     InvalidRequest,
     LeaseNotFound,
     NotSignedIn,
@@ -38,10 +42,11 @@ from kvorum.client.errors import (
     Taken,
     Unavailable,
 )
+from kvorum.client.feeds import Pager, WatchFeed, WatchOptions
 from kvorum.client.model import Claim, Duration, Json, LeaseInfo
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.retry import Pause
-from kvorum.client.txn import Comparison, key
+from kvorum.client.txn import Comparison, key, put
 
 # --- Keep-alives and acquisition -------------------------------------------------------------
 
@@ -70,14 +75,17 @@ class CallStep(Struct, frozen=True):
     """A step of a flow: make ``call`` and reply with its result.
 
     ``timeout_s`` defaults to the client's timeout. ``timeout_cap_s`` is an upper bound on either.
+    With ``until``, the call opens a stream, which is read until it ends or ``until(event, data)``
+    is true.
     """
 
     call: Call[Any]
     timeout_s: float | None = None
     timeout_cap_s: float = math.inf
+    until: Callable[[str, str], bool] | None = None
 
 
-Flow = Generator[CallStep | Pause, LeaseInfo | Claim | None, T]
+Flow = Generator[CallStep | Pause, Any, T]
 """A sequence of calls as a generator. The shell sends in results and throws in errors."""
 
 
@@ -244,30 +252,39 @@ class ClaimPlan:
             timeout_s = max(self.ttl_s / 3, _CALL_S_MIN, min(2 * self._write_s, self.ttl_s / 2))
         if give_up_s is not None:
             wait_s = min(wait_s, max(0.0, give_up_s - self._clock()))
-        asked_s, timeout_cap_s = self._clock(), self._left_s() - wait_s - _SPARE_S
-        call = calls.acquire(
-            self.kind, self.name, self.lease, value=value, wait_s=wait_s, queue=queue
-        )
-        self._unsettled.append(call.request_id)
+        asked_s = self._clock()
         try:
-            claim = yield CallStep(call, timeout_s, timeout_cap_s)
-        except (Refused, Unavailable) as error:
-            self._unsettled.pop()
-            if queue and self.owns_lease and isinstance(error, Taken):
+            claim = yield from self._poll(value, wait_s, timeout_s, queue=queue)
+        except Taken:
+            if queue and self.owns_lease:
                 # Either the lease expired, and the keep-alive raises, or the entry was released.
                 # The local clock cannot decide this: it stops while a virtual machine is paused.
                 yield CallStep(
                     calls.keep_alive(self.lease), timeout_cap_s=self._left_s() - _SPARE_S
                 )
             raise
-        self._unsettled.pop()
-        assert isinstance(claim, Claim), "acquire returns a Claim"
         self._failing_s = math.inf
         if claim.held and self._is_late():
             yield CallStep(calls.revoke_lease(self.lease), timeout_cap_s=self._left_s() - _SPARE_S)
             raise LeaseNotFound(f"the lease {self.lease} has expired")
-        if not claim.held and self._clock() - asked_s < wait_s / 2:
+        if not claim.held and self._clock() - asked_s < wait_s / 4:
             yield Pause(min(_TOO_SOON_S, wait_s / 2))
+        return claim
+
+    def _poll(
+        self, value: Json, wait_s: float, timeout_s: float | None, *, queue: bool
+    ) -> Flow[Claim]:
+        """Join the queue, wait up to ``wait_s`` to be the holder, and return the entry."""
+        call = calls.acquire(
+            self.kind, self.name, self.lease, value=value, wait_s=wait_s, queue=queue
+        )
+        self._unsettled.append(call.request_id)
+        try:
+            claim: Claim = yield CallStep(call, timeout_s, self._left_s() - wait_s - _SPARE_S)
+        except (Refused, Unavailable):
+            self._unsettled.pop()
+            raise
+        self._unsettled.pop()
         return claim
 
     def _is_late(self) -> bool:
@@ -278,6 +295,68 @@ class ClaimPlan:
         return Taken(
             f"the {self.kind.noun} {self.name!r} is still held by another lease; "
             f"this client was at position {claim.position} in the queue"
+        )
+
+
+class SemaphorePlan(ClaimPlan):
+    """The steps for acquiring a permit, with a lease of its own.
+
+    The client runs this queue itself. An entry holds a permit once fewer than ``limit`` older
+    entries exist. Their number can only fall, so it is enough to read them and count deletions.
+    """
+
+    def __init__(self, name: str, limit: int, *, ttl_s: float, clock: Callable[[], float]) -> None:
+        super().__init__(Kind.SEMAPHORE, name, ttl_s=ttl_s, lease="", clock=clock)
+        self._limit = limit
+        self._queued_lease = ""
+
+    def _poll(
+        self,
+        value: Json,
+        wait_s: float,
+        timeout_s: float | None,
+        *,
+        queue: bool,  # noqa: ARG002  # an attempt that does not wait is withdrawn afterwards
+    ) -> Flow[Claim]:
+        until_s, prefix = self._clock() + wait_s, self.key.removesuffix(self.lease)
+
+        def step(call: Call[Any], until: Callable[[str, str], bool] | None = None) -> CallStep:
+            return CallStep(call, timeout_s, self._left_s() - _SPARE_S, until)
+
+        if self._queued_lease != self.lease:
+            entry = put(self.key, value, lease=self.lease)
+            yield step(calls.txn(key(self.key).is_missing, entry, ()))
+            self._queued_lease = self.lease
+        pager = Pager(calls.Range(prefix=prefix, keys_only=True).page)
+        while call := pager.next_call():
+            pager.accept((yield step(call)))
+        tokens = {item.key: item.create_revision for item in pager.items if item.lease}
+        token = tokens.get(self.key, 0)
+        entries = {name for name, other in tokens.items() if other <= token}  # up to its own
+        feed = WatchFeed(
+            WatchOptions(prefix=prefix, from_revision=(pager.revision or 0) + 1, puts=False)
+        )
+        # A stream has only an idle timeout, so it is left early enough for one more to fit.
+        idle_s = (until_s - self._clock()) * 2 / 3
+
+        def is_over(event: str, data: str) -> bool:
+            if change := feed.accept(event, data):
+                entries.difference_update(deleted.key for deleted in change.events)
+            is_late = self._clock() + idle_s > until_s and event != "opened"
+            return is_late or len(entries) <= self._limit or self.key not in entries
+
+        if len(entries) > self._limit and idle_s > 0:
+            with suppress(Compacted, FutureRevision):  # The next poll reads the entries again.
+                yield step(replace(feed.call(), read_timeout_s=idle_s), is_over)
+        if self.key not in entries:
+            raise Taken(f"this client was removed from the queue of the semaphore {self.name!r}")
+        position = len(entries) - 1
+        return Claim(self.lease, token, position=position, held=position < self._limit)
+
+    def _taken(self, claim: Claim) -> ClientError:
+        return Taken(
+            f"all {self._limit} permits of the semaphore {self.name!r} are held; "
+            f"{claim.position - self._limit} other clients were waiting ahead of this one"
         )
 
 
@@ -372,10 +451,11 @@ class Flag(Protocol):
     def is_set(self) -> bool: ...
 
 
-class Holding:
+class Holding(HidesInternals):
     """The local state of a lock or leadership, whether or not it is currently held."""
 
     lost: Flag
+    _limit = 1
 
     def __init__(
         self,
@@ -479,6 +559,8 @@ class Holding:
         """Return a new ``ClaimPlan`` to acquire the lock. Raise ``RuntimeError`` if it is held."""
         if self._claim is not None and not self.lost.validity.is_inherited:
             raise RuntimeError(f"the {self._kind.noun} {self.name!r} is held: release it first")
+        if self._kind is Kind.SEMAPHORE:
+            return SemaphorePlan(self.name, self._limit, ttl_s=self._ttl_s, clock=lease_clock)
         return ClaimPlan(
             self._kind, self.name, ttl_s=self._ttl_s, lease=self._given_lease_id, clock=lease_clock
         )

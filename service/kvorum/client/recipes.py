@@ -4,23 +4,79 @@ The methods of the client state each recipe's guarantee. This module builds thei
 their state, so that the sync and async clients share it.
 """
 
+import logging
+import math
+import os
+import re
+from collections.abc import Callable, Iterable
 from copy import deepcopy
 from dataclasses import replace
+from datetime import UTC, date, datetime, timedelta
+from functools import partial
+from inspect import signature
 from random import SystemRandom
-from typing import Any
+from typing import Any, Generic, TypedDict, TypeVar
+from uuid import uuid4
+
+from msgspec import Struct
 
 from kvorum.client import calls
-from kvorum.client.errors import ClientError, Conflict, LeaseNotFound, NotFound, PreconditionFailed
+from kvorum.client.errors import (
+    ClientError,
+    Conflict,
+    InvalidRequest,
+    LeaseNotFound,
+    NotFound,
+    PreconditionFailed,
+    TypeMismatch,
+)
+from kvorum.client.feeds import WatchFeed, WatchOptions
 from kvorum.client.leasing import lease_clock
-from kvorum.client.model import MISSING, Duration, KeyValue
-from kvorum.client.request import Call, to_seconds
-from kvorum.client.values import decode
+from kvorum.client.model import MISSING, Change, Duration, KeyValue
+from kvorum.client.request import Call, to_seconds, to_text
+from kvorum.client.values import convert, decode
+
+T = TypeVar("T")
+
+_log = logging.getLogger("kvorum.client")
+
+
+def _jitter_s(failures: int, first_s: float, limit_s: float) -> float:
+    """Return a random delay whose upper bound doubles with each failure."""
+    return SystemRandom().uniform(0, min(first_s * 2.0 ** min(failures, 16), limit_s))
+
+
+class Retries:
+    """The backoff of a background loop. It logs each kind of error once per outage."""
+
+    def __init__(self, what: str) -> None:
+        self._what = what
+        self._failures = 0
+        self._logged: set[type] = set()
+
+    def delay_s(self, error: ClientError) -> float:
+        if type(error) not in self._logged:
+            self._logged.add(type(error))
+            _log.warning("%s: %s. Retrying", self._what, error)
+        self._failures += 1
+        return 0.05 + _jitter_s(self._failures, 0.05, 2.0)
+
+    def succeeded(self) -> None:
+        self._failures = 0
+        self._logged.clear()
+
+
+def takes_argument(function: Callable[..., object]) -> bool:
+    """Return whether a function's first parameter is positional and has no default."""
+    if not callable(function):
+        raise TypeError(f"pass the job's function without calling it, not {function!r}")
+    first = list(signature(function).parameters.values())[:1]
+    return any(one.kind < one.KEYWORD_ONLY and one.default is one.empty for one in first)
+
 
 # --- update ----------------------------------------------------------------------------------
 
 _PLAIN = (dict, list, tuple, str, bytes, int, float, bool, type(None), object)
-_BACKOFF_S_MIN = 0.002
-_BACKOFF_S_MAX = 0.1
 
 
 class Update:
@@ -71,11 +127,268 @@ class Update:
                 f"{self._key!r} was not updated, because other writers changed it first "
                 f"{self._conflicts} times: raise timeout_s, or use increment() for a counter"
             )
-        limit_s = min(_BACKOFF_S_MIN * 2.0 ** min(self._conflicts, 16), _BACKOFF_S_MAX)
-        return SystemRandom().uniform(0, limit_s)
+        return _jitter_s(self._conflicts, 0.002, 0.1)
 
 
 def _none_if_outdated(error: ClientError) -> Any:
     """Ignore the error of a write whose key has changed, or has expired with its lease."""
     if not isinstance(error, PreconditionFailed | LeaseNotFound):
         raise error
+
+
+# --- once ------------------------------------------------------------------------------------
+
+Tick = int | float | str | date
+"""The identity of one scheduled run: a number, a datetime, a date or a string."""
+
+TICKS_KEPT = 256
+_CALLERS_KEPT = 32
+_UNSETTLED_MAX = 1024
+
+
+class Ticks(Struct):
+    """The stored record of one name: its greatest ticks in order, and who took the latest ones.
+
+    Once ``ticks`` is full, a tick below all of them may have been taken and dropped.
+    """
+
+    ticks: list[int | float | str] = []
+    callers: list[str] = []
+
+
+class AlreadyDecided(Exception):
+    """The stored record decides the result of ``once``, so that nothing has to be written."""
+
+    def __init__(self, is_first: bool) -> None:
+        self.is_first = is_first
+
+
+class Once:
+    """One call of ``once``, as an update of the key ``_locks/NAME:once``.
+
+    The key is covered by the permission for locks of that name. It is not part of a lock, because
+    ":" is always escaped in their keys.
+
+    ``unsettled`` belongs to the client, and has the caller IDs of calls that failed and may have
+    taken their tick. The next call for that tick inherits them, and so recognises the write.
+    """
+
+    def __init__(self, name: str, tick: Tick, unsettled: dict[object, list[str]]) -> None:
+        calls.claim_path(calls.Kind.LOCK, name)  # Rejects an invalid name.
+        self.key = f"{calls.queue_key(calls.Kind.LOCK, name)}:once"
+        self._name = name
+        self._tick = _stored_tick(tick)
+        self._unsettled = unsettled
+        self._id = (os.getpid(), name, self._tick)
+        self._callers = unsettled.pop(self._id, [uuid4().hex[-15:]])
+
+    def take(self, record: Ticks) -> Ticks:
+        """Return the record with this tick added, or raise ``AlreadyDecided``."""
+        tick, ticks = self._tick, record.ticks
+        is_own = any(caller in record.callers for caller in self._callers)
+        if is_own or tick in ticks:
+            raise AlreadyDecided(is_own)
+        if ticks and isinstance(tick, str) is not isinstance(ticks[0], str):
+            raise InvalidRequest(
+                f"the tick {tick!r} cannot be ordered with earlier ticks of {self._name!r}, such "
+                f"as {ticks[-1]!r}: keep their type, or use another name"
+            )
+        if len(ticks) >= TICKS_KEPT and _order(tick) < _order(ticks[0]):
+            _log.warning(
+                "skipped the tick %r of %r: it is below the last %d", tick, self._name, TICKS_KEPT
+            )
+            raise AlreadyDecided(False)
+        return Ticks(
+            sorted([*ticks, tick], key=_order)[-TICKS_KEPT:],
+            [*record.callers, self._callers[0]][-_CALLERS_KEPT:],
+        )
+
+    def interrupted(self) -> None:
+        """Remember that this call ended without a result, in case it is repeated."""
+        self._unsettled.setdefault(self._id, []).extend(self._callers)
+        for oldest in list(self._unsettled)[:-_UNSETTLED_MAX]:
+            self._unsettled.pop(oldest, None)
+
+
+def _stored_tick(tick: object) -> int | float | str:
+    if isinstance(tick, datetime):  # A naive time must not depend on each worker's time zone.
+        tick = (tick if tick.tzinfo else tick.replace(tzinfo=UTC)).timestamp()
+    elif isinstance(tick, date):
+        return tick.isoformat()
+    if isinstance(tick, float) and math.isfinite(tick):
+        return int(tick) if tick.is_integer() else tick
+    if isinstance(tick, int) or (isinstance(tick, str) and len(tick) <= 128):
+        return tick
+    raise InvalidRequest(
+        f"a tick must be a number, datetime, date or string of up to 128 characters, not {tick!r}"
+    )
+
+
+def _order(tick: float | str) -> tuple[object, ...]:
+    """Return a sort key by which numbers within strings are ordered by value: "9" before "10"."""
+    if not isinstance(tick, str):
+        return (tick,)
+    parts = re.split(r"([0-9]+)", tick)
+    return [int(part) if at % 2 else part for at, part in enumerate(parts)], tick
+
+
+# --- mirror ----------------------------------------------------------------------------------
+
+Callback = Callable[[], object]
+
+
+class MirrorOptions(TypedDict, total=False):
+    """The keyword arguments of ``Client.mirror``, apart from ``type``."""
+
+    on_change: Callable[[Any], object] | None
+    on_error: Callable[[TypeMismatch], object] | None
+    heartbeat_s: int | timedelta
+
+
+class Fields:
+    """The keys below a prefix as nested fields. A prefix that ends in a word gets a "/" added."""
+
+    def __init__(self, prefix: str) -> None:
+        prefix = to_text(prefix, "prefix")
+        self.prefix = f"{prefix}/" if prefix[-1:].isalnum() else prefix
+        self._values: dict[tuple[str, ...], object] = {}
+
+    def set(self, key: str, item: KeyValue | None) -> None:
+        """Record a key's value or deletion. Keys that end in "/" (Consul's folders) are skipped."""
+        path = tuple(key[len(self.prefix) :].split("/"))
+        if item is None or not path[-1]:
+            self._values.pop(path, None)
+        elif item.content_type.startswith("text/"):
+            self._values[path] = item.raw.decode(errors="replace")
+        else:
+            try:
+                self._values[path] = item.value
+            except (ValueError, RecursionError):  # It exceeds a limit of Python's JSON parser.
+                self._values[path] = item.raw
+
+    def nested(self) -> dict[str, Any]:
+        """Build new nested dictionaries. A key overrides that field of its parent's JSON object.
+
+        Raises ``TypeMismatch`` if the parent has any other value.
+        """
+        folders: dict[tuple[str, ...], dict[str, Any]] = {(): {}}
+        for path in sorted(self._values, key=len):  # Parents come first.
+            if path[:-1] not in folders:
+                self._add_folders(folders, path)
+            folders[path[:-1]][path[-1]] = self._values[path]
+        return folders[()]
+
+    def _add_folders(
+        self, folders: dict[tuple[str, ...], dict[str, Any]], path: tuple[str, ...]
+    ) -> None:
+        for depth in range(1, len(path)):
+            if (folder := path[:depth]) not in folders:
+                parent = folders[folder[:-1]]
+                if not isinstance(found := parent.get(folder[-1], {}), dict):
+                    key, field = self.prefix + "/".join(path), ".".join(folder)
+                    detail = f"key {key!r} is below the field {field!r}, which is not an object"
+                    raise TypeMismatch(detail, key=key, field=field)
+                folders[folder] = parent[folder[-1]] = dict(found)
+
+    def key_of(self, field: str) -> str:
+        """Return the key that holds a field such as ``db.hosts[0]``, or that would hold it."""
+        starts = {field[: found.start()] for found in re.finditer(r"[.\[]|$", field)}
+        holders = ["/".join(path) for path in self._values if ".".join(path) in starts]
+        return self.prefix + max(
+            holders, key=len, default=field.split("[", maxsplit=1)[0].replace(".", "/")
+        )
+
+
+class MirrorState(Generic[T]):
+    """The value of a mirror and its callbacks. Only the mirror's background loop changes it."""
+
+    def __init__(self, prefix: str, kind: Any, heartbeat_s: int) -> None:
+        self.revision = 0
+        self.error: TypeMismatch | None = None
+        self.is_connected = False
+        self._fields = Fields(prefix)
+        self._prefix = self._fields.prefix
+        self._kind = kind
+        self._heartbeat_s = heartbeat_s
+        self._value: T = MISSING
+        self._read_revision = 0
+        self._pid: int | None = None  # The process that keeps it current.
+        self._is_closed = False
+        self._on_change: list[Callable[[T], object]] = []
+        self._on_error: list[Callable[[TypeMismatch], object]] = []
+
+    @property
+    def current(self) -> T:
+        """The latest valid value. A change replaces it with a new object; do not modify it."""
+        if self._value is MISSING:
+            raise RuntimeError("the mirror is not loaded: use it in a with block")
+        if self._pid not in (None, os.getpid()):
+            raise RuntimeError("a mirror is not updated in a forked child: open it after the fork")
+        return self._value
+
+    def on_change(self, callback: Callable[[T], object]) -> Callable[[T], object]:
+        """Call ``callback`` with each new value of ``current``. This can be used as a decorator."""
+        self._on_change.append(callback)
+        return callback
+
+    def on_error(
+        self, callback: Callable[[TypeMismatch], object]
+    ) -> Callable[[TypeMismatch], object]:
+        """Call ``callback`` with each new ``error``. This can be used as a decorator."""
+        self._on_error.append(callback)
+        return callback
+
+    def _start(self) -> None:
+        self._pid = os.getpid()
+
+    def _stop(self) -> None:
+        self._pid, self._is_closed, self.is_connected = None, True, False
+
+    def _feed(self) -> WatchFeed:
+        first, heartbeat_s = self._read_revision + 1, self._heartbeat_s
+        return WatchFeed(
+            WatchOptions(prefix=self._prefix, from_revision=first, heartbeat_s=heartbeat_s)
+        )
+
+    def _load(self, items: Iterable[KeyValue], revision: int) -> list[Callback]:
+        """Replace all keys, and return the callbacks to run."""
+        self._fields = Fields(self._prefix)
+        for item in items:
+            self._fields.set(item.key, item)
+        callbacks = self._publish(revision)
+        self.is_connected = not self._is_closed
+        return callbacks
+
+    def _apply(self, change: Change) -> list[Callback]:
+        """Apply one revision, and return the callbacks to run."""
+        for event in change.events:
+            self._fields.set(event.key, event.item)
+        return self._publish(change.revision)
+
+    def _publish(self, revision: int) -> list[Callback]:
+        self._read_revision = revision
+        if self._is_closed:
+            return []
+        previous = self._value
+        try:
+            value: Any = self._fields.nested()
+            if self._kind is not None:
+                value = convert(value, self._kind, self._fields.key_of)
+        except Exception as error:
+            if previous is MISSING:
+                raise
+            return self._reject(error)
+        self._value, self.revision, self.error = value, revision, None
+        if previous is MISSING or value == previous:
+            return []
+        return [partial(callback, value) for callback in self._on_change]
+
+    def _reject(self, error: Exception) -> list[Callback]:
+        if not isinstance(error, TypeMismatch):
+            detail = f"the keys below {self._prefix!r} are invalid: {error!r}"
+            error = TypeMismatch(detail, key=self._prefix)
+        is_new, self.error = str(error) != str(self.error), error
+        if not is_new:
+            return []
+        _log.warning("%s. Keeping the value of revision %d", error, self.revision)
+        return [partial(callback, error) for callback in self._on_error]

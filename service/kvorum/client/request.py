@@ -302,6 +302,11 @@ def value_fields(value: object, content_type: str = "") -> dict[str, object]:
     return {"valueBase64": text, "contentType": content_type or RAW_TYPE}
 
 
+def frozen_value(value: object) -> bytes | Raw:
+    """Encode a value for repeated writes, so that later changes to the object have no effect."""
+    return bytes(value) if isinstance(value, _BYTES) else Raw(json_text(value))
+
+
 def checked_json(text: bytes) -> bytes:
     """Return ``text`` if it is exactly one JSON value, otherwise raise ``InvalidRequest``."""
     try:

@@ -55,7 +55,8 @@ def decode(item: KeyValue, kind: Any) -> Any:
             return kind.__pydantic_validator__.validate_json(item.raw)
         return msgspec.json.decode(item.raw, type=kind, dec_hook=_load_model)
     except (ValueError, msgspec.DecodeError) as error:
-        raise _mismatch(error, kind, lambda _: item.key) from error
+        reason, field = _explain(error)
+        raise _mismatch(item.key, kind, field, reason) from error
 
 
 def convert(fields: dict[str, Any], kind: Any, key_of: Callable[[str], str]) -> Any:
@@ -68,7 +69,13 @@ def convert(fields: dict[str, Any], kind: Any, key_of: Callable[[str], str]) -> 
             return kind.__pydantic_validator__.validate_python(fields, strict=False)
         return msgspec.convert(fields, kind, strict=False, str_keys=True, dec_hook=_load_model)
     except (ValueError, msgspec.DecodeError) as error:
-        raise _mismatch(error, kind, key_of) from error
+        reason, field = _explain(error)
+        if field.startswith("[...]"):  # msgspec does not name the entry of a dictionary.
+            if len(fields) > 1:
+                for name, value in fields.items():
+                    convert({name: value}, kind, key_of)
+            field = field.replace("[...]", next(iter(fields)), 1)
+        raise _mismatch(key_of(field), kind, field, reason) from error
 
 
 def _load_model(kind: Any, value: object) -> object:
@@ -94,8 +101,7 @@ def _explain(error: Exception) -> tuple[str, str]:
     return reason, (outer + inner + (f".{missing[1]}" if missing else "")).strip(".")
 
 
-def _mismatch(error: Exception, kind: Any, key_of: Callable[[str], str]) -> TypeMismatch:
-    reason, field = _explain(error)
-    key, name = key_of(field), kind.__name__ if isinstance(kind, type) else kind
+def _mismatch(key: str, kind: Any, field: str, reason: str) -> TypeMismatch:
+    name = kind.__name__ if isinstance(kind, type) else kind
     where = f"field {field!r}: " if field else ""
     return TypeMismatch(f"key {key!r} does not match {name}: {where}{reason}", key=key, field=field)

@@ -47,6 +47,7 @@ ITS_COMMANDS = (
     "get a",
     "del a",
     "cas a b c",
+    "increment a",
     "ls",
     "watch a",
     "txn -",

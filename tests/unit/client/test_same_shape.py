@@ -9,24 +9,33 @@ import pytest
 from kvorum.client import AsyncClient, Client
 from tools.generate_client import CLIENT, MODULES, derived
 
-INTERNAL = {"run", "open", "follow", "each", "adopt", "disown", "finish", "run_or_undo", "settled"}
-"""Methods for the client's own components, which are not part of its public API."""
 
-
-def public(kind: type) -> set[str]:
+def public(kind: object) -> set[str]:
     return {name for name in dir(kind) if not name.startswith("_")}
 
 
 def test_same_names_and_parameters() -> None:
     """The objects that the clients return are generated, and need no such check."""
     assert public(Client) == public(AsyncClient)
-    for name in public(Client) - INTERNAL | {"__init__"}:
+    for name in public(Client) | {"__init__"}:
         ours, theirs = (inspect.getattr_static(kind, name) for kind in (Client, AsyncClient))
         assert type(ours) is type(theirs), name
         if inspect.isfunction(ours):
             assert parameters(ours) == parameters(theirs), name
             derived_doc = re.sub(r"\b(async|await) ", "", theirs.__doc__ or "")
             assert (ours.__doc__ or "") == derived_doc or name in ("__init__", "close"), name
+
+
+def test_completion_shows_only_documented_names() -> None:
+    reference = (CLIENT.parents[2] / "docs/reference/python-api.md").read_text(encoding="utf-8")
+    attributes = {"leases", "locks", "elections", "cluster", "users"}
+    for kind in (Client, AsyncClient):
+        client = kind()
+        assert public(client) == public(kind) | attributes
+        assert all(f"def {name}(" in reference for name in public(kind))
+        assert not {"run", "router", "adopt"} & public(client)
+        assert not {"tell", "is_over"} & (public(client.lease(1)) | public(client.lock("l")))
+        assert client.router.endpoints  # Hidden names still work.
 
 
 def parameters(function: Any) -> list[tuple[str, Any, Any]]:

@@ -77,6 +77,14 @@ examples:
   kvorum cas counter 7 8 || echo 'the counter has changed'
 """
 
+INCREMENT = """\
+Atomically add to the integer value of KEY, and print the new value. A missing key counts as 0.
+Concurrent increments do not conflict. If the value is not an integer, the exit code is 4.
+
+examples:
+  kvorum increment visits
+  kvorum increment stock/nuts --by -5
+"""
 LS = """\
 List keys with their values and revisions. The whole listing is read at one revision. On a
 terminal, long lines are truncated. -o json prints one JSON object per line.
@@ -150,6 +158,7 @@ def _add_key_commands(commands: Commands) -> None:
     _add_put(commands)
     _add_del(commands)
     _add_cas(commands)
+    _add_increment(commands)
     _add_ls(commands)
     txn = add_client_command(
         commands,
@@ -265,6 +274,17 @@ def _add_cas(commands: Commands) -> None:
     cas.add_argument("value", metavar="NEW", help="the value to set")
     add_text_options(cas)
     add_request_id(cas)
+
+
+def _add_increment(commands: Commands) -> None:
+    increment = add_client_command(
+        commands, "increment", "add to a counter", INCREMENT, ".keys:run_increment"
+    )
+    increment.add_argument("key", metavar="KEY")
+    increment.add_argument(
+        "--by", type=int, default=1, metavar="N", help="the integer to add (default: 1)"
+    )
+    add_request_id(increment)
 
 
 def _add_ls(commands: Commands) -> None:

@@ -23,6 +23,7 @@ from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.http import FileContext, FileName, is_fork_unsafe
 from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
+from kvorum.client.recipes import takes_argument
 
 # --- Background work -------------------------------------------------------------------------
 
@@ -65,6 +66,30 @@ async def resolve(result: MaybeAwaitable[T]) -> T:
     return cast("T", await result if isawaitable(result) else result)
 
 
+def leader_job(job: Callable[..., Any]) -> Callable[[Any], Any]:
+    """Return a job that takes the leadership, which is optional because jobs can be cancelled."""
+    return job if takes_argument(job) else lambda _: job()
+
+
+async def run_until_lost(job: Callable[[], Any], lost: Lost) -> Any:
+    """Return the result of ``job``, or cancel it and return None once ``lost`` is set."""
+
+    async def expire() -> None:
+        await lost.wait()
+        scope.reschedule(0)
+
+    try:
+        async with asyncio.timeout(None) as scope:
+            watcher = asyncio.create_task(expire())
+            try:
+                return await resolve(job())
+            finally:
+                watcher.cancel()
+    except TimeoutError:
+        if not lost.is_set():
+            raise
+
+
 async def _call(callback: Callable[[], object]) -> None:
     try:
         await resolve(callback())
@@ -79,6 +104,10 @@ class Background:
         self.stopped = asyncio.Event()
         self._is_notifying = False
         self._task: asyncio.Task[None] | None = None
+
+    def check_unused(self, owner: str) -> None:
+        if self._task is not None or self.stopped.is_set():
+            raise RuntimeError(f"this {owner} was already used: create a new one")
 
     def start(self, work: Callable[[], Coroutine[None, None, None]], name: str) -> None:
         self._task = asyncio.create_task(work(), name=name)

@@ -9,6 +9,7 @@ from typing import Protocol, Self
 from kvorum.client import calls
 from kvorum.client.aio.connections import Background, Lost
 from kvorum.client.aio.shell import Shell
+from kvorum.client.completion import HidesInternals
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
 from kvorum.client.model import Duration, LeaseInfo
@@ -26,7 +27,7 @@ class Debt(Protocol):
         """Retry the lock release until the time ``due_s``, and return whether it is complete."""
 
 
-class Lease:
+class Lease(HidesInternals):
     """A lease that ``async with`` grants, keeps alive in the background, and revokes on exit.
 
     Attributes:
@@ -146,7 +147,7 @@ class Lease:
 
     async def _renew(self, keeper: Keeper) -> bool:
         """Send one keep-alive, and return whether the lease is still valid."""
-        if keeper.has_ended(sent_s := lease_clock()):
+        if keeper.has_ended(sent_s := lease_clock()) or self.lost.is_set():
             return False
         call = calls.keep_alive(keeper.lease)
         timeout_s = keeper.remaining_s(sent_s)

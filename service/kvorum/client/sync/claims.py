@@ -1,14 +1,14 @@
 # Generated from ../aio/claims.py by tools/generate_client.py.
-"""Distributed locks and leader elections."""
+"""Distributed locks, semaphores and leader elections."""
 
 import logging
 from collections.abc import Hashable
 from functools import partial
-from typing import Self
+from typing import Any, Self
 
 from kvorum.client import calls
 from kvorum.client.calls import Kind
-from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Taken
+from kvorum.client.errors import ClientError, DeadlineExceeded, InvalidRequest, LeaseNotFound, Taken
 from kvorum.client.feeds import LeaderFeed, Pager
 from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
@@ -216,6 +216,22 @@ class Lock(_Held):
     The lock excludes others only while its lease is valid. Check the event ``lost``, and pass
     ``token`` to the protected resource, so that it can reject an earlier holder.
     """
+
+
+class Semaphore(_Held):
+    """One permit of a semaphore. ``with`` acquires it on entry and releases it on exit.
+
+    ``lost`` and ``still_held`` work as in :class:`Lock`. ``token`` increases in the order of
+    arrival, but several holders are valid at a time, so it cannot fence another resource.
+    """
+
+    _queue_kind = Kind.SEMAPHORE
+
+    def __init__(self, shell: Shell, name: str, limit: int, **options: Any) -> None:
+        if type(limit) is not int or limit < 1:
+            raise InvalidRequest(f"limit must be an integer of at least 1, not {limit!r}")
+        super().__init__(shell, name, lease=None, value=None, **options)
+        self._limit = limit
 
 
 class Leadership(_Held):

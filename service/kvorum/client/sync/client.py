@@ -4,13 +4,14 @@
 import os
 from collections.abc import Callable, Iterable, Sequence
 from datetime import timedelta
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
 from kvorum.client import calls
 from kvorum.client.calls import Range
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
-from kvorum.client.errors import NotFound
+from kvorum.client.errors import NotFound, TypeMismatch
 from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
 from kvorum.client.http import Identity, RenewToken, authorization, tls_context
 from kvorum.client.model import (
@@ -24,14 +25,15 @@ from kvorum.client.model import (
     TxnResult,
     Written,
 )
-from kvorum.client.recipes import Update
+from kvorum.client.recipes import AlreadyDecided, MirrorOptions, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
-from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks
+from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.sync.cluster import Cluster
-from kvorum.client.sync.connections import MaybeAwaitable, resolve
+from kvorum.client.sync.connections import MaybeAwaitable, leader_job, resolve
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
+from kvorum.client.sync.recipes import LeaderJob, Mirror, Registration
 from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
@@ -126,6 +128,7 @@ class Client(Shell):
         self.elections = Elections(self)
         self.cluster = Cluster(self)
         self.users = Users(self)
+        self._unsettled_ticks: dict[object, list[str]] = {}
 
     @classmethod
     def from_env(cls, **options: Unpack[ClientOptions]) -> Self:
@@ -587,3 +590,114 @@ class Client(Shell):
         return Leadership(
             self, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
         )
+
+    def semaphore(
+        self,
+        name: str,
+        limit: int = 3,
+        *,
+        ttl_s: Duration = 10.0,
+        wait_s: Duration | None = None,
+        on_lost: OnLost | None = None,
+    ) -> Semaphore:
+        """Return one of ``limit`` permits, which is acquired and released by ``with``.
+
+        At most ``limit`` holders have a valid lease at any time, provided that all callers pass the
+        same ``limit``. Permits are granted in the order in which the cluster received the requests.
+        The other arguments, the errors and the permissions are those of :meth:`lock`.
+        """
+        return Semaphore(self, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
+
+    def run_as_leader(
+        self,
+        name: str,
+        job: Callable[[Leadership], MaybeAwaitable[T]] | Callable[[], MaybeAwaitable[T]],
+        *,
+        value: Json = None,
+        ttl_s: Duration = 10.0,
+    ) -> T | None:
+        """Run ``job(leadership)`` whenever this client leads the election ``name``.
+
+        If leadership is lost, the job is stopped, and started again after the next election won.
+        A coroutine is cancelled, and need not take the argument. A blocking job must return when
+        ``leadership.lost`` is set. That happens before the lease can expire and another process can
+        take over. A job that is paused or slow to stop can still overlap with its successor, so
+        fence its writes with ``leadership.still_held``.
+
+        If the job returns or raises while it leads, this resigns and does the same. If the client
+        is closed, the job is stopped and the result is None. ``value`` and ``ttl_s`` are those of
+        :meth:`campaign`.
+        """
+        campaign = partial(self.campaign, name, value, ttl_s=ttl_s)
+        return LeaderJob[T](self, campaign, ttl_s).run(leader_job(job))
+
+    def once(self, name: str, tick: Tick, *, timeout_s: Duration | None = None) -> bool:
+        """Return True to exactly one of all callers that pass the same ``name`` and ``tick``.
+
+        ``tick`` identifies a scheduled run, such as its planned time. Ticks may arrive late or out
+        of order. The greatest 256 of a name are remembered, and any tick below those returns False.
+        If the chosen caller dies, no other takes over its tick.
+
+        After an error or a cancellation, repeat the call on the same client. It returns True if the
+        failed call took the tick, and fewer than 32 other ticks were taken since. The permissions
+        are those of the lock ``name``.
+        """
+        once = Once(name, tick, self._unsettled_ticks)
+        try:
+            self.update(once.key, once.take, Ticks(), timeout_s=timeout_s)
+        except AlreadyDecided as decided:
+            return decided.is_first
+        except BaseException:
+            once.interrupted()
+            raise
+        return True
+
+    def register(self, key: str, value: object, ttl_s: Duration = 10.0) -> Registration:
+        """Return a key that exists for the duration of ``with``, for service discovery.
+
+        The key is written on entry and deleted on exit. If the process dies, is paused or cannot
+        reach a majority, the key expires after ``ttl_s``. Every third of ``ttl_s``, the client
+        checks for a lost lease or a deleted key, and then writes the key again. Give each process
+        its own key, because the last one to register takes the key over.
+        """
+        return Registration(self, key, value, ttl_s)
+
+    @overload
+    def mirror(
+        self, prefix: str, *, type: type[T], **options: Unpack[MirrorOptions]
+    ) -> Mirror[T]: ...
+    @overload
+    def mirror(self, prefix: str, **options: Unpack[MirrorOptions]) -> Mirror[dict[str, Any]]: ...
+    def mirror(
+        self,
+        prefix: str,
+        *,
+        type: Any = None,
+        on_change: Callable[[Any], object] | None = None,
+        on_error: Callable[[TypeMismatch], object] | None = None,
+        heartbeat_s: int | timedelta = 5,
+    ) -> Mirror[Any]:
+        """Return a local copy of the keys below ``prefix``, which ``with`` keeps current.
+
+        ``current`` always shows all the keys as of one revision, never part of a transaction. It
+        starts with every write acknowledged before entry, and follows later ones in order after a
+        short delay. During an outage it keeps its value. It then reads all keys again, so it may
+        skip revisions, and it survives compaction and restores.
+
+        Args:
+            prefix: Each key below it is a field, and ``/`` nests.
+            type: The type of ``current``, such as a dataclass. By default it is a dictionary.
+            on_change: Called in the background with each new value, but not with the first.
+            on_error: Called with the ``TypeMismatch`` if the keys become invalid. It is also logged
+                and stored in ``error``, and ``current`` keeps the last valid value.
+            heartbeat_s: As in :meth:`watch`.
+
+        Raises:
+            TypeMismatch: On entry, if the keys are invalid.
+        """
+        mirror = Mirror[Any](self, prefix, type, whole_seconds(heartbeat_s))
+        if on_change is not None:
+            mirror.on_change(on_change)
+        if on_error is not None:
+            mirror.on_error(on_error)
+        return mirror

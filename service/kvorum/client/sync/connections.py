@@ -13,12 +13,13 @@ from collections.abc import Callable, Coroutine, Hashable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from time import monotonic
-from typing import TYPE_CHECKING, Annotated, Protocol, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeVar
 from weakref import WeakSet
 
 from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.http import FileName, is_fork_unsafe
 from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
+from kvorum.client.recipes import takes_argument
 from kvorum.client.request import fork_lock
 from kvorum.client.sync.pool import ConnectionPool
 
@@ -74,13 +75,34 @@ def resolve(result: T) -> T:
     return result
 
 
+def leader_job(job: Callable[..., Any]) -> Callable[[Any], Any]:
+    """Check that a job takes the leadership, which is the only way to stop it."""
+    if not takes_argument(job):
+        raise TypeError(
+            "the job must take the leadership as its argument, and return when leadership.lost is "
+            "set, because a thread cannot be cancelled"
+        )
+    return job
+
+
+def run_until_lost(job: Callable[[], Any], _lost: Lost) -> Any:
+    """Return the result of ``job``, which has to check the ``lost`` event itself."""
+    return resolve(job())
+
+
 class Background:
     """A stoppable daemon thread."""
 
     def __init__(self) -> None:
         self.stopped = threading.Event()
+        self._is_started = False
+
+    def check_unused(self, owner: str) -> None:
+        if self._is_started or self.stopped.is_set():
+            raise RuntimeError(f"this {owner} was already used: create a new one")
 
     def start(self, work: Callable[[], None], name: str) -> None:
+        self._is_started = True
         threading.Thread(target=work, name=name, daemon=True).start()
 
     def pause(self, seconds: float) -> bool:

@@ -4,9 +4,11 @@
 import logging
 import threading
 import time
+from contextlib import suppress
 from random import SystemRandom
-from typing import TYPE_CHECKING, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Self, TypeVar
 
+from kvorum.client.completion import HidesInternals
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -14,9 +16,10 @@ from kvorum.client.errors import (
     Refused,
     Taken,
 )
+from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import FileContext, FileName, Identity, OnSend, span_maker
 from kvorum.client.leasing import CallStep, Flow, Places, lease_clock
-from kvorum.client.model import Claim, Duration, LeaseInfo
+from kvorum.client.model import Duration
 from kvorum.client.request import Call, Query, Response, to_seconds
 from kvorum.client.retry import (
     Limits,
@@ -44,10 +47,10 @@ _CLOSE_TIMEOUT_S = 2.0
 _log = logging.getLogger("kvorum.client")
 
 
-class Shell(Connections):
+class Shell(Connections, HidesInternals):
     """The base class of the client. It executes calls for the client and the objects it returns.
 
-    Apart from ``close``, its methods are internal.
+    Apart from ``close`` and ``is_closed``, its methods are internal.
     """
 
     def __init__(
@@ -68,6 +71,11 @@ class Shell(Connections):
         self.clock = time.monotonic
         self._span = span_maker(tracer_provider)
         self._close_deadline_s: float | None = None
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the client has been closed."""
+        return self._is_closed
 
     @property
     def places(self) -> Places:
@@ -124,18 +132,28 @@ class Shell(Connections):
             value: T = end.value
             return value
 
-    def _follow(self, step: CallStep | Pause) -> LeaseInfo | Claim | None:
+    def _follow(self, step: CallStep | Pause) -> Any:
         if isinstance(step, Pause):
             self._pause(step.seconds)  # If the client closes, the next call raises.
             return None
         timeout_s = self.limits.timeout_s if step.timeout_s is None else step.timeout_s
+        timeout_s = min(timeout_s, step.timeout_cap_s)
         try:
-            result: LeaseInfo | Claim = self.run(step.call, min(timeout_s, step.timeout_cap_s))
+            if step.until is None:
+                return self.run(step.call, timeout_s)
+            stream = self.open(step.call, timeout_s)
         except Refused as error:
             if self._is_closed:  # Closing withdrew the lease or queue entry.
                 raise ClientClosed("the client was closed during the call") from error
             raise
-        return result
+        try:
+            with suppress(StreamInterrupted):
+                while (event := stream.next_event()) is not None:
+                    if step.until(event.event, event.data):
+                        break
+        finally:
+            self.finish(stream.close)
+        return None
 
     def follow_last(self, flow: Flow[None]) -> None:
         """Send the cleanup calls from ``flow`` while the client closes, with a short timeout."""
