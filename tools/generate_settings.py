@@ -43,6 +43,8 @@ kvorum serve --env-file node.env
 - Relative paths are resolved against the directory of the env file.
 - An invalid value, or an unknown variable in the file, stops the node with exit code 2 and a
   message that names the variable.
+- A variable of an etcd server, such as `ETCD_INITIAL_CLUSTER`, has no effect. The node logs a
+  warning that names the setting to use instead.
 - The data directory stores the ids of the node and its cluster, so a node cannot join another
   cluster by mistake.
 

@@ -11,6 +11,8 @@ from pydantic import ValidationError
 
 from kvorum.errors import ConfigurationError
 from kvorum.settings import Settings, describe_variables, load_settings, split_address
+from kvorum.settings.load import ETCD_VARIABLES
+from kvorum.settings.model import FIELDS
 
 ROOT = Path(__file__).parents[2]
 CONTRACT = {
@@ -488,3 +490,44 @@ class TestTls:
         settings = load_settings(path, {})
         assert settings.tls_cert_file == path.parent / "tls.crt"
         assert settings.tls_key_file == Path("/etc/tls.key")
+
+
+class TestVariablesOfEtcd:
+    def test_each_one_in_the_environment_names_its_replacement(self) -> None:
+        settings = load(
+            ETCD_INITIAL_CLUSTER="a=https://a:2380",
+            ETCD_CLIENT_CERT_AUTH="true",
+            ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL="5s",
+            ETCD_DISCOVERY_PASSWORD="hunter2",
+        )
+        assert [
+            text.split(" is a setting of etcd and has no effect: ") for text in settings.warnings
+        ] == [
+            ["ETCD_CLIENT_CERT_AUTH", "use TLS_CLIENT_CERT_REQUIRED"],
+            ["ETCD_DISCOVERY_PASSWORD", "kvorum has no such setting"],
+            ["ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL", "use ETCD_PROGRESS_INTERVAL_S"],
+            ["ETCD_INITIAL_CLUSTER", "use OTHER_NODES"],
+        ]
+
+    def test_one_in_the_env_file_is_a_warning_but_a_typo_is_an_error(
+        self, write_env: WriteEnv
+    ) -> None:
+        [warning] = load_settings(write_env("ETCD_NAME=infra1\n"), CONTRACT).warnings
+        assert warning == "ETCD_NAME is a setting of etcd and has no effect: use SELF_ID"
+        assert "Did you mean ETCD_ADDRESS?" in file_complaint(write_env("ETCD_ADRESS=a:1\n"))
+
+    def test_variables_of_kvorum_kubernetes_and_clients_cause_no_warning(self) -> None:
+        settings = load(
+            ETCD_ADDRESS="localhost:2379",
+            ETCD_PROGRESS_INTERVAL_S="5",
+            ETCD_PORT="tcp://10.0.0.1:2379",
+            ETCD_PORT_2379_TCP_ADDR="10.0.0.1",
+            ETCD_SERVICE_HOST="10.0.0.1",
+            ETCD_METRICS_SERVICE_PORT="2381",
+            ETCD_ENDPOINTS="localhost:2379",
+            ETCD_INITIAL_CLUSTER="",
+        )
+        assert settings.warnings == ()
+
+    def test_the_advice_names_only_settings_that_exist(self) -> None:
+        assert set(re.findall(r"[A-Z]+_[A-Z_]+", " ".join(ETCD_VARIABLES.values()))) <= set(FIELDS)

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
 _TICKS_PER_HEARTBEAT = 10
 _RECONNECT_MS = (100, 1000)
+_YEAR_S = 366 * 86_400
 
 
 def bootstrap_cluster_id(members: Sequence[str]) -> str:
@@ -56,7 +57,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         outcomes_count_max=settings.outcomes_count_max,
         outcomes_age_s_max=max(settings.outcomes_age_s_max, RETRY_WINDOW_MS // 1000),
         history_revisions_max=settings.history_revisions_max,
-        history_age_s_max=settings.history_age_s_max,
+        history_age_s_max=_history_age_s(settings),
         history_bytes_max=settings.history_bytes_max,
         quota_bytes=settings.quota_bytes,
         lease_checkpoint_s=settings.lease_checkpoint_ms / 1000,
@@ -82,11 +83,17 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
     )
 
 
+def _history_age_s(settings: Settings) -> int:
+    """Return the age at which history is compacted, which etcd clients do not expect by default."""
+    is_set = "history_age_s_max" in settings.model_fields_set
+    return _YEAR_S if settings.etcd_address and not is_set else settings.history_age_s_max
+
+
 def _advertised_address(settings: Settings) -> str:
-    """Return ETCD_ADDRESS for clients, with a wildcard host replaced by that of SELF_ADDRESS."""
+    """Return the etcd address for clients. The host of SELF_ADDRESS replaces a wildcard."""
     if not settings.etcd_address:
         return ""
-    host, port = split_address(settings.etcd_address)
+    host, port = split_address(settings.etcd_advertise_address or settings.etcd_address)
     if is_wildcard(host):
         host = split_address(settings.self_address)[0]
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"

@@ -80,13 +80,97 @@ def configuration_error(source: str, problems: Sequence[Problem]) -> Configurati
     return ConfigurationError("\n".join(lines))
 
 
+# --- etcd's variables ------------------------------------------------------------------------
+
+_ETCD_SERVER_VARIABLES = {
+    "use SELF_ID": "NAME",
+    "use DATA_DIR, and import etcd's data": "DATA_DIR WAL_DIR",
+    "use OTHER_NODES": "INITIAL_CLUSTER DISCOVERY DISCOVERY_SRV DISCOVERY_ENDPOINTS",
+    "use `kvorum member add` to join a running cluster": "INITIAL_CLUSTER_STATE",
+    "use SELF_ADDRESS": "INITIAL_ADVERTISE_PEER_URLS",
+    "use LISTEN_ADDRESS": "LISTEN_PEER_URLS",
+    "use ETCD_ADDRESS": "LISTEN_CLIENT_URLS LISTEN_CLIENT_HTTP_URLS",
+    "use ETCD_ADVERTISE_ADDRESS": "ADVERTISE_CLIENT_URLS",
+    "REST_ADDRESS and ETCD_ADDRESS serve /metrics": "LISTEN_METRICS_URLS METRICS",
+    "use CLUSTER_SECRET_FILE": "INITIAL_CLUSTER_TOKEN",
+    "use TLS_CERT_FILE": "CERT_FILE AUTO_TLS",
+    "use TLS_KEY_FILE": "KEY_FILE",
+    "use TLS_CLIENT_CA_FILE": "TRUSTED_CA_FILE",
+    "use TLS_CLIENT_CERT_REQUIRED": "CLIENT_CERT_AUTH",
+    "use PEER_TLS_CERT_FILE": "PEER_CERT_FILE PEER_CLIENT_CERT_FILE PEER_AUTO_TLS",
+    "use PEER_TLS_KEY_FILE": "PEER_KEY_FILE PEER_CLIENT_KEY_FILE",
+    "use PEER_TLS_CA_FILE": "PEER_TRUSTED_CA_FILE PEER_CLIENT_CERT_AUTH",
+    "use ALLOWED_ORIGINS": "CORS",
+    "use ALLOWED_HOSTS": "HOST_WHITELIST",
+    "use AUTH_SETUP_DIR": "ROOT_PASSWORD",
+    "use TOKEN_TTL_S": "AUTH_TOKEN AUTH_TOKEN_TTL",
+    "use BROADCAST_TIME_MS": "HEARTBEAT_INTERVAL",
+    "use MIN_ELECTION_TIMEOUT_MS and MAX_ELECTION_TIMEOUT_MS": "ELECTION_TIMEOUT",
+    "use QUOTA_BYTES": "QUOTA_BACKEND_BYTES",
+    "use HISTORY_AGE_S_MAX or HISTORY_REVISIONS_MAX": "AUTO_COMPACTION_MODE "
+    "AUTO_COMPACTION_RETENTION",
+    "use SNAPSHOT_ENTRIES": "SNAPSHOT_COUNT",
+    "use SNAPSHOT_KEEP_ENTRIES": "SNAPSHOT_CATCHUP_ENTRIES",
+    "use STATE_CHECK_INTERVAL_S": "CORRUPT_CHECK_TIME INITIAL_CORRUPT_CHECK "
+    "COMPACT_HASH_CHECK_TIME COMPACT_HASH_CHECK_ENABLED",
+    "use LEASE_CHECKPOINT_MS": "ENABLE_LEASE_CHECKPOINT ENABLE_LEASE_CHECKPOINT_PERSIST",
+    "use ETCD_PROGRESS_INTERVAL_S": "WATCH_PROGRESS_NOTIFY_INTERVAL",
+    "use LOG_LEVEL": "LOG_LEVEL DEBUG",
+    "use LOG_FORMAT": "LOG_FORMAT LOGGER",
+    "use OTEL_EXPORTER_OTLP_ENDPOINT": "ENABLE_DISTRIBUTED_TRACING DISTRIBUTED_TRACING_ADDRESS",
+    "use OTEL_SERVICE_NAME": "DISTRIBUTED_TRACING_SERVICE_NAME",
+    "use OTEL_TRACES_SAMPLER_ARG": "DISTRIBUTED_TRACING_SAMPLING_RATE",
+    "use --env-file": "CONFIG_FILE",
+    "use `kvorum recover`": "FORCE_NEW_CLUSTER",
+    "kvorum has no such setting": """BACKEND_BATCH_INTERVAL BACKEND_BATCH_LIMIT
+    BACKEND_BBOLT_FREELIST_TYPE BCRYPT_COST BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES CIPHER_SUITES
+    CLIENT_CERT_ALLOWED_HOSTNAME CLIENT_CERT_FILE CLIENT_CRL_FILE CLIENT_KEY_FILE
+    COMPACTION_BATCH_LIMIT COMPACTION_SLEEP_INTERVAL DISCOVERY_CACERT DISCOVERY_CERT
+    DISCOVERY_DIAL_TIMEOUT DISCOVERY_FALLBACK DISCOVERY_INSECURE_SKIP_TLS_VERIFY
+    DISCOVERY_INSECURE_TRANSPORT DISCOVERY_KEEPALIVE_TIME DISCOVERY_KEEPALIVE_TIMEOUT DISCOVERY_KEY
+    DISCOVERY_PASSWORD DISCOVERY_PROXY DISCOVERY_REQUEST_TIMEOUT DISCOVERY_SRV_NAME DISCOVERY_TOKEN
+    DISCOVERY_USER DISTRIBUTED_TRACING_INSTANCE_ID DOWNGRADE_CHECK_TIME ENABLE_GRPC_GATEWAY
+    ENABLE_LOG_ROTATION ENABLE_PPROF ENABLE_V2 ENABLE_V2V3 FEATURE_GATES GRPC_KEEPALIVE_INTERVAL
+    GRPC_KEEPALIVE_MIN_TIME GRPC_KEEPALIVE_TIMEOUT INITIAL_ELECTION_TICK_ADVANCE LOG_OUTPUTS
+    LOG_ROTATION_CONFIG_JSON MAX_CONCURRENT_STREAMS MAX_LEARNERS MAX_SNAPSHOTS MAX_WALS
+    MEMORY_MLOCK PEER_CERT_ALLOWED_CN PEER_CERT_ALLOWED_HOSTNAME PEER_CRL_FILE
+    PEER_SKIP_CLIENT_SAN_VERIFICATION PRE_VOTE PROXY PROXY_DIAL_TIMEOUT PROXY_FAILURE_WAIT
+    PROXY_READ_TIMEOUT PROXY_REFRESH_INTERVAL PROXY_WRITE_TIMEOUT RAFT_READ_TIMEOUT
+    RAFT_WRITE_TIMEOUT SELF_SIGNED_CERT_VALIDITY SOCKET_REUSE_ADDRESS SOCKET_REUSE_PORT
+    STOP_GRPC_SERVICE_ON_DEFRAG STRICT_RECONFIG_CHECK TLS_MAX_VERSION TLS_MIN_VERSION
+    TXN_MODE_WRITE_WITH_SHARED_BUFFER UNSAFE_NO_FSYNC V2_DEPRECATION WARNING_APPLY_DURATION
+    WARNING_UNARY_REQUEST_DURATION""",
+}
+ETCD_VARIABLES: Mapping[str, str] = {
+    prefix + name: advice
+    for advice, names in _ETCD_SERVER_VARIABLES.items()
+    for name in names.split()
+    for prefix in ("ETCD_", "ETCD_EXPERIMENTAL_")
+    if prefix + name not in FIELDS
+}
+"""The variables that configure an etcd server, each with what to do instead.
+
+They are listed, because ETCD_ is also the prefix of clients' variables and of those that
+Kubernetes sets for a service named etcd.
+"""
+
+
+def _etcd_warnings(variables: Mapping[str, str]) -> list[str]:
+    """Warn of each variable of an etcd server. Values are omitted, because some are secrets."""
+    return [
+        f"{name} is a setting of etcd and has no effect: {ETCD_VARIABLES[name]}"
+        for name in sorted(variables.keys() & ETCD_VARIABLES.keys())
+        if variables[name].strip()
+    ]
+
+
 # --- Env files -------------------------------------------------------------------------------
 
 _SYNTAX_HINT = "Each line must be NAME=value, or a comment that starts with #."
 
 
 def read_env_file(path: Path) -> tuple[dict[str, str], list[Problem]]:
-    """Return the known variables in an env file, and the problems in its lines.
+    """Return kvorum's and etcd's variables in an env file, and the problems in its lines.
 
     Quotes and comments are supported; interpolation is not. Raises ``ConfigurationError`` if the
     file cannot be read.
@@ -96,9 +180,13 @@ def read_env_file(path: Path) -> tuple[dict[str, str], list[Problem]]:
     for binding in parse_stream(StringIO(_text(path))):
         if binding.error or binding.key is not None:
             problems.extend(_faults(binding, values))
-        if binding.key in FIELDS and binding.value is not None:
+        if binding.key and binding.value is not None and _is_known(binding.key):
             values.setdefault(binding.key, binding.value)
     return values, problems
+
+
+def _is_known(name: str) -> bool:
+    return name in FIELDS or name in ETCD_VARIABLES
 
 
 def _faults(binding: Binding, seen: dict[str, str]) -> Iterator[Problem]:
@@ -111,7 +199,7 @@ def _faults(binding: Binding, seen: dict[str, str]) -> Iterator[Problem]:
         yield Problem("", f"line {line} cannot be read: {shown}", _SYNTAX_HINT)
     elif name in seen:
         yield Problem(name, f"is set a second time in line {line}", "Keep one of the two lines.")
-    elif name not in FIELDS:
+    elif not _is_known(name):
         yield Problem(name, f"in line {line} is unknown", _nearest(name))
 
 
@@ -171,7 +259,7 @@ def load_settings(
 
     Each override adds a warning, because a container image may set variables unknown to its user.
     Relative paths are resolved against the file's directory. Unknown variables are ignored in
-    ``environ``, but are errors in the file.
+    ``environ``, but are errors in the file. Those of an etcd server add a warning in both places.
 
     If SELF_ID is unset, ``name_in`` derives it from the data directory; without ``name_in`` it is
     required. A partial cluster configuration is an error, because the node would otherwise run
@@ -190,7 +278,8 @@ def load_settings(
         for name, value in given.items()
         if value.strip() != values.get(name, value).strip() and name != _SET_BY_DEV
     ]
-    values |= given
+    notes += _etcd_warnings({**values, **environ})
+    values = {name: value for name, value in values.items() if name in FIELDS} | given
     notes += take_tracing(values, environ, _faults_in)
     problems += _missing(values)
     if name_in is not None and "SELF_ID" not in values:

@@ -93,6 +93,7 @@ def _unless_blank(check: Callable[[str], str]) -> AfterValidator:
 
 ListenAddress = Annotated[str, AfterValidator(canonical_address)]
 OptionalAddress = Annotated[str, _unless_blank(canonical_address)]
+OptionalPeerAddress = Annotated[str, _unless_blank(peer_address)]
 AliasPattern = Annotated[str, _unless_blank(_alias_pattern)]
 OptionalUrl = Annotated[str, _unless_blank(base_url)]
 PeerAddress = Annotated[str, AfterValidator(peer_address)]
@@ -200,6 +201,12 @@ class Settings(BaseSettings):
         "",
         description="Address on which this node serves the etcd v3 API. Empty: disabled.",
         examples=["localhost:2379"],
+    )
+    etcd_advertise_address: OptionalPeerAddress = Field(
+        "",
+        description="Address at which clients reach this node's etcd API, for member lists. "
+        "Empty: ETCD_ADDRESS, with the host of SELF_ADDRESS in place of 0.0.0.0 or [::].",
+        examples=["node1.kv.example:2379"],
     )
     etcd_max_txn_ops: int = Field(
         128,
@@ -370,7 +377,11 @@ class Settings(BaseSettings):
         description="Maximum number of past revisions kept for reads and watches.",
     )
     history_age_s_max: int = Field(
-        3600, ge=1, le=366 * 86_400, description="Maximum age of past revisions, in seconds."
+        3600,
+        ge=1,
+        le=366 * 86_400,
+        description="Maximum age of past revisions, in seconds. If it is unset and ETCD_ADDRESS is "
+        "set, they are kept for a year, because etcd does not compact by age either.",
     )
     history_bytes_max: int = Field(
         64 * MIB,

@@ -48,3 +48,24 @@ def test_outcomes_are_kept_as_long_as_clients_repeat_their_writes() -> None:
     environ = {"SELF_ID": "Node-1", "SELF_ADDRESS": "kv-0.kv:8001", "OTHER_NODES": ""}
     settings = load_settings(None, {**environ, "OUTCOMES_AGE_S_MAX": "5"})
     assert node_options(settings, IDENTITY, has_open_peers=False).outcomes_age_s_max == 20
+
+
+def test_the_advertised_etcd_address_can_differ_from_the_bound_one() -> None:
+    addresses = {"ETCD_ADDRESS": "0.0.0.0:2379", "ETCD_ADVERTISE_ADDRESS": "kv.example:32379"}
+    settings = load_settings(None, {"SELF_ID": "Node-1", "OTHER_NODES": "", **addresses})
+    assert node_options(settings, IDENTITY, has_open_peers=False).etcd_address == "kv.example:32379"
+
+
+@pytest.mark.parametrize(
+    ("environ", "age_s"),
+    [
+        ({}, 3600),
+        ({"ETCD_ADDRESS": "localhost:2379"}, 366 * 86_400),
+        ({"ETCD_ADDRESS": "localhost:2379", "HISTORY_AGE_S_MAX": "3600"}, 3600),
+    ],
+)
+def test_history_of_etcd_clients_expires_only_if_configured(
+    environ: dict[str, str], age_s: int
+) -> None:
+    settings = load_settings(None, {"SELF_ID": "Node-1", "OTHER_NODES": "", **environ})
+    assert node_options(settings, IDENTITY, has_open_peers=False).history_age_s_max == age_s
