@@ -15,7 +15,7 @@ from kvorum.app.web import WebServer
 from kvorum.asgi import ASGIApp
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.cluster import Promotions
-from kvorum.etcd.gateway import EtcdHttp
+from kvorum.etcd.gateway import BODY_BYTES_MAX, EtcdHttp
 from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.metrics import CallCounts
 from kvorum.etcd.server import services
@@ -90,12 +90,14 @@ class EtcdServer:
             handlers,
             registry,
             check=pages.check,
+            allows=pages.allows,
         )
         self._is_draining = node.service.drain.is_on
         self._web = WebServer(
             cast("ASGIApp", http),
             connections_max=connections_max,
             is_draining=self._is_draining,
+            websocket_bytes_max=BODY_BYTES_MAX,
         )
         streams = {**handlers.stream, **node.transport.for_clients}
         streams_max = max(_STREAMS_MAX, 2 * settings.watchers_max)

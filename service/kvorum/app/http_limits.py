@@ -151,6 +151,7 @@ def _parse_error_response(error: BaseException | None, url_bytes: int, otherwise
 
 _NAME: Final = b"upgrade:"
 _LINE: Final = re.compile(rb"^upgrade:[^\n]*\n", re.IGNORECASE | re.MULTILINE)
+_NOT_WEBSOCKET: Final = re.compile(rb"(?im)^upgrade:(?![ \t]*websocket[ \t]*\r\n)[^\n]*\n")
 _KEPT_BYTES_MAX: Final = 256
 _HEAD_ENDS: Final = b"\r\n\r\n"
 
@@ -162,9 +163,10 @@ class UpgradeOffers:
     bytes of a connection, in chunks of any size.
     """
 
-    __slots__ = ("_kept", "_passed")
+    __slots__ = ("_kept", "_passed", "_removed")
 
-    def __init__(self) -> None:
+    def __init__(self, *, keeps_websocket: bool = False) -> None:
+        self._removed = _NOT_WEBSOCKET if keeps_websocket else _LINE
         self._kept = b""  # a partial line that may be an Upgrade header
         self._passed = b""  # the last three bytes that were returned
 
@@ -191,7 +193,7 @@ class UpgradeOffers:
         last = max(start, head.rfind(b"\n") + 1)
         if end < 0 and _may_be_offer(head[last:]):
             head, self._kept = head[:last], head[last:]
-        return head[:start] + _LINE.sub(b"", head[start:]) + rest
+        return head[:start] + self._removed.sub(b"", head[start:]) + rest
 
 
 def _may_be_offer(line: bytes) -> bool:

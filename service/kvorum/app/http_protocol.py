@@ -101,7 +101,8 @@ class HttpProtocol(DetailedErrorProtocol):
     - A request that is incomplete after ``REQUEST_TIMEOUT_S`` gets 408 (RFC 9110 §15.5.9). One
       that arrives in a single piece needs no timer.
     - Oversized headers get 431 (RFC 6585). The parser would buffer them without limit.
-    - ``Upgrade`` is ignored (RFC 9110 §7.8). The parser would skip the body.
+    - ``Upgrade`` is ignored (RFC 9110 §7.8). The parser would skip the body. The exception is a
+      WebSocket, if the server has a protocol for it.
     - The kernel drops a client that acknowledges nothing for ``UNREAD_S`` (TCP_USER_TIMEOUT, where
       available). Its response would otherwise stay in memory.
     - Only a few pipelined requests are parsed ahead.
@@ -145,7 +146,7 @@ class HttpProtocol(DetailedErrorProtocol):
         self._head_bytes = 0  # The size of the current head, without its first piece.
         self._unparsed = b""  # Data behind requests that wait in the pipeline.
         self._partial = b""  # A fast path request whose body has not arrived yet.
-        self._offers = UpgradeOffers()
+        self._offers = UpgradeOffers(keeps_websocket=self.ws_protocol_class is not None)
         self._served: RequestResponseCycle | None = None  # The first in the pipeline.
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]  # as uvicorn has it
@@ -154,6 +155,7 @@ class HttpProtocol(DetailedErrorProtocol):
         self._watch_idleness(self.timeout_keep_alive)
         if not self._origin.is_owner and not self._limiter.enter(self, len(self.connections)):
             self._is_late = True
+            self._offers = UpgradeOffers()
             self.app = cast("Any", self._limiter.restrict(cast("ASGIApp", self.app)))
         self.flow = PipelineFlow(transport, self.pipeline, self.unread)
         self._origin = replace(
@@ -185,6 +187,8 @@ class HttpProtocol(DetailedErrorProtocol):
         if self.parser.should_upgrade() and any(name in _WITH_BODY for name, _ in self.headers):
             raise ValueError("an Upgrade header arrived too late to be ignored")
         super().on_headers_complete()
+        if self.parser.should_upgrade() and self._should_upgrade():
+            return
         if not self.pipeline:
             self._served = self.cycle
         if self._is_late or self._is_draining():
@@ -195,12 +199,25 @@ class HttpProtocol(DetailedErrorProtocol):
         self._cancel_deadline()
         super().on_message_complete()
 
-    def connection_lost(self, exc: Exception | None) -> None:
-        self._limiter.leave(self)
+    def handle_websocket_upgrade(self) -> None:
+        """Hand the connection over to the WebSocket protocol, with the client's certificate."""
+        if self._is_late or self._is_responding():  # The request was pipelined.
+            self._end(b"")
+            return
+        self._cancel_timers()
+        self.unread.caught_up(self.transport)
+        self.app_state = {EXTRA: self._origin.certificate}
+        super().handle_websocket_upgrade()
+
+    def _cancel_timers(self) -> None:
         self._cancel_deadline()
         if self._idle_timer is not None:
             self._idle_timer.cancel()
             self._idle_timer = None
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        self._limiter.leave(self)
+        self._cancel_timers()
         if self._served is not None:  # uvicorn notifies only the newest request.
             self._served.disconnected = True
             self._served.message_event.set()
@@ -247,7 +264,7 @@ class HttpProtocol(DetailedErrorProtocol):
     def _parse(self, data: bytes) -> None:
         """Parse HTTP requests until one must wait for an earlier one, and buffer the rest."""
         for start in range(0, len(data), PIECE_BYTES):
-            if self.transport.is_closing():
+            if self.transport.is_closing() or self not in self.connections:  # or upgraded
                 return
             if self.pipeline:
                 self._unparsed = data[start:]

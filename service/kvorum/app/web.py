@@ -9,6 +9,8 @@ from functools import partial
 from typing import Any, cast
 
 import uvicorn
+from uvicorn.protocols.websockets.wsproto_impl import WSProtocol
+from wsproto.events import Ping
 
 from kvorum.app.http_limits import ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
@@ -30,6 +32,18 @@ _IDLE_S = 620
 closes one while a request is on its way."""
 
 
+class _WebSocketProtocol(WSProtocol):
+    """uvicorn's WebSocket protocol, for clients that may not read."""
+
+    def handle_ping(self, event: Ping) -> None:
+        if self.writable.is_set():  # Pongs would otherwise fill the write buffer.
+            super().handle_ping(event)
+
+    def shutdown(self) -> None:
+        if not self.transport.is_closing():  # A second close frame is an error.
+            super().shutdown()
+
+
 class WebServer(uvicorn.Server):
     """A uvicorn server that leaves signal handling to the node.
 
@@ -48,9 +62,11 @@ class WebServer(uvicorn.Server):
         is_draining: Callable[[], bool] = bool,
         requires_certificate: bool = False,
         protocol: type[HttpProtocol] = HttpProtocol,
+        websocket_bytes_max: int = 0,
     ) -> None:
         """Create the HTTP server for ``app``. Clients above ``connections_max`` get 503.
 
+        WebSockets are accepted if their message size limit ``websocket_bytes_max`` is set.
         The other arguments are passed to the :class:`HttpProtocol` of each connection.
         """
         self._exit = asyncio.Event()
@@ -66,7 +82,10 @@ class WebServer(uvicorn.Server):
             app,
             loop="none",
             http=cast("type[HttpProtocol]", self._accept),  # uvicorn only calls it.
-            ws="none",
+            ws=_WebSocketProtocol if websocket_bytes_max else "none",
+            ws_max_size=websocket_bytes_max,
+            ws_per_message_deflate=False,
+            ws_ping_interval=None,  # A client that is not reading would not respond.
             lifespan="off",
             interface="asgi3",
             log_config=None,

@@ -238,6 +238,8 @@ def failure(error: Exception) -> CallFailed:
 
 STREAMS = frozenset({"Watch", "LeaseKeepAlive", "Snapshot", "Observe", "RangeStream"})
 """The streaming methods. All others are unary."""
+DUPLEX = frozenset({"Watch", "LeaseKeepAlive"})
+"""The streaming methods that also take a stream of requests."""
 
 
 class Method(NamedTuple):

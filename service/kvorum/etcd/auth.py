@@ -110,12 +110,14 @@ class Users:
         return pb.HeaderResponse(header=self._headers.now())
 
     async def _set_password(self, request: pb.AuthUserChangePasswordRequest) -> pb.HeaderResponse:
-        """Set a password, or remove it if empty. Root's can be removed only while auth is off."""
+        """Set a password, or remove it if it is empty, unless that would lock out root."""
         self._node.check_role(ROOT, Action(change=SetPassword(request.name, "")))
-        users = self._node.users
+        users, needs_password = self._node.users, not self._node.options.has_client_ca
         if request.password:
             await users.set_password(request.name, request.password, characters_min=1)
-        elif request.name == ROOT and (await users.status()).mode is not Mode.OFF:
+        elif (
+            request.name == ROOT and needs_password and (await users.status()).mode is not Mode.OFF
+        ):
             raise EtcdError.INVALID_AUTH.error()
         else:
             await users.change(SetPassword(request.name, ""))
@@ -151,7 +153,8 @@ class Auth:
 
     async def _enable(self, _request: pb.EmptyRequest) -> pb.HeaderResponse:
         self._node.check_role(ROOT, Action(change=SetMode(Mode.ON)))
-        await self._check_root()
+        if not self._node.options.has_client_ca:  # otherwise root can use a certificate
+            await self._check_root()
         await self._node.users.change(SetMode(Mode.ON))
         return pb.HeaderResponse(header=self._headers.now())
 

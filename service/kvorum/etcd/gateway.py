@@ -1,8 +1,9 @@
-"""The HTTP/1.1 side of the etcd port: the JSON gateway, health probes and metrics.
+"""The HTTP side of the etcd port: the JSON gateway, and the routes of probes and metrics.
 
 ``POST /v3/...`` converts a JSON body to protobuf, calls the same handler as a gRPC client would,
 and converts the result back. As in etcd, bytes are Base64, 64-bit integers are strings, default
-values are omitted, and a stream has one JSON object per line.
+values are omitted, and a stream has one JSON object per line. Every method can also be called over
+a WebSocket, with one message per line.
 """
 
 import asyncio
@@ -17,11 +18,11 @@ from collections.abc import (
     Mapping,
     Sequence,
 )
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from http.client import responses
 from io import BytesIO
 from types import MappingProxyType
-from typing import Any, Final
+from typing import Any, Final, cast
 from urllib.parse import parse_qs
 
 from google.protobuf import json_format
@@ -43,20 +44,19 @@ from kvorum.asgi import (
     metrics_response,
 )
 from kvorum.errors import InvalidRequest, KvorumError, Overloaded, TooLarge
-from kvorum.etcd.api import METHODS, STREAMS, Callers, Method, failure
+from kvorum.etcd.api import DUPLEX, METHODS, STREAMS, Callers, Method, failure
 from kvorum.etcd.errors import EtcdError
-from kvorum.etcd.maintenance import VERSION
+from kvorum.etcd.maintenance import PROBES, VERSION, health, probe
 from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.etcd.txn import ALL_OPERATIONS_MAX
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.http2.server_calls import read_timeout
 from kvorum.node.authenticator import Authenticator
-from kvorum.node.service import KvService
 from kvorum.tls.peer_certificate import certificate_in
 
 # --- HTTP requests and responses ------------------------------------------------------------------
 
-_BODY_BYTES_MAX = 4 << 20
+BODY_BYTES_MAX = 4 << 20
 _ALL_BYTES_MAX = 64 << 20
 
 _STATUSES = {
@@ -84,7 +84,10 @@ def json_response(status: int, content: Mapping[str, Any]) -> EncodedResponse:
 def error_response(failure: CallFailed) -> EncodedResponse:
     """Format an error as etcd 3.5 does, with the ``error`` field that some clients still read."""
     content = {"error": failure.text, "code": int(failure.status), "message": failure.text}
-    return json_response(_http_status(failure), content)
+    response = json_response(_http_status(failure), content)
+    if failure.status is Status.UNAUTHENTICATED:  # grpc-gateway uses the message as the challenge
+        return replace(response, headers=((b"www-authenticate", failure.text.encode()),))
+    return response
 
 
 def stream_error(failure: CallFailed) -> bytes:
@@ -117,7 +120,8 @@ class JsonCall:
         self.path = path
         self.scope = scope
         self.metadata = {
-            name.decode("latin-1"): value.decode("latin-1") for name, value in scope["headers"]
+            name.decode("latin-1").removeprefix("grpc-metadata-"): value.decode("latin-1")
+            for name, value in scope["headers"]
         }
         client = scope.get("client")
         self.peer = f"{client[0]}:{client[1]}" if client else "unknown"
@@ -169,7 +173,10 @@ class JsonUnaryCall(JsonCall):
 
 
 class JsonStreamCall(JsonCall):
-    """A streaming gateway call. All its ``requests`` come from one HTTP body."""
+    """A streaming gateway call. Its ``requests`` are in the HTTP body.
+
+    Over a WebSocket, ``more`` waits for the next message and returns the requests in it.
+    """
 
     def __init__(
         self,
@@ -178,14 +185,18 @@ class JsonStreamCall(JsonCall):
         *,
         requests: Iterator[bytes],
         send: Callable[[bytes], Awaitable[None]],
+        more: Callable[[], Awaitable[Iterator[bytes]]] | None = None,
     ) -> None:
         super().__init__(path, scope)
         self._requests = requests
         self._send = send
+        self._more = more
 
     async def receive(self) -> bytes | None:
-        await asyncio.sleep(0)  # never blocks, so yield to the event loop
-        return next(self._requests, None)
+        await asyncio.sleep(0)  # reading the body never blocks, so yield to the event loop
+        while (request := next(self._requests, None)) is None and self._more is not None:
+            self._requests = await self._more()
+        return request
 
     async def send(self, message: bytes) -> None:
         await self._send(message)
@@ -346,6 +357,9 @@ def _text(message: Message) -> bytes:
 # --- Gateway --------------------------------------------------------------------------------------
 
 
+_TOKEN_COOKIE: Final = re.compile(rb"(?:^|;) *token=([^;]+)")
+
+
 class JsonLines:
     """Sends the responses of a stream as one JSON object per line."""
 
@@ -371,6 +385,68 @@ class JsonLines:
     async def fail(self, failure: CallFailed) -> None:
         """Send an error as the last line."""
         await self._put(stream_error(failure) + b"\n", more=False)
+
+
+class WebSocket:
+    """Presents a WebSocket as a POST request, as etcd's grpc-websocket-proxy does.
+
+    The first message is the body, and each line of the response is sent as one message. The status
+    is lost, so clients recognize an error by its JSON.
+    """
+
+    def __init__(
+        self, method: Method, receive: Callable[[], Any], send: Callable[[Any], Any]
+    ) -> None:
+        self._request_type = method.request
+        self._is_duplex = method.path.rpartition("/")[2] in DUPLEX
+        self._receive = receive
+        self._send = send
+        self._later: asyncio.Queue[bytes] = asyncio.Queue(1)
+        self._has_body = self._is_closed = False
+
+    async def receive(self) -> Any:
+        """Return the next message as an HTTP event, and queue it if it is a further request.
+
+        The gateway keeps calling this during a stream, to notice a disconnect.
+        """
+        message = await self._receive()
+        if message["type"] == "websocket.disconnect":
+            self._is_closed = True
+            return {"type": "http.disconnect"}
+        body = message.get("bytes") or (message.get("text") or "").encode()
+        if self._has_body and self._is_duplex and body.strip():
+            await self._later.put(body)
+        self._has_body = True
+        return {"type": "http.request", "body": body, "more_body": False}
+
+    async def more(self) -> Iterator[bytes]:
+        return requests_in(self._request_type, await self._later.get())
+
+    async def send(self, message: Any) -> None:
+        if message["type"] != "http.response.body" or self._is_closed:
+            return
+        with suppress(OSError):  # the client has disconnected, which receive() reports
+            if line := message["body"].rstrip(b"\n"):
+                await self._send({"type": "websocket.send", "text": line.decode()})
+            if not message["more_body"]:
+                await self._send({"type": "websocket.close"})
+
+
+def _as_post(scope: Mapping[str, Any]) -> HTTPScope:
+    """Convert a WebSocket handshake to the scope of a POST request.
+
+    Browsers cannot set its headers, so they send their token in the cookie ``token`` or as the
+    subprotocols ``Bearer, TOKEN``.
+    """
+    headers = list(scope["headers"])
+    match scope["subprotocols"]:
+        case ["Bearer", token]:
+            headers.append((b"authorization", token.encode()))
+    if cookie := _TOKEN_COOKIE.search(dict(headers).get(b"cookie", b"")):
+        headers.append((b"authorization", cookie[1]))
+    scheme = "https" if scope["scheme"] == "wss" else "http"
+    changed = {"method": "POST", "scheme": scheme, "headers": headers, "extensions": scope["state"]}
+    return cast("HTTPScope", {**scope, **changed})
 
 
 @asynccontextmanager
@@ -407,7 +483,14 @@ class Gateway:
             call.release()
         await response(scope, receive, send)
 
-    async def stream(self, method: Method, scope: HTTPScope, receive: Receive, send: Send) -> None:
+    async def stream(
+        self,
+        method: Method,
+        scope: HTTPScope,
+        receive: Receive,
+        send: Send,
+        more: Callable[[], Awaitable[Iterator[bytes]]] | None = None,
+    ) -> None:
         """Serve a streaming method, and send its responses and any error."""
         lines = JsonLines(send, method.response)
         try:
@@ -417,6 +500,7 @@ class Gateway:
                 scope,
                 requests=requests_in(method.request, body),
                 send=lines.add,
+                more=more,
             )
             async with _deadline(call):
                 await self._run_until_disconnect(call, receive)
@@ -431,7 +515,7 @@ class Gateway:
     async def _read_body(self, receive: Receive) -> bytes:
         """Return the body. Raise ``CallFailed`` if it exceeds a limit or the client disconnects."""
         try:
-            return await self._bodies.read(receive, None, _BODY_BYTES_MAX)
+            return await self._bodies.read(receive, None, BODY_BYTES_MAX)
         except TooLarge as error:
             raise EtcdError.TOO_LARGE.error() from error
         except Overloaded as error:
@@ -462,51 +546,6 @@ class Gateway:
             raise CallFailed(Status.UNIMPLEMENTED, f"unknown method {call.path}")
         async with cancel_on_disconnect(receive):
             await stream(call)
-
-
-# --- Probes ---------------------------------------------------------------------------------------
-
-Query = Mapping[str, Sequence[str]]
-
-
-async def health(node: KvService, query: Query) -> EncodedResponse:
-    """Serve ``/health``, which fails on an alarm, without a leader, or if a read fails.
-
-    With ``serializable=true`` only this node is checked, which suits liveness probes.
-    """
-    reason = await _health_problem(node, query)
-    content = {"health": "false" if reason else "true", "reason": reason}
-    return json_response(503 if reason else 200, content)
-
-
-async def _health_problem(node: KvService, query: Query) -> str:
-    if node.store_info().is_full and "NOSPACE" not in query.get("exclude", ()):
-        return "ALARM NOSPACE"
-    if query.get("serializable") == ["true"]:
-        return ""
-    if not _has_leader(node):
-        return "RAFT NO LEADER"
-    try:
-        await node.catch_up()
-    except KvorumError as error:
-        return f"RANGE ERROR:{error}"
-    return ""
-
-
-def _has_leader(node: KvService) -> bool:
-    leadership = node.leadership()
-    return leadership.is_leader or bool(leadership.leader_id)
-
-
-def ready(node: KvService, query: Query, *, is_authenticated: bool) -> EncodedResponse:
-    """Serve ``/readyz``. Only authenticated clients are told why the node is not ready."""
-    is_ready, reason = node.is_ready()
-    if not is_ready:
-        reason = reason if is_authenticated else "not ready"
-        return EncodedResponse(503, f"[-]serving failed: {reason}\n".encode(), TEXT_TYPE)
-    return EncodedResponse(
-        200, b"[+]serving ok\nok\n" if "verbose" in query else b"ok\n", TEXT_TYPE
-    )
 
 
 # --- Routes ---------------------------------------------------------------------------------------
@@ -551,13 +590,38 @@ _NOT_ALLOWED = json_response(
 
 
 _NO_PAGE = EncodedResponse(404, b"404 page not found\n", TEXT_TYPE)
-_NO_PROBE = EncodedResponse(405, b"Method Not Allowed\n", TEXT_TYPE)
+_ONLY_GET = EncodedResponse(405, b"Method Not Allowed\n", TEXT_TYPE, ((b"allow", b"GET"),))
 _VERSIONS = json_response(200, dict.fromkeys(("etcdserver", "etcdcluster", "storage"), VERSION))
-_PROBES = frozenset(("/health", "/livez", "/readyz", "/version"))
+_CORS = (
+    (b"access-control-allow-methods", b"POST, GET, OPTIONS, PUT, DELETE"),
+    (b"access-control-allow-headers", b"accept, content-type, authorization"),
+    (b"vary", b"origin"),
+)
+_CHALLENGE = ((b"www-authenticate", b'Bearer, Basic realm="kvorum", charset="UTF-8"'),)
+
+
+def _path_of(scope: HTTPScope) -> str:
+    """Return the request's path, with the gateway prefix of etcd 3.3 replaced by today's."""
+    path = scope["path"]
+    return path.replace("/v3beta/", "/v3/", 1) if path.startswith("/v3beta/") else path
+
+
+def _with_cors(send: Send, origin: bytes) -> Send:
+    async def send_with_headers(message: Any) -> None:
+        if message["type"] == "http.response.start":
+            allowed = (b"access-control-allow-origin", origin)
+            message = {**message, "headers": [*message["headers"], allowed, *_CORS]}
+        await send(message)
+
+    return send_with_headers
 
 
 class EtcdHttp:
-    """The ASGI application of the etcd port. ``check`` rejects cross-site browser requests."""
+    """The ASGI application of the etcd port.
+
+    ``check`` rejects cross-site browser requests, and ``allows`` says which origins get CORS
+    headers.
+    """
 
     def __init__(
         self,
@@ -566,6 +630,7 @@ class EtcdHttp:
         registry: CollectorRegistry,
         *,
         check: Callable[[HTTPScope], None],
+        allows: Callable[[bytes], bool] = lambda _: False,
     ) -> None:
         self._node = auth.internal
         self._auth = auth
@@ -573,45 +638,70 @@ class EtcdHttp:
         self._registry = registry
         self._gateway = Gateway(handlers)
         self._check = check
+        self._allows = allows
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
-        try:
-            self._check(scope)
-        except InvalidRequest as error:
-            content = {"code": int(Status.PERMISSION_DENIED), "message": str(error)}
-            await json_response(403, content)(scope, receive, send)
+        if "subprotocols" in scope:
+            await self._websocket(scope, receive, send)
             return
-        name = ROUTES.get(scope["path"])
-        if name is None:
-            is_bad_method = scope["path"] in _PROBES and scope["method"] not in ("GET", "HEAD")
-            response = _NO_PROBE if is_bad_method else await self._probe(scope)
-            await response(scope, receive, send)
+        if self._allows(origin := dict(scope["headers"]).get(b"origin", b"")):
+            send = _with_cors(send, origin)
+        name = ROUTES.get(_path_of(scope))
+        if rejection := self._rejection(scope):
+            await rejection(scope, receive, send)
+        elif scope["method"] == "OPTIONS":
+            await EncodedResponse(200, b"", TEXT_TYPE)(scope, receive, send)
+        elif name is None:
+            await (await self._page(scope))(scope, receive, send)
         elif scope["method"] != "POST":
             await _NOT_ALLOWED(scope, receive, send)
         else:
             handle = self._gateway.stream if name in STREAMS else self._gateway.unary
             await handle(METHODS[name], scope, receive, send)
 
-    async def _probe(self, scope: HTTPScope) -> EncodedResponse:
+    def _rejection(self, scope: HTTPScope) -> EncodedResponse | None:
+        try:
+            self._check(scope)
+        except InvalidRequest as error:
+            return json_response(
+                403, {"code": int(Status.PERMISSION_DENIED), "message": str(error)}
+            )
+        return None
+
+    async def _websocket(self, handshake: Mapping[str, Any], receive: Receive, send: Send) -> None:
+        scope = _as_post(handshake)
+        name = ROUTES.get(_path_of(scope))
+        await receive()  # websocket.connect
+        if name is None or self._rejection(scope):
+            await send({"type": "websocket.close", "code": 1008, "reason": None})  # responds 403
+            return
+        protocol = "Bearer" if "Bearer" in handshake["subprotocols"] else None
+        await send({"type": "websocket.accept", "subprotocol": protocol, "headers": ()})
+        method = METHODS[name]
+        socket = WebSocket(method, receive, send)
+        if name in STREAMS:
+            await self._gateway.stream(method, scope, socket.receive, socket.send, socket.more)
+        else:
+            await self._gateway.unary(method, scope, socket.receive, socket.send)
+
+    async def _page(self, scope: HTTPScope) -> EncodedResponse:
+        """Serve a path that is not a gateway method."""
+        path = _path_of(scope)
+        if path == "/metrics":
+            rejection = None if self._auth.awaits_users else await self._authentication_error(scope)
+            accept = dict(scope["headers"]).get(b"accept", b"")
+            return rejection or metrics_response(self._registry, accept)
+        if path not in PROBES and path not in ("/health", "/version"):
+            return _NOT_FOUND if path.startswith("/v3/") else _NO_PAGE
+        if scope["method"] not in ("GET", "HEAD"):
+            return _ONLY_GET
+        if path == "/version":
+            return _VERSIONS
         query = parse_qs(scope["query_string"].decode("latin-1"), keep_blank_values=True)
-        match scope["path"]:
-            case "/health":
-                return await health(self._node, query)
-            case "/livez":
-                return EncodedResponse(200, b"ok\n", TEXT_TYPE)
-            case "/readyz":
-                is_authenticated = await self._authentication_error(scope) is None
-                return ready(self._node, query, is_authenticated=is_authenticated)
-            case "/version":
-                return _VERSIONS
-            case "/metrics":
-                rejection = (
-                    None if self._auth.awaits_users else await self._authentication_error(scope)
-                )
-                accept = dict(scope["headers"]).get(b"accept", b"")
-                return rejection or metrics_response(self._registry, accept)
-            case path:
-                return _NOT_FOUND if path.startswith("/v3/") else _NO_PAGE
+        if path == "/health":
+            return await health(self._node, query)
+        has_reasons = path.startswith("/readyz") and not await self._authentication_error(scope)
+        return await probe(self._node, path, query, has_reasons=has_reasons)
 
     async def _authentication_error(self, scope: HTTPScope) -> EncodedResponse | None:
         """Return the error response for a client that may not call the API, or None if it may."""
@@ -619,6 +709,7 @@ class EtcdHttp:
             await self._callers.service_for(JsonCall(scope["path"], scope))
         except (CallFailed, KvorumError) as error:
             rejection = error_response(failure(error))
-            # gRPC methods report missing credentials as INVALID_ARGUMENT.
-            return replace(rejection, status=401) if rejection.status == 400 else rejection
+            if rejection.status in (400, 401):  # missing credentials are INVALID_ARGUMENT in gRPC
+                return replace(rejection, status=401, headers=_CHALLENGE)
+            return rejection
         return None

@@ -1,13 +1,14 @@
-"""The ``etcdserverpb.Maintenance`` and ``grpc.health.v1.Health`` services."""
+"""The ``etcdserverpb.Maintenance`` and ``grpc.health.v1.Health`` services, and HTTP probes."""
 
 import asyncio
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 from hashlib import sha256
 from typing import Final, NamedTuple
 from zlib import crc32
 
-from kvorum.errors import Conflict, FutureRevision, NoLeader, Rejected, Stopped
+from kvorum.asgi import TEXT_TYPE, EncodedResponse, encode_json
+from kvorum.errors import Conflict, FutureRevision, KvorumError, NoLeader, Rejected, Stopped
 from kvorum.etcd.api import (
     Headers,
     Messages,
@@ -116,6 +117,8 @@ def _chunk_response(
 
 VERSION, STORAGE_VERSION = "3.6.0", "3.6"
 """The etcd version to report. Some clients enable features depending on it."""
+_DB_BYTES_MIN: Final = 4096
+"""One page. etcd's database is never empty, and tools divide by its size."""
 _PREVIOUS_VERSION: Final = "3.5"
 _VERSION: Final = re.compile(r"(\d+\.\d+)(?:\.\d+)?")
 
@@ -123,7 +126,8 @@ _VERSION: Final = re.compile(r"(\d+\.\d+)(?:\.\d+)?")
 class Maintenance:
     """The ``Maintenance`` service for one caller.
 
-    NOSPACE is the only alarm. It clears by itself, unless it was raised manually.
+    NOSPACE clears by itself, unless it was raised manually. Only a node that has diverged reports
+    CORRUPT.
     """
 
     def __init__(self, node: KvService, own: KvService, headers: Headers) -> None:
@@ -158,11 +162,14 @@ class Maintenance:
         leader = next((member.member for member in members if member.is_leader), "")
         errors = [] if leader else [EtcdError.NO_LEADER.text]
         errors += [f"memberID:{member} alarm:NOSPACE " for member in self._alarmed()]
+        if self._node.readiness.has_diverged:
+            errors.append(f"memberID:{self._headers.member} alarm:CORRUPT ")
+        size_bytes = max(store.size_bytes, _DB_BYTES_MIN)
         response = pb.StatusResponse(
             header=self._headers.now(),
             version=VERSION,
-            dbSize=store.size_bytes,
-            dbSizeInUse=store.size_bytes,
+            dbSize=size_bytes,
+            dbSizeInUse=size_bytes,
             dbSizeQuota=store.quota_bytes,
             leader=member_number(leader) if leader else 0,
             raftIndex=info.commit_index,
@@ -170,7 +177,7 @@ class Maintenance:
             raftAppliedIndex=info.last_applied,
             errors=errors,
             isLearner=info.role == "learner",
-            storageVersion=STORAGE_VERSION,
+            storageVersion=VERSION,
             downgradeInfo=pb.DowngradeInfo(),
         )
         call.respond(response.SerializeToString())
@@ -305,3 +312,80 @@ def _health_response(node: KvService) -> pb.HealthCheckResponse:
     is_ready, _reason = node.is_ready()
     status = pb.HealthCheckResponse.SERVING if is_ready else pb.HealthCheckResponse.NOT_SERVING
     return pb.HealthCheckResponse(status=status)
+
+
+# --- HTTP probes ----------------------------------------------------------------------------------
+
+Query = Mapping[str, Sequence[str]]
+
+_CHECKS: Final = {
+    "/livez": ("serializable_read",),
+    "/readyz": ("data_corruption", "serializable_read", "linearizable_read", "non_learner"),
+}
+PROBES: Final[Mapping[str, tuple[str, ...]]] = _CHECKS | {
+    f"{path}/{check}": (check,) for path, checks in _CHECKS.items() for check in checks
+}
+"""The checks that each path runs."""
+
+
+async def health(node: KvService, query: Query) -> EncodedResponse:
+    """Serve ``/health``, which fails on an alarm, without a leader, or if a read fails.
+
+    With ``serializable=true`` only this node is checked, which suits liveness probes.
+    """
+    reason = await _health_problem(node, query)
+    content = {"health": "false" if reason else "true", "reason": reason}
+    return EncodedResponse(503 if reason else 200, encode_json(content))
+
+
+async def _health_problem(node: KvService, query: Query) -> str:
+    alarms = {"NOSPACE": node.store_info().is_full, "CORRUPT": node.readiness.has_diverged}
+    for alarm, is_raised in alarms.items():
+        if is_raised and alarm not in query.get("exclude", ()):
+            return f"ALARM {alarm}"
+    if query.get("serializable", ("",))[0] == "true":
+        return ""
+    if not node.leadership().leader_id:
+        return "RAFT NO LEADER"
+    error = await _read_error(node)
+    return error and f"RANGE ERROR:{error}"
+
+
+async def _read_error(node: KvService) -> str:
+    try:
+        await node.catch_up()
+    except KvorumError as error:
+        return str(error)
+    return ""
+
+
+async def probe(node: KvService, path: str, query: Query, *, has_reasons: bool) -> EncodedResponse:
+    """Run the checks of a path in ``PROBES``. Reasons can name members, so they are optional.
+
+    A learner serves all requests, so ``non_learner`` fails only at its own path.
+    """
+    checks = PROBES[path]
+    if path in _CHECKS:
+        is_learner = node.cluster_info().role == "learner"
+        excluded = {*query.get("exclude", ()), "non_learner" if is_learner else ""}
+        checks = tuple(check for check in checks if check not in excluded)
+    problems = {check: await _problem(node, check) for check in checks}
+    report = "".join(
+        f"[-]{check} failed: {why if has_reasons else 'not ready'}\n" if why else f"[+]{check} ok\n"
+        for check, why in problems.items()
+    )
+    if any(problems.values()):
+        return EncodedResponse(503, f"{report}\n".encode(), TEXT_TYPE)
+    return EncodedResponse(200, f"{report if 'verbose' in query else ''}ok\n".encode(), TEXT_TYPE)
+
+
+async def _problem(node: KvService, check: str) -> str:
+    """Return why a check fails, or "". A serializable read from memory cannot fail."""
+    if check == "data_corruption" and node.readiness.has_diverged:
+        return "alarm activated: CORRUPT"
+    if check == "non_learner" and node.cluster_info().role == "learner":
+        return "not supported for learner"
+    if check == "linearizable_read":
+        is_ready, reason = node.is_ready()
+        return await _read_error(node) if is_ready else reason
+    return ""

@@ -11,11 +11,17 @@ from time import perf_counter
 from types import MappingProxyType
 
 from prometheus_client import CollectorRegistry
-from prometheus_client.metrics_core import CounterMetricFamily, Metric
+from prometheus_client.metrics_core import (
+    CounterMetricFamily,
+    GaugeMetricFamily,
+    HistogramMetricFamily,
+    Metric,
+)
 from prometheus_client.registry import Collector
 
-from kvorum.etcd.api import STREAMS, CallWrapper
+from kvorum.etcd.api import DUPLEX, METHODS, STREAMS, CallWrapper
 from kvorum.etcd.errors import go_status_name
+from kvorum.etcd.maintenance import STORAGE_VERSION, VERSION
 from kvorum.http2.calls import (
     CallFailed,
     Handlers,
@@ -29,6 +35,7 @@ from kvorum.http2.calls import (
 from kvorum.telemetry.metrics.distribution import Distribution
 
 _METHOD = ("grpc_type", "grpc_service", "grpc_method")
+_REQUESTS = {"range": "Range", "put": "Put", "delete": "DeleteRange", "txn": "Txn"}
 
 
 class _MethodStats:
@@ -133,25 +140,40 @@ class CallCounts(Collector):
             "etcd API calls completed, by status code.",
             labels=(*_METHOD, "grpc_code"),
         )
+        durations = HistogramMetricFamily(
+            "grpc_server_handling_seconds", "Duration of frequent etcd API calls.", labels=_METHOD
+        )
         for path, counts in self._by_path.items():
             labels = self._labels(path)
+            if counts.durations.sum:
+                durations.add_metric(labels, counts.durations.buckets(), counts.durations.sum)
             started.add_metric(labels, counts.started)
             handled.add_metric((*labels, go_status_name(Status.OK)), counts.succeeded)
             for status, count in counts.failed.items():
                 handled.add_metric((*labels, go_status_name(status)), count)
-        yield started
-        yield handled
+        yield from (started, handled, durations)
         for direction, count in (("sent", self.sent_bytes), ("received", self.received_bytes)):
             yield CounterMetricFamily(
                 f"etcd_network_client_grpc_{direction}_bytes",
                 f"Message bytes {direction} in etcd API calls.",
                 value=count,
             )
+        for kind, name in _REQUESTS.items():
+            counts_of_kind = self._by_path.get(METHODS[name].path)
+            count = 0 if counts_of_kind is None else counts_of_kind.started
+            yield CounterMetricFamily(f"etcd_mvcc_{kind}", f"{name} calls started.", value=count)
+        for scope, version in (("server", VERSION), ("cluster", STORAGE_VERSION)):
+            info = GaugeMetricFamily(
+                f"etcd_{scope}_version", "Version of the etcd API.", labels=(f"{scope}_version",)
+            )
+            info.add_metric((version,), 1)
+            yield info
 
     @staticmethod
     def _labels(path: str) -> tuple[str, str, str]:
         service, _, method = path[1:].partition("/")
-        return "bidi_stream" if method in STREAMS else "unary", service, method
+        stream = "bidi_stream" if method in DUPLEX else "server_stream"
+        return stream if method in STREAMS else "unary", service, method
 
 
 class _CountedCall(CallWrapper):
@@ -226,16 +248,18 @@ NAMES: Mapping[str, tuple[str, ...]] = MappingProxyType(
         "kvorum_apply_duration_seconds": ("etcd_disk_backend_commit_duration_seconds",),
         "kvorum_peer_sent_bytes": ("etcd_network_peer_sent_bytes",),
         "kvorum_peer_received_bytes": ("etcd_network_peer_received_bytes",),
+        "kvorum_peer_dropped_messages": ("etcd_network_peer_sent_failures",),
+        "kvorum_peer_round_trip_seconds": ("etcd_network_peer_round_trip_time_seconds",),
+        "kvorum_reads_failed": ("etcd_server_read_indexes_failed",),
+        "kvorum_snapshot_duration_seconds": ("etcd_debugging_snap_save_total_duration_seconds",),
+        "kvorum_keys": ("etcd_debugging_mvcc_keys_total",),
+        "kvorum_revision": ("etcd_debugging_mvcc_current_revision",),
+        "kvorum_compacted_revision": ("etcd_debugging_mvcc_compact_revision",),
+        "kvorum_watchers": ("etcd_debugging_mvcc_watcher_total",),
+        "kvorum_watch_events_sent": ("etcd_debugging_mvcc_events",),
     }
 )
 """The etcd names of kvorum's metrics. Counters omit ``_total``, which the library adds."""
-
-
-_LABELS = {
-    "etcd_network_peer_sent_bytes": "To",
-    "etcd_network_peer_received_bytes": "From",
-}
-"""etcd's name for the ``peer`` label of these metrics."""
 
 
 class EtcdAliasRegistry(CollectorRegistry):
@@ -249,9 +273,13 @@ class EtcdAliasRegistry(CollectorRegistry):
 
 
 def _renamed(metric: Metric, name: str) -> Metric:
+    """Copy a metric under etcd's name, with etcd's name for the ``peer`` label."""
     renamed = Metric(name, metric.documentation, metric.type)
+    peer = "From" if "received" in name else "To"
     for sample in metric.samples:
-        labels = {_LABELS.get(name, label): value for label, value in sample.labels.items()}
+        if "quota" in name and not sample.value:
+            continue  # there is no quota, and etcd's alerts would divide by it
+        labels = {peer if label == "peer" else label: text for label, text in sample.labels.items()}
         renamed.samples.append(
             sample._replace(name=sample.name.replace(metric.name, name, 1), labels=labels)
         )

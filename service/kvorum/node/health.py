@@ -197,6 +197,7 @@ def levels_of_peers(core: Core, peers: Peers) -> dict[NodeId, int]:
 
 
 _READY = "a leader is known and this node is caught up"
+_DIVERGED = "differs from the majority's"
 
 
 class Readiness:
@@ -227,6 +228,11 @@ class Readiness:
     def announce_stop(self) -> None:
         """Report "not ready" from now on, so that load balancers move clients to other nodes."""
         self.is_stopping = True
+
+    @property
+    def has_diverged(self) -> bool:
+        """Whether this node has stopped serving because its state differs from the majority's."""
+        return _DIVERGED in (self._fence.reason or "")
 
     def check(self) -> tuple[bool, str]:
         """Return whether this node is ready, and a human-readable reason."""
@@ -489,7 +495,7 @@ class StateComparison:
 
 def _reason(index: Index) -> str:
     return (
-        f"its state at index {index} differs from the majority's. Stop it, keep a copy of "
+        f"its state at index {index} {_DIVERGED}. Stop it, keep a copy of "
         "its data directory for the report, and replace it: see docs/how-to/manage-members.md, "
         "'Replace a node'"
     )

@@ -101,7 +101,7 @@ class KvService:
         self._context = context
         self._components = components
         self._auditor = auditor
-        self._options = context.options
+        self.options = context.options
         self._core = context.core
         self._machine = context.machine
         self._leadership = context.leadership
@@ -264,7 +264,7 @@ class KvService:
         """Return the membership that is in effect on this node."""
         return members_view(
             self._core,
-            cluster_id=self._options.cluster_id,
+            cluster_id=self.options.cluster_id,
             leader=self._leadership.leader,
             name_of=self._name_of,
         )
@@ -288,8 +288,8 @@ class KvService:
         action = Action("drain", member)
         with self._audited(action):
             self._permissions.check_role(OPERATOR, action)
-            if member != self._options.member:
-                own = self._options.member
+            if member != self.options.member:
+                own = self.options.member
                 raise Conflict(f"this node is {own}; send the drain request to {member} itself")
             self.drain.start(seconds)
 
@@ -309,7 +309,7 @@ class KvService:
     @property
     def node_id(self) -> str:
         """This node's configured name (SELF_ID)."""
-        return self._options.node_id
+        return self.options.node_id
 
     @property
     def term(self) -> int:
@@ -348,11 +348,11 @@ class KvService:
 
     def cluster_info(self) -> ClusterInfo:
         """Return this node's Raft status."""
-        return cluster_info(self._options, self._core, self._machine, self._name_of)
+        return cluster_info(self.options, self._core, self._machine, self._name_of)
 
     def store_info(self) -> StoreInfo:
         """Return the size and the limits of the store."""
-        return store_info(self._options, self._machine, watchers=self._hub.watchers)
+        return store_info(self.options, self._machine, watchers=self._hub.watchers)
 
     def cluster_log(self, first_index: int, limit: int) -> LogPage:
         """Return at most ``limit`` log entries from ``first_index`` on.
