@@ -19,6 +19,8 @@ MASKED = {
     pb.AuthStatusResponse: ("authRevision",),
     pb.StatusResponse: (
         "version",
+        "dbSize",
+        "dbSizeInUse",
         "leader",
         "raftIndex",
         "raftTerm",
@@ -28,7 +30,7 @@ MASKED = {
 """Fields that depend on the server or the time. They are shown as ``~`` if they are set."""
 UNSHOWN = {
     *("storageVersion", "dbSizeQuota", "downgradeInfo", "hash_revision"),
-    *("dbSize", "dbSizeInUse", "compact_revision"),
+    "compact_revision",
 }
 """Fields that are omitted, because older servers lack them or they may be 0."""
 RELATIVE = {"rev"}
@@ -143,7 +145,7 @@ def error_text(error: grpc.RpcError) -> str:
 def json_text(body: bytes, base: int) -> str:
     """Normalize a body of JSON lines: make revisions relative, and mask the header."""
     lines = body.decode().strip().splitlines()
-    if not lines or lines[0][0] not in "{[":
+    if not lines or lines[0][0] != "{":
         return " ".join(lines)
     return " ".join(json.dumps(_masked(json.loads(line), base), sort_keys=True) for line in lines)
 

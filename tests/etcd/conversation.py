@@ -14,6 +14,7 @@ import httpx
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
+from tests.etcd import websocket
 from tests.etcd.answers import error_text, json_text, shown
 from tests.etcd.case_files import Exchange
 from tests.etcd.commands import run_command
@@ -120,7 +121,10 @@ class Conversation:
         if line.startswith("soon "):
             yield self._soon(line.removeprefix("soon "), expected)
             return
-        if line.startswith(("GET ", "POST ")):
+        if line.startswith("WS "):
+            yield from self._websocket(line)
+            return
+        if line.startswith(("GET ", "POST ", "OPTIONS ")):
             yield self._http(line)
             return
         for text in split(line, ";"):
@@ -217,17 +221,32 @@ class Conversation:
     # --- HTTP --------------------------------------------------------------------------
 
     def _http(self, line: str) -> str:
-        """Send ``METHOD /path JSON``, expanding ``<a>`` to Base64 and ``"r+1"`` to a revision."""
+        """Send ``METHOD /path JSON``."""
         method, path, *body = line.split(" ", 2)
-        content = re.sub(r"<(\w+)>", lambda m: _base64(m[1]), "".join(body))
-        content = re.sub(r'"r([+-]\d+)"', lambda m: f'"{self._base + int(m[1])}"', content)
+        content = self._expanded("".join(body))
         url = f"http://{self._server.address}{path}"
         response = httpx.request(
             method, url, content=content or None, timeout=TIMEOUT_S, verify=NO_TLS
         )
         if response.status_code == httpx.codes.NOT_IMPLEMENTED:
             raise Unimplemented(path)
-        return f"{response.status_code} {json_text(response.content, self._base)}"
+        allow = f" (Allow: {response.headers['allow']})" if "allow" in response.headers else ""
+        return f"{response.status_code} {json_text(response.content, self._base)}{allow}".strip()
+
+    def _websocket(self, line: str) -> Iterator[str]:
+        """Send the messages of ``WS /path JSON; JSON``, and read one response after each."""
+        _, path, messages = line.split(" ", 2)
+        with websocket.connect(self._server.address, path) as socket:
+            for message in messages.split("; "):
+                if message != "read":
+                    socket.send(self._expanded(message))
+                text = socket.receive()
+                yield "closed" if text is None else json_text(text.encode(), self._base)
+
+    def _expanded(self, body: str) -> str:
+        """Expand ``<a>`` to Base64, and ``"r+1"`` to a revision."""
+        body = re.sub(r"<(\w+)>", lambda m: _base64(m[1]), body)
+        return re.sub(r'"r([+-]\d+)"', lambda m: f'"{self._base + int(m[1])}"', body)
 
 
 def _is_as_asked(request: Any, response: Any) -> bool:

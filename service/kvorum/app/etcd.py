@@ -14,7 +14,6 @@ from kvorum.app.options import listener_rules
 from kvorum.app.web import WebServer
 from kvorum.asgi import ASGIApp
 from kvorum.etcd.api import METHODS, STREAMS
-from kvorum.etcd.cluster import Promotions
 from kvorum.etcd.gateway import BODY_BYTES_MAX, EtcdHttp
 from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.metrics import CallCounts
@@ -66,10 +65,8 @@ class EtcdServer:
         self._sockets = sockets
         self._listeners: list[asyncio.Server] = []
         auth = node.member.auth
-        self._promotions = Promotions(auth.internal)
         handlers = services(
             auth,
-            self._promotions,
             cluster_id=identity.cluster_id,
             member=identity.member_id,
             etcd_address_of=node.etcd_address_of,
@@ -169,18 +166,11 @@ class EtcdServer:
         return RejectingProtocol()
 
     async def run(self) -> None:
-        """Run deferred learner promotions and redirect clients during drains, until cancelled."""
-        async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(self._promotions.run(), name="promotions")
-            if self._sockets:
-                tasks.create_task(self._redirect_during_drain(), name="drains")
-
-    async def _redirect_during_drain(self) -> None:
         """Ask gRPC clients to reconnect during a drain. Calls in progress continue.
 
         This repeats, because clients return until their load balancer has noticed the drain.
         """
-        while True:
+        while self._sockets:
             if self._is_draining():
                 self._go_away(spared=self._server.handlers.stream)
             await asyncio.sleep(_DRAIN_POLL_S)  # polled, because a drain can also expire

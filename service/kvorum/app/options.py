@@ -75,6 +75,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         user_watches_max=settings.user_watches_max,
         begins_with_users=settings.auth_setup_dir is not None,
         has_open_peers=has_open_peers,
+        has_peer_tls=settings.peer_tls_mode != "off",
         has_client_ca=settings.tls_client_ca_file is not None,
         requires_client_certificate=settings.tls_client_cert_required,
         begins_at_one=bool(settings.etcd_address),

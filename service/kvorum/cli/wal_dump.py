@@ -116,7 +116,8 @@ def membership_fields(membership: Membership) -> Mapping[str, object]:
         "learners": membership.learners,
         "heirs": membership.heirs,
     }
-    return {role: list(ids) for role, ids in named.items() if ids}
+    fields: dict[str, object] = {role: list(ids) for role, ids in named.items() if ids}
+    return fields | ({"moved": membership.moves} if membership.moves else {})
 
 
 # --- Log entries as text ---------------------------------------------------------------------

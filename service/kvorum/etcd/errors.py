@@ -87,10 +87,6 @@ class EtcdError(Enum):
     )
     LEASE_EXISTS = Status.FAILED_PRECONDITION, "lease already exists"
     PEER_URL_EXISTS = Status.FAILED_PRECONDITION, "Peer URLs already exists"
-    ADDRESS_IMMUTABLE = (
-        Status.FAILED_PRECONDITION,
-        "a member keeps its address: add one with the new address, then remove this one",
-    )
     NO_LEARNER = Status.FAILED_PRECONDITION, "can only promote a learner member"
     LEARNER_BEHIND = (
         Status.FAILED_PRECONDITION,

@@ -21,6 +21,7 @@ from collections.abc import (
 from contextlib import asynccontextmanager, suppress
 from http.client import responses
 from io import BytesIO
+from itertools import chain
 from types import MappingProxyType
 from typing import Any, Final, cast
 from urllib.parse import parse_qs
@@ -81,9 +82,13 @@ def json_response(status: int, content: Mapping[str, Any]) -> EncodedResponse:
     return EncodedResponse(status, json.dumps(content, separators=(",", ":")).encode())
 
 
-def error_response(failure: CallFailed) -> EncodedResponse:
-    """Format an error as etcd 3.5 does, with the ``error`` field that some clients still read."""
-    content = {"error": failure.text, "code": int(failure.status), "message": failure.text}
+def error_response(failure: CallFailed, *, is_stream: bool = False) -> EncodedResponse:
+    """Format an error as etcd 3.5 does, with the ``error`` field that some clients still read.
+
+    For a stream, that field is an object.
+    """
+    error = _stream_details(failure) if is_stream else failure.text
+    content = {"error": error, "code": int(failure.status), "message": failure.text}
     response = json_response(_http_status(failure), content)
     if failure.status is Status.UNAUTHENTICATED:  # grpc-gateway uses the message as the challenge
         return replace(response, headers=((b"www-authenticate", failure.text.encode()),))
@@ -92,15 +97,18 @@ def error_response(failure: CallFailed) -> EncodedResponse:
 
 def stream_error(failure: CallFailed) -> bytes:
     """Format an error as a line of a stream whose HTTP status has already been sent."""
+    return json_response(200, {"error": _stream_details(failure)}).body
+
+
+def _stream_details(failure: CallFailed) -> Mapping[str, Any]:
     status = _http_status(failure)
-    content = {
+    return {
         "grpc_code": int(failure.status),
         "http_code": status,
         "message": failure.text,
         "http_status": responses.get(status, ""),
         "code": int(failure.status),  # the field's name in etcd 3.6
     }
-    return json_response(status, {"error": content}).body
 
 
 def _http_status(failure: CallFailed) -> int:
@@ -495,20 +503,16 @@ class Gateway:
         lines = JsonLines(send, method.response)
         try:
             body = await self._read_body(receive)
-            call = JsonStreamCall(
-                method.path,
-                scope,
-                requests=requests_in(method.request, body),
-                send=lines.add,
-                more=more,
-            )
+            requests = requests_in(method.request, body)
+            requests = chain((next(requests),), requests)  # fail early if the first is invalid
+            call = JsonStreamCall(method.path, scope, requests=requests, send=lines.add, more=more)
             async with _deadline(call):
                 await self._run_until_disconnect(call, receive)
         except CallFailed as failure:
             if lines.has_started:
                 await lines.fail(failure)
             else:
-                await error_response(failure)(scope, receive, send)
+                await error_response(failure, is_stream=True)(scope, receive, send)
         else:
             await lines.end()
 

@@ -8,7 +8,7 @@ from typing import Final
 from kvorum.errors import KvorumError, NoLeader
 from kvorum.etcd.api import Callers, Headers, failure
 from kvorum.etcd.auth import Auth, Logins, Roles, Users
-from kvorum.etcd.cluster import Cluster, Promotions
+from kvorum.etcd.cluster import Cluster
 from kvorum.etcd.concurrency import Candidates, Elections, Locks, queues_of, with_unknown_status
 from kvorum.etcd.errors import failure_of
 from kvorum.etcd.kv import KeyValues, SharedState
@@ -148,7 +148,6 @@ class FirstRevision:
 
 def services(
     auth: Authenticator,
-    promotions: Promotions,
     *,
     cluster_id: str,
     member: str,
@@ -199,7 +198,7 @@ def services(
             Health(own).handlers(),
             Logins(auth, headers).handlers(),
             per_caller(auth_handlers),
-            per_caller(lambda node: Cluster(node, headers, promotions, etcd_address_of).handlers()),
+            per_caller(lambda node: Cluster(node, headers, etcd_address_of).handlers()),
             per_caller(lambda node: Maintenance(node, own, headers).handlers()),
         )
     )

@@ -15,7 +15,8 @@ level  what it adds
 7      client addresses of members (:class:`kvorum.mvcc.commands.Advertise`)
 8      counters (:class:`kvorum.mvcc.commands.Increment`), bcrypt password hashes
        (:class:`kvorum.mvcc.commands.RehashPassword`), etcd's transactions
-       (:class:`kvorum.mvcc.commands.EtcdTxn`), and leases of any size that end at one revision
+       (:class:`kvorum.mvcc.commands.EtcdTxn`), leases of any size that end at one revision,
+       and members that have moved (:class:`kvorum.raft.membership.Move`)
 =====  ===========================================================================
 """
 
@@ -30,6 +31,7 @@ USERS_LEVEL: Final = 5
 BEGIN_LEVEL: Final = 6
 ALARMS_LEVEL: Final = 6
 CLIENT_ADDRESSES_LEVEL: Final = 7
+MOVES_LEVEL: Final = 8
 INCREMENT_LEVEL: Final = 8
 ETCD_TXN_LEVEL: Final = 8
 WHOLE_LEASES_LEVEL: Final = 8

@@ -59,6 +59,7 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     user_watches_max: int = 0  # open watches per user; 0 means unlimited
     begins_with_users: bool = False  # a new cluster rejects requests until it has users
     has_client_ca: bool = False
+    has_peer_tls: bool = False
     requires_client_certificate: bool = False
     has_open_peers: bool = False  # the peer port accepts unauthenticated connections
     begins_at_one: bool = False  # a new store advances to revision 1, as in etcd

@@ -16,7 +16,7 @@ from kvorum.node.membership import MembershipChanges
 from kvorum.node.options import NodeOptions
 from kvorum.raft.core import Core
 from kvorum.raft.log import RaftLog
-from kvorum.raft.membership import Membership, address_of, decode_membership
+from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
 
 # --- Node and store -------------------------------------------------------------------
@@ -75,7 +75,7 @@ class StoreInfo(Struct, frozen=True):
 def cluster_info(
     options: NodeOptions, core: Core, machine: StateMachine, name_of: Callable[[str], str]
 ) -> ClusterInfo:
-    state = core.state
+    state, address_of = core.state, core.membership.peer_address
     peers = tuple(
         PeerProgress(name_of(peer), address_of(peer), progress.next, progress.match)
         for peer, progress in state.progress.items()
@@ -133,6 +133,7 @@ class MemberView(Struct, frozen=True):
     active: bool | None
     match_index: int | None
     lag: int | None
+    will_vote: bool = False  # a learner that the leader promotes once it has caught up
 
 
 class MembersView(Struct, frozen=True):
@@ -171,12 +172,13 @@ def _member_view(core: Core, member: NodeId, *, leader: NodeId | None, name: str
     return MemberView(
         member=member,
         name="" if name == member else name,
-        address=address_of(member),
+        address=core.membership.peer_address(member),
         role=role_of(core.membership, member),
         is_leader=member == leader,
         active=active if is_known else None,
         match_index=match if is_known else None,
         lag=lag if is_known else None,
+        will_vote=member in core.membership.heirs,
     )
 
 
@@ -355,6 +357,10 @@ class LocalNodeState:
     def is_learner(self, member: NodeId) -> bool:
         """Return whether ``member`` is a learner in the latest membership, committed or not."""
         return member in self.member.core.membership.learners
+
+    def peer_address(self, member: NodeId) -> str:
+        """Return where the latest membership says to dial ``member``."""
+        return self.member.core.membership.peer_address(member)
 
     def uid_of(self, member: NodeId) -> str | None:
         """Return the id of the data directory that is recorded for ``member``, if there is one."""

@@ -53,7 +53,9 @@ class Action(Struct, frozen=True):
 
 def member_change(change: membership.Change) -> Action:
     """Describe a membership change for the audit log."""
-    subject = str(getattr(change, "address", "") or getattr(change, "node", ""))
+    subject = " to ".join(
+        getattr(change, name) for name in ("node", "address") if hasattr(change, name)
+    )
     return Action(f"member{type(change).__name__}", subject)
 
 

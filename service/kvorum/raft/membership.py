@@ -8,7 +8,8 @@ the incoming voters (§4.3). Learners are added and removed in a single step.
 A founding member's id is its peer address, ``host:port``. The id of a member that was added later
 also has the hexadecimal index of the entry that added it, as in ``host:port#17``. A node that
 returns with an empty disk gets a new id, so it is never mistaken for the member whose votes and
-acknowledgements were lost.
+acknowledgements were lost. A member that is moved keeps its id, and the membership records where to
+dial it.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -16,7 +17,7 @@ from enum import StrEnum
 from typing import assert_never
 
 import msgspec
-from msgspec import Struct
+from msgspec import UNSET, Struct, UnsetType
 from msgspec.structs import asdict, replace
 
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
@@ -41,14 +42,16 @@ class Membership(Struct, frozen=True, forbid_unknown_fields=True):
     """The members of the cluster by role, each in a stable order.
 
     ``outgoing`` holds the previous voters during joint consensus, and is empty otherwise. ``heirs``
-    are the learners that replace a voter whose disk was lost. The leader promotes them
-    automatically once they have caught up.
+    are the learners that were added as voters, or replace a voter whose disk was lost. The leader
+    promotes them once they have caught up. ``moved`` pairs the address in a member's id with the
+    one to dial instead. It is not encoded while it is unset, because it needs format level 8.
     """
 
     voters: tuple[NodeId, ...]
     outgoing: tuple[NodeId, ...] = ()
     learners: tuple[NodeId, ...] = ()
     heirs: tuple[NodeId, ...] = ()
+    moved: tuple[tuple[str, str], ...] | UnsetType = UNSET
 
     @property
     def is_joint(self) -> bool:
@@ -71,13 +74,29 @@ class Membership(Struct, frozen=True, forbid_unknown_fields=True):
         """Return whether ``node`` is an incoming or an outgoing voter."""
         return node in self.voters or node in self.outgoing
 
+    @property
+    def moves(self) -> dict[str, str]:
+        return {} if self.moved is UNSET else dict(self.moved)
+
+    def with_moves(self, moves: Mapping[str, str]) -> "Membership":
+        """Return a copy with those of ``moves`` that change the address of a member."""
+        known = set(map(address_of, self.members))
+        kept = sorted((old, new) for old, new in moves.items() if old in known and old != new)
+        return replace(self, moved=tuple(kept) or UNSET)
+
+    def peer_address(self, node: NodeId) -> str:
+        """Return the address at which peers dial ``node``."""
+        return self.moves.get(address_of(node), address_of(node))
+
     def at_address(self, address: str) -> NodeId | None:
-        """Return the member with this peer address, if there is one."""
-        return next((m for m in self.members if address_of(m) == address), None)
+        """Return the member that has this address, in its id or after a move, if there is one."""
+        found = (m for m in self.members if address in (address_of(m), self.peer_address(m)))
+        return next(found, None)
 
     def describe(self) -> str:
         """Return a one-line description for logs."""
-        return "; ".join(f"{role} {', '.join(ids)}" for role, ids in asdict(self).items() if ids)
+        roles = asdict(self) | {"moved": [f"{old} to {new}" for old, new in self.moves.items()]}
+        return "; ".join(f"{role} {', '.join(ids)}" for role, ids in roles.items() if ids)
 
 
 EMPTY_MEMBERSHIP = Membership(())
@@ -87,10 +106,14 @@ EMPTY_MEMBERSHIP = Membership(())
 # --- Changes ---------------------------------------------------------------------------
 
 
-class AddLearner(Struct, frozen=True, tag="add", forbid_unknown_fields=True):
-    """Add a learner at ``address``. A learner receives the log but does not vote (§4.2.1)."""
+class AddLearner(Struct, frozen=True, tag="add", forbid_unknown_fields=True, omit_defaults=True):
+    """Add a learner at ``address``. A learner receives the log but does not vote (§4.2.1).
+
+    With ``promote``, which needs format level 8, the leader promotes it once it has caught up.
+    """
 
     address: str
+    promote: bool = False
 
 
 class Promote(Struct, frozen=True, tag="promote", forbid_unknown_fields=True):
@@ -111,7 +134,14 @@ class Replace(Struct, frozen=True, tag="replace", forbid_unknown_fields=True):
     node: NodeId
 
 
-Change = AddLearner | Promote | Remove | Replace
+class Move(Struct, frozen=True, tag="move", forbid_unknown_fields=True):
+    """Dial a member at ``address`` from now on. This needs format level 8."""
+
+    node: NodeId
+    address: str
+
+
+Change = AddLearner | Promote | Remove | Replace | Move
 
 
 class ChangeRejected(Exception):
@@ -126,12 +156,15 @@ def apply_change(membership: Membership, change: Change, index: Index) -> Member
     if membership.is_joint:
         raise ChangeRejected("another membership change is in progress; wait until it completes")
     match change:
-        case AddLearner(address):
-            return _add(membership, address, index)
+        case AddLearner(address, promote):
+            return _add(membership, address, index, promote=promote)
         case Promote(node):
             return _promote(membership, node)
         case Remove(node):
-            return _remove(membership, node)
+            left = _remove(membership, node)
+            return left.with_moves(left.moves)
+        case Move(node, address):
+            return _move(membership, node, address)
         case Replace(node):
             return _replace(membership, node, index)
         case _:
@@ -144,15 +177,27 @@ def leave_joint(membership: Membership) -> Membership:
     The joint one must be committed.
     """
     assert membership.is_joint, "the membership must be joint"
-    return replace(membership, outgoing=())
+    return replace(membership, outgoing=()).with_moves(membership.moves)
 
 
-def _add(membership: Membership, address: str, index: Index) -> Membership:
+def _check_free(membership: Membership, address: str, wanted_by: NodeId | None = None) -> None:
     taken = membership.at_address(address)
-    if taken is not None:
+    if taken not in (None, wanted_by):
         raise ChangeRejected(f"{address} is the address of member {taken}; use another address")
+
+
+def _add(membership: Membership, address: str, index: Index, *, promote: bool) -> Membership:
+    _check_free(membership, address)
     learner = new_member_id(address, index)
-    return replace(membership, learners=(*membership.learners, learner))
+    heirs = (*membership.heirs, learner) if promote else membership.heirs
+    return replace(membership, learners=(*membership.learners, learner), heirs=heirs)
+
+
+def _move(membership: Membership, node: NodeId, address: str) -> Membership:
+    if node not in membership.members:
+        raise ChangeRejected(f"{node} is not a member")
+    _check_free(membership, address, node)
+    return membership.with_moves(membership.moves | {address_of(node): address})
 
 
 def _promote(membership: Membership, node: NodeId) -> Membership:
@@ -160,7 +205,8 @@ def _promote(membership: Membership, node: NodeId) -> Membership:
         raise ChangeRejected(f"{node} is already a voter")
     if node not in membership.learners:
         raise ChangeRejected(f"{node} is not a member; add it first")
-    return Membership(
+    return replace(
+        membership,
         voters=(*membership.voters, node),
         outgoing=membership.voters,
         learners=_without(membership.learners, node),

@@ -159,7 +159,7 @@ def resign(state: State) -> None:
 
 
 def promote_replacements(state: State) -> None:
-    """Promote the learners that replace lost voters, once they have registered and caught up."""
+    """Promote the learners that are to become voters, once they have registered and caught up."""
     if state.transfer is not None or state.is_resigning:
         return
     for heir in state.membership.heirs:

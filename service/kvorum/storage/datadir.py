@@ -322,7 +322,8 @@ def _check_address(path: Path, possible: Sequence[str], given: Identity) -> None
     if given.member_id not in possible:
         raise DataDirectoryError(
             f"{path} belongs to the member at {' or '.join(possible)}, but SELF_ADDRESS is "
-            f"{given.member_id}. A member keeps its address: set it back. To move a node, "
+            f"{given.member_id}. A member keeps its address: set it back. To move a node, run "
+            "`etcdctl member update` and set LISTEN_ADDRESS, or "
             "add it at its new address with a new DATA_DIR and promote it, then remove this member."
             " If it is the only member and its old address is unreachable, save a backup and "
             "restore it into a new DATA_DIR on every node of the new cluster before any starts."

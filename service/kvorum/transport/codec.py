@@ -121,7 +121,9 @@ def message_bytes(message: Message) -> int:
 
 
 def _membership_bytes(membership: Membership) -> int:
+    lists: tuple[tuple[str, ...], ...]
     lists = (membership.voters, membership.outgoing, membership.learners, membership.heirs)
+    lists += tuple(membership.moves.items())
     return sum(
         _NAME_OVERHEAD_BYTES + _CHARACTER_BYTES * len(name) for names in lists for name in names
     )
@@ -206,6 +208,7 @@ def _encode_membership(membership: Membership) -> pb.Membership:
         outgoing=membership.outgoing,
         learners=membership.learners,
         heirs=membership.heirs,
+        moved=membership.moves,
     )
 
 
@@ -497,7 +500,7 @@ def _membership(wire: pb.Membership) -> Membership:
         malformed("a membership without voters")
     return Membership(
         names(wire.voters), names(wire.outgoing), names(wire.learners), names(wire.heirs)
-    )
+    ).with_moves(wire.moved)
 
 
 def _decode_install(wire: pb.InstallSnapshot, sender: NodeId, to: NodeId) -> InstallSnapshot:

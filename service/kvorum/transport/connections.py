@@ -121,7 +121,9 @@ class Dialler:
         ``alias`` is a DNS name to try first, in which {} stands for the first label of the peer's
         name.
         """
+        self._address = address
         self._host, self._port = split_address(address)
+        self._name = self._host  # which the peer's certificate must have, even after a move
         label = self._host.partition(".")[0]
         self._alias = "" if _is_ip_address(self._host) else alias.replace("{}", label)
         self._uses_alias = bool(self._alias)
@@ -145,6 +147,12 @@ class Dialler:
     def hint(self) -> str:
         """The peer's IP address, or "" if it is unknown or has stopped responding."""
         return self._hint if self._hint_expires_s is None else ""
+
+    def move_to(self, address: str) -> None:
+        """Dial ``address`` from now on. If it is new, forget how the old one was reached."""
+        if address != self._address:
+            self._address, (self._host, self._port) = address, split_address(address)
+            self._alias, self._hint, self._found = "", "", None
 
     def set_hint(self, host: str) -> None:
         """Dial the peer at IP address ``host`` from now on, or use DNS if it is not an IP address.
@@ -179,7 +187,7 @@ class Dialler:
             try:
                 async with asyncio.timeout(within_s / len(hosts)):
                     return await self._connector.connect(
-                        make, host, self._port, name=self._host, plain=self._is_plain
+                        make, host, self._port, name=self._name, plain=self._is_plain
                     )
             except OSError as error:
                 if _is_unreachable(failure) or not _is_unreachable(error):

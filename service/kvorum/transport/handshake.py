@@ -311,6 +311,7 @@ class Handshake:
     def hello(self, receiver: NodeId, address: str) -> Hello:
         """Build the first handshake message for a stream to member ``receiver`` at ``address``."""
         options, known = self.options, self.known
+        dialled_at = self.own_node.peer_address(options.member_id)
         return Hello(
             protocol_version=PROTOCOL_VERSION,
             cluster_id=options.cluster_id,
@@ -327,6 +328,7 @@ class Handshake:
             executed_commands_key=options.executed_commands_key,
             level_max=options.level_max,
             asks_to_join=self._asks_to_join,
+            moved_to="" if dialled_at == options.self_address else dialled_at,
         )
 
     def reply(self, rejection: Rejection | None) -> HelloReply:

@@ -29,6 +29,7 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
         level_max: The newest format version that the caller supports.
         asks_to_join: Whether the caller is a read replica that asks to be added.
         direct_host: The caller's IP address on this connection if it accepts peers there, or "".
+        moved_to: The address at which to dial the caller, if that is not ``sender_address``.
     """
 
     protocol_version: int
@@ -47,6 +48,7 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
     level_max: int = FIRST_LEVEL
     asks_to_join: bool = False
     direct_host: str = ""
+    moved_to: str = ""
 
 
 class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):

@@ -257,6 +257,7 @@ class OutgoingLink:
         Return True if the handshake was rejected.
         """
         self._observer.dialled(self._peer)
+        self._dialler.move_to(self._handshake.known.peer_address(self._peer))
         try:
             async with self._dialled() as (call, client):
                 local = client.transport.get_extra_info("sockname")  # None if already closed

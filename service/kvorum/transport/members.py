@@ -11,8 +11,10 @@ the log:
 """
 
 from collections.abc import Collection, Sequence
+from contextlib import suppress
 from typing import Final
 
+from kvorum.addresses import peer_address
 from kvorum.node.status import LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
@@ -45,6 +47,9 @@ def how_to_join(address: str, members: Collection[str]) -> str:
     )
 
 
+_REPORTED_MAX: Final = 64
+
+
 class KnownMembers:
     """The current membership, plus removed members that must still be reachable.
 
@@ -57,6 +62,7 @@ class KnownMembers:
         self._options = options
         self._own_node = own_node
         self._leaving: dict[NodeId, float | None] = {}  # deadline; None until committed
+        self._reported: dict[NodeId, tuple[Index, str]] = {}  # addresses, from newer memberships
         self.is_loaded = False
         """Whether the node has reported the membership that it recovered from disk."""
         self.index = Index(0)
@@ -85,8 +91,27 @@ class KnownMembers:
         gone = [member for member in self.members if member not in members and self.is_loaded]
         self.is_loaded = True
         self.index, self.members = index, tuple(members)
+        self._reported = {each: at for each, at in self._reported.items() if at[0] > index}
         leaving = {**dict.fromkeys(gone), **self._leaving}
         self._leaving = {each: end for each, end in leaving.items() if each not in self.members}
+
+    def note_address(self, hello: Hello) -> None:
+        """Remember an accepted caller's address, if its membership is newer than this node's.
+
+        A node could otherwise not respond to a leader whose move it has missed.
+        """
+        self._reported.pop(hello.member, None)
+        address = hello.moved_to or hello.sender_address
+        if hello.membership_index > self.index and address != self.peer_address(hello.member):
+            with suppress(ValueError):  # then the known address is used
+                self._reported[hello.member] = hello.membership_index, peer_address(address)
+        if len(self._reported) > _REPORTED_MAX:
+            del self._reported[next(iter(self._reported))]
+
+    def peer_address(self, member: NodeId) -> str:
+        """Return the address at which to dial ``member``."""
+        reported = self._reported.get(member)
+        return self._own_node.peer_address(member) if reported is None else reported[1]
 
     def release(self, now_s: float) -> None:
         """Forget removed members whose grace period has expired."""

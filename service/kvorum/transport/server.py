@@ -186,6 +186,7 @@ class IncomingStreams:
             return
         caller = _Caller(hello, call)
         self._callers[caller.address] = caller
+        self._handshake.known.note_address(hello)
         is_direct = hello.direct_host == host_of(call.peer)  # no proxy or NAT in between
         self._on_caller(caller.member, hello.direct_host if is_direct else "")
         try:

@@ -393,3 +393,10 @@ async def test_strangers_may_ask_how_the_node_is(path: str) -> None:
             await serve(client.scope, client.receive, client.send)
             statuses.append(client.status)
     assert statuses == [401 if path == "/metrics" else 200, 200]
+
+
+async def test_root_needs_no_password_if_it_can_use_a_certificate() -> None:
+    async with closed_node(Mode.OFF, has_client_ca=True) as node:
+        await node.auth.internal.users.change(RevokeAllTokens("root"))
+        await node.ask("AuthEnable", "stranger", pb.EmptyRequest())
+        assert (await node.auth.internal.users.status()).mode is Mode.ON

@@ -1,6 +1,5 @@
 """Builds the etcd services of an in-memory node."""
 
-from kvorum.etcd.cluster import Promotions
 from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.server import services
 from kvorum.etcd.txn import RequestLimits
@@ -22,7 +21,6 @@ def node_services(node: KvService, *, progress_s: float = PROGRESS_S) -> Handler
 def authenticated_services(auth: Authenticator, *, progress_s: float = PROGRESS_S) -> Handlers:
     return services(
         auth,
-        Promotions(auth.internal),
         cluster_id=CLUSTER_ID,
         member=MEMBER,
         etcd_address_of=lambda member: ETCD_ADDRESS if member == MEMBER else "",

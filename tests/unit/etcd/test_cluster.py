@@ -1,21 +1,15 @@
 """The ``etcdserverpb.Cluster`` service on an in-memory node, and the promotion of new voters."""
 
-import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
-
 import pytest
 from google.protobuf.message import Message
+from msgspec.structs import replace
 
-from kvorum.errors import Conflict, OutcomeUnknown
 from kvorum.etcd.api import member_number
-from kvorum.etcd.cluster import POLLS_MAX, Promotions
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.node.status import MembersView
-from kvorum.raft.membership import AddLearner, Change, Promote
-from tests.support.wait import soon
-from tests.unit.etcd.fake_calls import ask
+from kvorum.raft.membership import AddLearner
+from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import ETCD_ADDRESS, node_services
 from tests.unit.rest.fake_service import FakeService
 
@@ -139,105 +133,37 @@ async def update(node: FakeService, member: int, url: str) -> pb.MemberUpdateRes
     return await ask(node_services(node), f"{PATH}MemberUpdate", request, pb.MemberUpdateResponse)
 
 
-async def test_a_member_keeps_its_address() -> None:
+async def test_a_member_keeps_its_id_when_its_address_changes() -> None:
     node = FakeService()
     members = (await listed(node)).members
     assert (await update(node, members[0].ID, "http://localhost:8001")).members == members
-    for url, refusal in (
+    for url, error in (
         ("http://localhost:8002", "Peer URLs already exists"),
-        ("http://localhost:8009", "a member keeps its address: add one with the new address"),
         ("nonsense", "given member URLs are invalid"),
     ):
-        with pytest.raises(CallFailed, match=refusal):
+        with pytest.raises(CallFailed, match=error):
             await update(node, members[0].ID, url)
     with pytest.raises(CallFailed, match="member not found"):
         await update(node, 4711, "http://localhost:8001")
+    moved = (await update(node, members[0].ID, "http://localhost:8009")).members[0]
+    assert (moved.ID, moved.peerURLs) == (members[0].ID, ["http://localhost:8009"])
+    assert (await update(node, moved.ID, "http://localhost:8001")).members == members
 
 
-# --- Promotions -----------------------------------------------------------------------------------
-
-ADDRESS = "localhost:8004"
-
-
-class SlowLearner(FakeService):
-    """A node that rejects the first two promotions, and counts reads of the member list."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.refusals = 2
-        self.looks = 0
-        self.comes_at = 0  # The poll at which the new member appears.
-
-    def role(self) -> str:
-        """Return the role of the member at ``ADDRESS``."""
-        members = super().members().members
-        return next((member.role for member in members if member.address == ADDRESS), "")
-
-    def members(self) -> MembersView:
-        self.looks += 1
-        if self.looks == self.comes_at:
-            self.change(AddLearner(ADDRESS))
-        return super().members()
-
-    async def change_members(self, change: Change) -> MembersView:
-        if isinstance(change, Promote) and self.refusals:
-            self.refusals -= 1
-            raise Conflict("it has not caught up")
-        return await super().change_members(change)
+async def test_a_member_added_as_a_voter_needs_no_promotion() -> None:
+    node = FakeService()
+    added = await add(node, "http://localhost:8004", learner=False)
+    assert (added.member.isLearner, added.member.name) == (False, "")
+    assert node.membership.heirs == node.membership.learners != ()
 
 
-@asynccontextmanager
-async def running(promotions: Promotions) -> AsyncIterator[None]:
-    task = asyncio.create_task(promotions.run())
-    try:
-        yield
-    finally:
-        task.cancel()
-
-
-async def test_it_is_asked_for_until_it_is_done() -> None:
-    node = SlowLearner()
-    promotions = Promotions(node, interval_s=0)
-    await promotions.add(node, ADDRESS)
-    assert node.role() == "learner"
-    async with running(promotions):
-        await soon(lambda: node.role() == "voter")
-    assert node.refusals == 0
-
-
-async def test_a_client_may_leave_before_the_response() -> None:
-    node = SlowLearner()
-    node.held = []
-    promotions = Promotions(node, interval_s=0)
-    asked = asyncio.create_task(promotions.add(node, ADDRESS))
-    await soon(lambda: node.held)
-    asked.cancel()
-    with pytest.raises(asyncio.CancelledError):
-        await asked
-    node.release()
-    async with running(promotions):
-        await soon(lambda: node.role() == "voter")
-
-
-async def test_a_member_added_with_unknown_outcome_is_promoted() -> None:
-    node = SlowLearner()
-    node.failure = OutcomeUnknown("no answer in time", request_id="")
-    promotions = Promotions(node, interval_s=0)
-    with pytest.raises(OutcomeUnknown):
-        await promotions.add(node, ADDRESS)
-    node.failure, node.comes_at = None, node.looks + 3
-    async with running(promotions):
-        await soon(lambda: node.role() == "voter")
-
-
-async def test_a_learner_that_appears_much_later_is_not_promoted() -> None:
-    node = SlowLearner()
-    promotions = Promotions(node, interval_s=0)
-    promotions.want(ADDRESS)
-    async with running(promotions):
-        await soon(lambda: node.looks > POLLS_MAX)
-        await node.change_members(AddLearner(ADDRESS))
-        looks = node.looks
-        promotions.want("localhost:8005")
-        await soon(lambda: node.looks > looks + 2)
-    assert (node.role(), node.refusals) == ("learner", 2), "nobody asked"
+async def test_member_urls_show_which_ports_use_tls() -> None:
+    node = FakeService()
+    node.options = replace(node.options, has_peer_tls=True)
+    call = FakeStreamCall(f"{PATH}MemberAdd")
+    call.is_tls = True
+    call.request(pb.MemberAddRequest(peerURLs=["https://localhost:8004"]))
+    await node_services(node).stream[call.path](call)
+    response = await call.answered(pb.MemberAddResponse)
+    assert response.member.peerURLs == ["https://localhost:8004"]
+    assert response.members[0].clientURLs == [f"https://{ETCD_ADDRESS}"]

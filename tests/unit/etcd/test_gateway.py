@@ -16,6 +16,8 @@ from kvorum.etcd.metrics import NAMES, EtcdAliasRegistry
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall
 from kvorum.mvcc.commands import Put
+from kvorum.node.health import _reason as divergence_reason
+from kvorum.raft.types import Index
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
@@ -222,7 +224,20 @@ async def test_probes() -> None:
     assert (await ask(node, "GET", "/version")).json["etcdserver"] == "3.6.0"
     node.ready = (False, "catching up")
     answer = await ask(node, "GET", "/readyz")
-    assert (answer.status, answer.body) == (503, b"[-]serving failed: catching up\n")
+    assert answer.status == 503
+    assert b"[+]serializable_read ok\n[-]linearizable_read failed: catching up\n" in answer.body
+    assert (await ask(node, "GET", "/readyz", query=b"exclude=linearizable_read")).status == 200
+    assert (await ask(node, "GET", "/readyz/serializable_read")).status == 200
+
+
+async def test_a_node_that_has_diverged_reports_the_corrupt_alarm() -> None:
+    node = FakeService()
+    node.readiness._fence.raise_for(divergence_reason(Index(7)))
+    assert (await ask(node, "GET", "/health")).json["reason"] == "ALARM CORRUPT"
+    response = await ask(node, "GET", "/readyz/data_corruption")
+    assert response.status == 503
+    assert response.body.startswith(b"[-]data_corruption failed: alarm activated: CORRUPT")
+    assert (await ask(node, "GET", "/livez")).status == 200
 
 
 async def test_cross_site_requests_are_rejected() -> None:
@@ -361,3 +376,8 @@ async def test_a_short_response_takes_one_slice() -> None:
     )
     await asyncio.sleep(0)
     assert writing.result() == b'{"count":"1"}'
+
+
+async def test_a_stream_that_fails_at_once_has_a_status_and_an_error_object() -> None:
+    response = await ask(FakeService(), "POST", "/v3/election/observe", body=b"x")
+    assert (response.status, response.json["code"], response.json["error"]["code"]) == (400, 3, 3)

@@ -3,15 +3,26 @@
 import pytest
 
 from kvorum.raft.membership import (
+    AddLearner,
+    Change,
+    ChangeRejected,
     Membership,
     MembershipHistory,
+    Move,
+    Promote,
+    Remove,
+    Replace,
     VoteResult,
+    apply_change,
     committed_index,
+    decode_membership,
     election_result,
+    encode_change,
     encode_membership,
+    leave_joint,
     majority,
 )
-from kvorum.raft.types import Entry, EntryKind, Index, Term
+from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Term
 from tests.support.raft_cores import entry, voters_up_to
 
 
@@ -100,3 +111,36 @@ def test_election_result() -> None:
     assert election_result(four_voters, {one: True, two: True, three: True}) is VoteResult.WON
     assert election_result(four_voters, {one: False}) is VoteResult.PENDING
     assert election_result(four_voters, {one: False, four: False}) is VoteResult.LOST
+
+
+A, B = NodeId("a:1"), NodeId("b:1")
+
+
+def changed(*changes: Change) -> Membership:
+    membership = Membership((A, B))
+    for index, each in enumerate(changes, 10):
+        membership = apply_change(membership, each, Index(index))
+        membership = leave_joint(membership) if membership.is_joint else membership
+    return membership
+
+
+def test_a_move_outlasts_other_changes_and_the_replacement_of_the_member() -> None:
+    heir = NodeId("a:1#b")
+    membership = changed(Move(A, "x:2"), Replace(A), Promote(heir))
+    assert (membership.peer_address(heir), membership.peer_address(B)) == ("x:2", "b:1")
+    assert decode_membership(encode_membership(membership)) == membership
+    assert "moved a:1 to x:2" in membership.describe()
+
+
+@pytest.mark.parametrize(
+    "second", [AddLearner("a:1"), AddLearner("x:2"), Move(B, "a:1"), Move(B, "x:2")]
+)
+def test_both_addresses_of_a_moved_member_are_taken(second: Change) -> None:
+    with pytest.raises(ChangeRejected, match="is the address of member a:1"):
+        changed(Move(A, "x:2"), second)
+
+
+@pytest.mark.parametrize("second", [Move(A, "a:1"), Remove(A)])
+def test_older_formats_are_written_while_no_member_has_moved(second: Change) -> None:
+    assert b"moved" not in encode_membership(changed(Move(A, "x:2"), second))
+    assert b"promote" not in encode_change(AddLearner("c:1"))

@@ -40,7 +40,6 @@ from kvorum.raft.membership import (
     Change,
     ChangeRejected,
     Membership,
-    address_of,
     apply_change,
     leave_joint,
 )
@@ -409,7 +408,8 @@ class FakeService(KvService):
         return MemberView(
             member=member,
             name=name,
-            address=address_of(member),
+            address=self.membership.peer_address(member),
+            will_vote=member in self.membership.heirs,
             role="voter" if self.membership.is_voter(member) else "learner",
             is_leader=bool(name) and name == self.leader_id,
             active=bool(name) if known else None,

@@ -2,6 +2,7 @@
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.node.status import Assignment, LocalNodeState
+from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.members import generation
 
@@ -50,6 +51,9 @@ class FakeOwnFacts(LocalNodeState):
 
     def is_learner(self, member: NodeId) -> bool:
         return generation(member) > 0 and member not in self.voters
+
+    def peer_address(self, member: NodeId) -> str:
+        return address_of(member)
 
     def uid_of(self, member: NodeId) -> str | None:
         return self.uids.get(member)

@@ -386,10 +386,31 @@ class Membership(_message.Message):
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    @_typing.final
+    class MovedEntry(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        KEY_FIELD_NUMBER: _builtins.int
+        VALUE_FIELD_NUMBER: _builtins.int
+        key: _builtins.str
+        value: _builtins.str
+        def __init__(
+            self,
+            *,
+            key: _builtins.str = ...,
+            value: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["key", b"key", "value", b"value"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
     VOTERS_FIELD_NUMBER: _builtins.int
     OUTGOING_FIELD_NUMBER: _builtins.int
     LEARNERS_FIELD_NUMBER: _builtins.int
     HEIRS_FIELD_NUMBER: _builtins.int
+    MOVED_FIELD_NUMBER: _builtins.int
     @_builtins.property
     def voters(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     @_builtins.property
@@ -402,7 +423,11 @@ class Membership(_message.Message):
 
     @_builtins.property
     def heirs(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-        """learners that replace a voter whose disk was lost"""
+        """learners that the leader promotes once they have caught up"""
+
+    @_builtins.property
+    def moved(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
+        """the address in a member id -> the address to dial instead"""
 
     def __init__(
         self,
@@ -411,10 +436,11 @@ class Membership(_message.Message):
         outgoing: _abc.Iterable[_builtins.str] | None = ...,
         learners: _abc.Iterable[_builtins.str] | None = ...,
         heirs: _abc.Iterable[_builtins.str] | None = ...,
+        moved: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["heirs", b"heirs", "learners", b"learners", "outgoing", b"outgoing", "voters", b"voters"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["heirs", b"heirs", "learners", b"learners", "moved", b"moved", "outgoing", b"outgoing", "voters", b"voters"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -657,6 +683,7 @@ class Hello(_message.Message):
     LEVELMAX_FIELD_NUMBER: _builtins.int
     ASKSTOJOIN_FIELD_NUMBER: _builtins.int
     DIRECTHOST_FIELD_NUMBER: _builtins.int
+    MOVEDTO_FIELD_NUMBER: _builtins.int
     protocolVersion: _builtins.int
     clusterId: _builtins.str
     """must be the receiver's own"""
@@ -687,6 +714,8 @@ class Hello(_message.Message):
     """The caller's own IP address on this connection, if it accepts peers there on the port of
     senderAddress. Ignored unless the receiver sees the connection come from that address.
     """
+    movedTo: _builtins.str
+    """where to dial the caller, if its membership says that it has moved"""
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """the caller's view of the membership; need not match"""
@@ -710,10 +739,11 @@ class Hello(_message.Message):
         levelMax: _builtins.int = ...,
         asksToJoin: _builtins.bool = ...,
         directHost: _builtins.str = ...,
+        movedTo: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "levelMax", b"levelMax", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "levelMax", b"levelMax", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -1,0 +1,57 @@
+"""``MemberUpdate`` moves members of a real cluster to other peer addresses."""
+
+from pathlib import Path
+from typing import Any
+
+import httpx
+
+from kvorum.mvcc.format_level import MOVES_LEVEL
+from tests.released.answers import level
+from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.plain_http import NO_TLS
+from tests.support.ports import free_port
+from tests.support.wait import eventually
+
+
+def call(node: NodeProcess, method: str, **request: Any) -> dict[str, Any]:
+    """Call a method of the Cluster service, and return the members by name."""
+    url = f"http://{node.environ['ETCD_ADDRESS']}/v3/cluster/member/{method}"
+    response = httpx.post(url, json=request, timeout=20, verify=NO_TLS)
+    assert response.is_success, response.text
+    return {member["name"]: member for member in response.json()["members"]}
+
+
+def move(node: NodeProcess, *, through: NodeProcess) -> None:
+    """Give a member a new peer address, at which it listens from its next start on."""
+    name, address = node.environ["SELF_ID"], f"localhost:{free_port()}"
+    before = call(through, "list")[name]
+    after = call(through, "update", ID=before["ID"], peerURLs=[f"http://{address}"])[name]
+    assert (after["ID"], after["peerURLs"]) == (before["ID"], [f"http://{address}"])
+    node.environ["LISTEN_ADDRESS"] = address
+
+
+def test_members_reach_each_other_at_their_new_addresses(tmp_path: Path) -> None:
+    with LocalCluster(tmp_path) as cluster:
+        one, two, three = cluster.nodes
+        for node in cluster.nodes:
+            node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
+        cluster.start_all()
+        eventually("members can be moved", lambda: level(one) >= MOVES_LEVEL)
+        assert one.put("k", 1).is_success
+
+        three.stop()
+        eventually("the others accept writes", lambda: one.put("k", 2).is_success)
+        for node in cluster.nodes:
+            move(node, through=one)
+        one.stop()
+        two.stop()
+
+        # The third node has missed all three moves, and the quorum needs it.
+        one.launch()
+        three.launch()
+        cluster.await_ready((1, 3))
+        assert three.put("k", 3).is_success
+        listed = call(three, "list", linearizable=True)
+        for node in cluster.nodes:
+            urls = listed[node.environ["SELF_ID"]]["peerURLs"]
+            assert urls == [f"http://{node.environ['LISTEN_ADDRESS']}"]
