@@ -58,6 +58,15 @@ def raise_alarm(address: str) -> None:
         assert answer.json()["alarms"], answer.text
 
 
+def move(node: NodeProcess, *addresses: str) -> None:
+    """Change the member's peer address to each of ``addresses`` in turn."""
+    url = f"http://{node.environ['ETCD_ADDRESS']}/v3/cluster/member"
+    [member] = httpx.post(f"{url}/list", timeout=10).json()["members"]
+    for address in addresses:
+        update = {"ID": member["ID"], "peerURLs": [f"http://{address}"]}
+        httpx.post(f"{url}/update", json=update, timeout=10).raise_for_status()
+
+
 def is_advertised(node: NodeProcess) -> bool:
     return '"advertise"' in node.request("GET", "/cluster/log").text
 
@@ -70,6 +79,7 @@ def write(node: NodeProcess, directory: Path) -> None:
     eventually("the newest level is in force", lambda: level(node) == NEWEST_LEVEL)
     node.put("first", 1)
     eventually("the client address is in the log", lambda: is_advertised(node))
+    move(node, "localhost:8002")  # The snapshots record this.
     node.stop(SIGKILL)
     change_users(data_dir, FIRST)
     node.start(**SMALL)
@@ -86,6 +96,7 @@ def write(node: NodeProcess, directory: Path) -> None:
         for number in range(5):
             client.put(f"after/{number}", number)
     raise_alarm(node.environ["ETCD_ADDRESS"])
+    move(node, "localhost:8003", ADDRESS)
     for words in (("snapshot", "save", "backup.snapshot"), ("export", "export.jsonl")):
         command = (sys.executable, "-m", "kvorum.cli.main", *words, "--endpoint", endpoint)
         subprocess.run(command, cwd=node.directory, check=True)
