@@ -63,7 +63,9 @@ def main() -> int:
     cases = [case for case in all_cases() if _is_wanted(case, arguments.words)]
     with (
         tempfile.TemporaryDirectory(prefix="kvorum-etcd-") as directory,
-        servers.etcd(etcd_program(), Path(directory)) as their_address,
+        servers.etcd(
+            etcd_program(), Path(directory), "--experimental-watch-progress-notify-interval=1s"
+        ) as their_address,
         servers.kvorum(Path(directory)) as our_address,
     ):
         _offer_etcdctl(Path(directory))
@@ -82,6 +84,7 @@ def main() -> int:
         if not arguments.words:
             with moves.node(Path(directory) / "moved") as ours_alone:
                 moves.there_and_back(their_address, ours_alone)
+                moves.with_authentication(their_address, ours_alone, Path(directory))
             moves.refusals(their_address)
             print("migrated keys from etcd to kvorum and back")
     return 1 if theirs.differences or ours.differences or found else 0

@@ -35,11 +35,17 @@ INTERRUPTED = 130
 class EtcdKeys:
     """Reads and writes the keys under ``PREFIX`` through the JSON gateway."""
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, *, user: str = "") -> None:
         self._url = f"http://{address}/v3/"
+        self._headers: dict[str, str] = {}
+        if user:
+            token = self.ask("auth/authenticate", name=user, password=f"of {user}")["token"]
+            self._headers["Authorization"] = str(token)
 
     def ask(self, path: str, **fields: object) -> Mapping[str, object]:
-        response = httpx.post(self._url + path, json=fields, timeout=30, verify=NO_TLS)
+        response = httpx.post(
+            self._url + path, json=fields, headers=self._headers, timeout=30, verify=NO_TLS
+        )
         response.raise_for_status()
         found: Mapping[str, object] = response.json()
         return found
@@ -126,6 +132,57 @@ def _back(etcd: EtcdKeys, run: CommandLine, etcd_address: str) -> None:
         eventually("the changes are copied", lambda: etcd.all().get("newer") == b"1")
         process.terminate()
         assert ended(process)[0] == 128 + signal.SIGTERM
+
+
+@contextmanager
+def _secured(address: str) -> Iterator[None]:
+    """Enable authentication, with a user ``mover`` who may access only what a migration needs."""
+    etcd = EtcdKeys(address)
+    etcd.ask("auth/role/add", name="mover")
+    for prefix in (PREFIX, "_moves/"):
+        keys = {"key": _base64(prefix.encode()), "range_end": _base64(f"{prefix[:-1]}0".encode())}
+        etcd.ask("auth/role/grant", name="mover", perm={"permType": "READWRITE", **keys})
+    for user in ("root", "mover"):
+        etcd.ask("auth/user/add", name=user, password=f"of {user}")
+        etcd.ask("auth/user/grant", user=user, role=user)
+    etcd.ask("auth/enable")
+    try:
+        yield
+    finally:
+        EtcdKeys(address, user="root").ask("auth/disable")
+
+
+def with_authentication(address: str, endpoint: str, directory: Path) -> None:
+    """Migrate in both directions as a user, whose token is revoked while it follows changes."""
+    run, file = CommandLine(endpoint), directory / "password"
+    file.write_text("of mover\n")
+    login = ("--etcd-user", "mover", "--etcd-password-file", str(file), "--replace")
+    there = ("import", "--from-etcd", address, "--only", PREFIX)
+    EtcdKeys(address).change({"secured": b"1"})
+    run(*there, *login, "--once")  # The credentials are ignored until authentication is enabled.
+    with _secured(address):
+        root = EtcdKeys(address, user="root")
+        assert "use --etcd-user" in run(*there, "--once", code=1).err
+        wrong = run(*there, "--once", "--etcd-user", "mover:wrong", code=1).err
+        assert "cannot log in to etcd as mover: etcdserver: authentication failed" in wrong
+        assert "permission denied. The user must" in run(*there[:3], *login, code=1).err
+
+        def revoke_tokens() -> None:
+            root.ask("auth/user/changepw", name="mover", password="of mover")
+
+        with run.started(*there, *login) as process:
+            assert process.stderr is not None
+            assert "following until Ctrl-C" in process.stderr.readline()
+            revoke_tokens()
+            root.ask("lease/grant", TTL=600, ID=4712)
+            root.change({"followed": b"2"}, lease=4712)
+            eventually("it is copied", lambda: run("get", f"{PREFIX}followed", code=None).code == 0)
+        with run.started("export", "--to-etcd", address, "--prefix", PREFIX, *login) as process:
+            assert process.stderr is not None
+            assert "following until Ctrl-C" in process.stderr.readline()
+            revoke_tokens()
+            run("put", f"{PREFIX}back", "3")
+            eventually("it is copied back", lambda: root.all().get("back") == b"3")
 
 
 def refusals(etcd_address: str) -> None:

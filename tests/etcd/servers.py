@@ -14,8 +14,8 @@ from tests.support.wait import eventually
 
 
 @contextmanager
-def etcd(program: Path, directory: Path) -> Iterator[str]:
-    """Run etcd, and yield its client address."""
+def etcd(program: Path, directory: Path, *flags: str) -> Iterator[str]:
+    """Run etcd with extra ``flags``, and yield its client address."""
     address, peers = f"localhost:{free_port()}", f"http://localhost:{free_port()}"
     options = {
         "name": "one",
@@ -25,11 +25,10 @@ def etcd(program: Path, directory: Path) -> Iterator[str]:
         "listen-peer-urls": peers,
         "initial-advertise-peer-urls": peers,
         "initial-cluster": f"one={peers}",
-        "experimental-watch-progress-notify-interval": "1s",
     }
     with (directory / "etcd.log").open("wb") as log:
         command = [str(program), *(f"--{name}={value}" for name, value in options.items())]
-        process = subprocess.Popen(command, stdout=log, stderr=log)
+        process = subprocess.Popen([*command, *flags], stdout=log, stderr=log)
     try:
         eventually("etcd is healthy", lambda: _is_healthy(address))
         yield address

@@ -17,6 +17,11 @@ def test_keys_move_there_and_back(tmp_path: Path) -> None:
         moves.refusals(address)
 
 
+def test_migrations_log_in(tmp_path: Path) -> None:
+    with servers.kvorum(tmp_path) as address, moves.node(tmp_path / "moved") as endpoint:
+        moves.with_authentication(address, endpoint, tmp_path)
+
+
 def test_import_resumes_after_etcd_restarts(tmp_path: Path) -> None:
     address = f"localhost:{free_port()}"
     etcd, old = moves.EtcdKeys(address), NodeProcess(tmp_path)

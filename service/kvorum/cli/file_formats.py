@@ -142,6 +142,7 @@ class _EtcdResponse(Struct):
 
     header: _Header
     kvs: Sequence[Raw] = ()
+    more: bool = False
 
 
 _decode = msgspec.json.Decoder(_Fields).decode
@@ -346,7 +347,10 @@ def _etcd_entries(line: int, text: str) -> Sequence[Entry | InvalidEntry] | None
         return None
     if response.kvs and not any(b'"value"' in bytes(raw) for raw in response.kvs):
         return [InvalidEntry(line, _NO_VALUES)]
-    return [_entry(line, bytes(raw).decode()) for raw in response.kvs]
+    entries = [_entry(line, bytes(raw).decode()) for raw in response.kvs]
+    if response.more:
+        entries.append(InvalidEntry(line, "etcd has more keys; run `etcdctl get` without --limit"))
+    return entries
 
 
 def _entry(line: int, text: str) -> Entry | InvalidEntry:

@@ -53,7 +53,7 @@ from kvorum.client.errors import (
     Refused,
 )
 from kvorum.client.txn import key, put
-from kvorum.saved_text import MARK_BYTES, encoding_of
+from kvorum.saved_text import encoding_of
 from kvorum.storage.fs import OsFileSystem
 
 # --- Input -----------------------------------------------------------------------------------
@@ -74,6 +74,9 @@ _UNPACKING = {
     b"PK\x03\x04": "unzip -p",
 }
 """The decompression command for each magic number."""
+
+_START_BYTES = 20
+"""Enough to recognize an encoding, a compressed file or a snapshot."""
 
 _OTHERS = "set the format with --format json, jsonl or env"
 
@@ -98,8 +101,8 @@ class Source:
     def entries(self) -> Iterator[Entry | InvalidEntry]:
         """Yield the entries with the prefix applied. Raises :class:`CommandFailed`."""
         with self._open() as raw:
-            start = raw.read(MARK_BYTES)
-            self._reject_compressed(start)
+            start = raw.read(_START_BYTES)
+            self._reject_binary(start)
             text = TextIOWrapper(
                 _PrefixedStream(start, raw), encoding=encoding_of(start), newline=""
             )
@@ -145,7 +148,9 @@ class Source:
         is_object = content is Content.KEYS or not self._is_guessed
         return read_entries(StringIO(text, newline=""), "json" if is_object else "jsonl")
 
-    def _reject_compressed(self, start: bytes) -> None:
+    def _reject_binary(self, start: bytes) -> None:
+        if start.startswith(b"KVORUMS1") or start[16:] == b"\xed\xda\x0c\xed":  # kvorum's or etcd's
+            raise failed(f"{self.name} is a snapshot; use `kvorum snapshot restore`")
         for mark, program in _UNPACKING.items():
             if start.startswith(mark):
                 unpacked = format_of(self.path.stem)

@@ -15,6 +15,7 @@ from functools import partial
 from typing import Final
 
 from kvorum.cli.console import Console, Exit
+from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.cli.migrator import MARKER_PREFIX, Callbacks, Migrator, is_text
 from kvorum.cli.output import (
@@ -275,6 +276,7 @@ class _Migration:
     ) -> None:
         self._arguments = arguments
         self._console = console
+        self._credentials = _credentials_of(arguments)
         self._prefix = prefix
         self._is_import = is_import
         self._failures = FailureReporter(console, as_json=arguments.output == "json")
@@ -318,7 +320,8 @@ class _Migration:
     async def _migrate(self) -> None:
         arguments = self._arguments
         timeout_s = timeout_of(arguments)
-        calls = FailoverClient(arguments.etcd.addresses, timeout_s, _tls_of(arguments))
+        tls = _tls_of(arguments)
+        calls = FailoverClient(arguments.etcd.addresses, timeout_s, tls, self._credentials)
         client = AsyncClient(arguments.endpoint, timeout_s=timeout_s, **access_of(arguments))
         async with client:
             try:
@@ -414,6 +417,26 @@ def _tls_of(arguments: Namespace) -> ssl.SSLContext | None:
     if any(files):
         raise usage_error("the etcd certificate options require an https:// address")
     return None
+
+
+def _credentials_of(arguments: Namespace) -> tuple[str, str] | None:
+    """Return the user name and password for etcd, prompting for the password if necessary."""
+    user, file = arguments.etcd_user, arguments.etcd_password_file
+    if not user:
+        if file:
+            raise usage_error("--etcd-password-file requires --etcd-user")
+        return None
+    if file:
+        return user, first_line(file)
+    name, colon, password = user.partition(":")  # as in etcdctl
+    if not colon:
+        try:
+            password = prompt_password(f"Password for {name} on etcd: ")
+        except CommandFailed:
+            raise usage_error(
+                "without a terminal, --etcd-user needs --etcd-password-file"
+            ) from None
+    return name, password
 
 
 def _shown(key: bytes) -> str:

@@ -123,7 +123,11 @@ def _avoid_unresponsive(client: Client, probe_s: float) -> None:
     client.limits = usual
     silent = [endpoint for endpoint, is_so in probes if is_so]
     if len(silent) == len(endpoints):
-        client.run(calls.node_status())  # retry in case one was slow, or raise the reason
+        try:
+            client.run(calls.node_status())  # retry in case they are only slow
+        except DeadlineExceeded as error:
+            if not any(reason.startswith("503 ") for reason in error.reasons.values()):
+                raise
         return
     for endpoint in silent:
         client.router.failed(endpoint, client.clock(), BACKUP_START_TIMEOUT_S)

@@ -14,7 +14,7 @@ from google.protobuf.message import Message
 
 from kvorum.etcd.convert import lease_id, lease_number
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
+from kvorum.http2.calls import CallFailed, Metadata, Status
 from kvorum.http2.client import Client, connect
 from kvorum.mvcc.types import prefix_range
 
@@ -136,7 +136,10 @@ PAUSE_S: Final = 0.2
 _TRANSIENT: Final = (Status.UNAVAILABLE, Status.DEADLINE_EXCEEDED)
 _TOO_LONG: Final = (Status.DEADLINE_EXCEEDED, Status.RESOURCE_EXHAUSTED)
 """The statuses that can mean that a response was too slow to transfer, or too large."""
+_AUTHENTICATE: Final = "/etcdserverpb.Auth/Authenticate"
 _BUSY: Final = "too many requests"
+_STALE_TOKEN: Final = ("invalid auth token", "revision of auth store is old", "user name is empty")
+"""etcd's errors for a token that has expired, predates a permission change, or is missing."""
 
 
 M = TypeVar("M", bound=Message)
@@ -150,7 +153,12 @@ class FailoverClient:
         endpoints: Sequence[tuple[str, int]],
         timeout_s: float,
         tls: ssl.SSLContext | None = None,
+        credentials: tuple[str, str] | None = None,
     ) -> None:
+        """Create a client that logs in with ``credentials``, a user name and password, if given."""
+        self._credentials = credentials
+        self._token: Metadata | None = None  # None until the next call has logged in
+        self._logging_in = asyncio.Lock()
         self._endpoints = endpoints
         self._tls = tls
         self._timeout_s = timeout_s
@@ -173,12 +181,45 @@ class FailoverClient:
                     )
             return self._client
 
+    async def token(self, client: Client) -> Metadata:
+        """Return the metadata that authenticates a call, logging in if necessary.
+
+        Raises :class:`StoreFailed` if etcd rejects the login, and ``CallFailed`` if it may succeed
+        later.
+        """
+        if self._credentials is None:
+            return ()
+        async with self._logging_in:
+            if self._token is None:
+                name, password = self._credentials
+                request = pb.AuthenticateRequest(name=name, password=password).SerializeToString()
+                try:
+                    raw = await client.unary(_AUTHENTICATE, request, timeout_s=ATTEMPT_S)
+                    self._token = (("token", pb.AuthenticateResponse.FromString(raw).token),)
+                except CallFailed as error:
+                    if is_transient(error):
+                        raise
+                    if "authentication is not enabled" not in error.text:
+                        raise StoreFailed(
+                            f"cannot log in to etcd as {name}: {error.text}"
+                        ) from error
+                    self._token = ()
+            return self._token
+
+    def discard_stale(self, token: Metadata, reason: str) -> bool:
+        """Return whether a new login may fix a call's error. If so, the next call logs in."""
+        if self._credentials is None or not any(text in reason for text in _STALE_TOKEN):
+            return False
+        if token is self._token:
+            self._token = None
+        return True
+
     async def fail_over(self, client: Client | None) -> None:
         """Switch to the next endpoint, unless another task has already replaced ``client``."""
         async with self._connecting:
             if client is self._client:
                 self._number += 1
-                self._client = None
+                self._client = self._token = None  # etcd forgets simple tokens when it restarts.
                 if client is not None:
                     client.transport.abort()  # close() would wait for unsent data
                 await self._open.aclose()
@@ -198,13 +239,18 @@ class FailoverClient:
         end_s = clock() + self._timeout_s
         while True:
             client = None
+            token: Metadata = ()
             try:
                 client = await self.client()
+                token = await self.token(client)
                 limit_s = max(PAUSE_S, min(ATTEMPT_S, end_s - clock()))
-                raw = await client.unary(path, request.SerializeToString(), timeout_s=limit_s)
+                message = request.SerializeToString()
+                raw = await client.unary(path, message, metadata=token, timeout_s=limit_s)
                 return response.FromString(raw)
             except (OSError, CallFailed) as error:
                 failure = error if isinstance(error, CallFailed) else None
+                if failure and self.discard_stale(token, failure.text) and clock() < end_s:
+                    continue
                 if smaller is not None and failure is not None and failure.status in _TOO_LONG:
                     request, smaller, end_s = smaller, None, clock() + self._timeout_s
                 elif failure is not None and not is_transient(failure):
@@ -236,6 +282,14 @@ ALL: Final = b"\0"
 _RANGE: Final = "/etcdserverpb.KV/Range"
 _LEADER: Final = (("hasleader", "true"),)
 """Makes a member without a leader end the watch, so that it continues on another member."""
+_DENIED: Final = (Status.INVALID_ARGUMENT, Status.UNAUTHENTICATED, Status.PERMISSION_DENIED)
+_ADVICE: Final = {
+    "etcdserver: user name is empty": ". It has authentication enabled; use --etcd-user",
+    "etcdserver: permission denied": (
+        ". The user must be able to read the copied keys, and for --to-etcd to read and write them "
+        "and _moves/"
+    ),
+}
 
 
 class EtcdStore:
@@ -248,15 +302,17 @@ class EtcdStore:
         self._calls = calls
         self._start = prefix or ALL
         self._end = prefix_range(prefix).end or ALL
+        # The user may have no permission for keys outside the prefix.
+        self._probe = pb.RangeRequest(key=self._start, count_only=True)
         self._report = report
         self._page_keys = 500
 
     async def cluster_id(self) -> str:
-        response = await self._range(pb.RangeRequest(key=ALL, count_only=True))
+        response = await self._range(self._probe)
         return f"{response.header.cluster_id:016x}"
 
     async def revision(self) -> int:
-        return (await self._range(pb.RangeRequest(key=ALL, count_only=True))).header.revision
+        return (await self._range(self._probe)).header.revision
 
     async def count(self) -> int:
         request = pb.RangeRequest(key=self._start, range_end=self._end, count_only=True)
@@ -291,7 +347,7 @@ class EtcdStore:
         except CallFailed as error:
             if "compacted" in error.text:
                 raise RevisionCompacted from error
-            raise StoreFailed(f"etcd: {error.text}") from error
+            raise _failure(error.text) from error
 
     async def write(self, entries: Sequence[Entry], mark: Mark) -> int | None:
         unchanged = pb.Compare(key=mark.key, target=pb.Compare.MOD, mod_revision=mark.revision)
@@ -302,9 +358,10 @@ class EtcdStore:
         except CallFailed as error:
             if error.status is Status.NOT_FOUND:
                 raise LeaseExpired from error
-            if error.status is Status.INVALID_ARGUMENT or "larger than max" in error.text:
+            is_invalid = error.status is Status.INVALID_ARGUMENT and error.text not in _ADVICE
+            if is_invalid or "larger than max" in error.text:
                 raise WriteRejected(error.text.removeprefix("etcdserver: ")) from error
-            raise StoreFailed(f"etcd: {error.text}") from error
+            raise _failure(error.text) from error
         return response.header.revision if response.succeeded else None
 
     async def changes(self, revision: int) -> AsyncGenerator[Sequence[Change], None]:
@@ -324,7 +381,7 @@ class EtcdStore:
                             revision = changes[-1].revision + 1
             except (OSError, CallFailed) as error:
                 if isinstance(error, CallFailed) and not is_transient(error):
-                    raise StoreFailed(f"etcd: {error.text}") from error
+                    raise _failure(error.text) from error
                 if not is_lost:
                     self._report(f"{self._calls.describe(error)}; trying again")
                 is_lost = True
@@ -339,7 +396,8 @@ class EtcdStore:
         create = pb.WatchCreateRequest(
             key=self._start, range_end=self._end, start_revision=revision
         )
-        call = client.stream("/etcdserverpb.Watch/Watch", metadata=_LEADER)
+        token = await self._calls.token(client)
+        call = client.stream("/etcdserverpb.Watch/Watch", metadata=(*_LEADER, *token))
         checking = asyncio.create_task(_keep_alive(client))
         try:
             await call.send(pb.WatchRequest(create_request=create).SerializeToString())
@@ -348,6 +406,8 @@ class EtcdStore:
                 if response.compact_revision:
                     raise RevisionCompacted
                 if response.canceled:
+                    if self._calls.discard_stale(token, response.cancel_reason):
+                        return  # The caller starts another watch.
                     raise StoreFailed(f"etcd ended the watch: {response.cancel_reason}")
                 yield [
                     Change(number, [_changed(event) for event in events])
@@ -380,7 +440,7 @@ class EtcdStore:
         try:
             return await self._calls.unary(f"/etcdserverpb.Lease/{method}", request, response)
         except CallFailed as error:
-            raise StoreFailed(f"etcd: {error.text}") from error
+            raise _failure(error.text) from error
 
 
 async def _keep_alive(client: Client) -> None:
@@ -390,9 +450,14 @@ async def _keep_alive(client: Client) -> None:
         await asyncio.sleep(CHECK_EVERY_S)
         try:
             await client.unary(_RANGE, request, timeout_s=CHECK_EVERY_S)
-        except CallFailed:
-            client.transport.abort()
-            return
+        except CallFailed as error:
+            if error.status not in _DENIED:  # The read is anonymous, and any response will do.
+                client.transport.abort()
+                return
+
+
+def _failure(reason: str) -> StoreFailed:
+    return StoreFailed(f"etcd: {reason}{_ADVICE.get(reason, '')}")
 
 
 def _limit_to_one(request: pb.RangeRequest) -> pb.RangeRequest:

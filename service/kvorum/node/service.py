@@ -238,7 +238,7 @@ class KvService:
         """Create a backup that contains every acknowledged write.
 
         With ``stale`` it contains this node's current state instead, which works without a leader.
-        Raises ``Rejected`` or ``OSError``.
+        Raises ``Rejected``.
         """
         action = Action("backup")
         with self._audited(action):

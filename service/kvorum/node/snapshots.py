@@ -20,7 +20,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequen
 from contextlib import aclosing
 from typing import Final
 
-from kvorum.errors import SnapshotDamaged, Stopped
+from kvorum.errors import Rejected, SnapshotDamaged, Stopped
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
@@ -573,7 +573,7 @@ class Backups:
     async def open(self) -> Backup:
         """Create a backup that contains at least everything applied so far.
 
-        Raises ``OSError``, ``SnapshotDamaged``, or ``Stopped`` if the node is stopping.
+        Raises ``Rejected`` if the file cannot be written, or ``Stopped`` if the node is stopping.
         """
         if self._is_stopped:
             raise Stopped(_STOPPED)
@@ -610,7 +610,9 @@ class Backups:
         try:
             snapshot = await write_state(self._machine.freeze(with_past=False), sink, self._clock)
         except (OSError, SnapshotDamaged) as error:
-            _fail(waiters, error)
+            _log.warning("cannot write a backup: %s", error)
+            reason = getattr(error, "strerror", None) or error
+            _fail(waiters, Rejected(f"the node cannot write the backup to its disk: {reason}"))
             return
         file = _SharedFile(self._store, snapshot)
         for one in waiters:

@@ -155,6 +155,14 @@ class TestLines:
         assert isinstance(wrong, InvalidEntry)
         assert "--keys-only" in wrong.reason
 
+    def test_a_listing_that_etcdctl_cut_short_is_an_error(self) -> None:
+        kvs = [{"key": "YQ==", "value": "MQ==", "mod_revision": 2}]
+        response = {"header": {"cluster_id": 1, "revision": 3}, "kvs": kvs, "more": True}
+        [entry, error] = read(json.dumps(response), "jsonl")
+        assert isinstance(entry, Entry)
+        assert isinstance(error, InvalidEntry)
+        assert "without --limit" in error.reason
+
     def test_etcdctl_has_found_nothing(self) -> None:
         assert read('{"header": {"cluster_id": 1, "revision": 3}}', "jsonl") == []
 

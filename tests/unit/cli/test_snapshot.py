@@ -3,7 +3,10 @@
 import json
 import re
 import socket
+import time
 from collections.abc import Iterator
+from contextlib import suppress
+from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 
 import pytest
@@ -140,6 +143,20 @@ class TestSaveCommand:
             run = kvorum(f"snapshot save {target} --endpoint {endpoints} --timeout 1s")
         assert (run.code, run.err) == (0, ""), "it is the newest state, so nothing is warned of"
         assert target.read_bytes() == backup.read_bytes()
+
+    def test_a_node_that_is_slower_than_the_probe_is_used(
+        self, backup: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        class SlowNode(FakeNode):
+            def answer(self, request: BaseHTTPRequestHandler) -> None:
+                time.sleep(0.2)  # noqa: TID251  # The delay is the fault under test.
+                with suppress(ConnectionError):  # The probe has given up.
+                    super().answer(request)
+
+        monkeypatch.setattr("kvorum.cli.snapshot._PROBE_S", 0.05)
+        with serving(SlowNode(backup.read_bytes())) as node:
+            run = kvorum(f"snapshot save {tmp_path}/copy --endpoint {node.url} --timeout 2s")
+        assert (run.code, run.err) == (0, "")
 
     def test_all_silent(self, tmp_path: Path) -> None:
         with socket.create_server(("127.0.0.1", 0)) as silent:

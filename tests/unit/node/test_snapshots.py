@@ -526,7 +526,7 @@ async def test_a_disk_that_fails_fails_the_backup_alone() -> None:
     async with DriverBench() as bench, serving(bench) as backups:
         await bench.lead()
         bench.snapshots.error = OSError("no space left")
-        with pytest.raises(OSError, match="no space left"):
+        with pytest.raises(Rejected, match="cannot write the backup to its disk: no space left"):
             await backups.open()
         bench.snapshots.error = None
         (await backups.open()).close()

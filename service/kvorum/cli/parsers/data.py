@@ -695,6 +695,14 @@ def _add_move(parser: ArgumentParser, name: str, summary: str) -> None:
         "--etcd-cert", metavar="FILE", help="PEM file with a client certificate for etcd"
     )
     moving.add_argument("--etcd-key", metavar="FILE", help="private key of that certificate")
+    moving.add_argument(
+        "--etcd-user",
+        metavar="NAME[:PASSWORD]",
+        help="log in to etcd as this user; without a password or password file, prompt for it",
+    )
+    moving.add_argument(
+        "--etcd-password-file", metavar="FILE", help="file with the password of that user"
+    )
     moving.add_argument("--once", action="store_true", help="exit after the initial copy")
     moving.add_argument(
         "--replace",

@@ -7,6 +7,7 @@ from contextlib import ExitStack
 from types import SimpleNamespace
 from typing import cast
 
+import bcrypt
 import pytest
 from argon2 import PasswordHasher
 
@@ -17,6 +18,7 @@ from kvorum.mvcc.commands import (
     AddUser,
     ChangeUsers,
     DeleteUser,
+    RehashPassword,
     SetPassword,
     UseTokens,
     decode_batch,
@@ -310,6 +312,70 @@ async def test_a_full_hashing_queue_rejects_immediately(monkeypatch: pytest.Monk
     gate.set()
     assert await held
     assert await passwords.verify("one", await waiting)
+
+
+# --- bcrypt hashes from etcd ------------------------------------------------------------------
+
+
+class BcryptBench(LoginBench):
+    """Real hashing, and a user ``etcd`` who has a bcrypt hash and a login token."""
+
+    def __init__(self, password: str) -> None:
+        super().__init__()
+        self.verifier = CredentialVerifier(
+            self.machine, Passwords(QUICK), self.clock, self._catch_up, self.do
+        )
+        self.do(
+            AddUser("etcd", bcrypt.hashpw(password.encode(), bcrypt.gensalt(4, b"2a")).decode())
+        )
+        self.login("token", "etcd")
+
+
+async def test_the_first_login_replaces_a_bcrypt_hash_and_revokes_nothing() -> None:
+    bench = BcryptBench("pässword")
+    counters, before = bench.table.counters, bench.table.users["etcd"]
+    with pytest.raises(Unauthenticated):
+        await bench.by_password("etcd", "password")
+    assert bench.table.users["etcd"] == before
+    assert await bench.by_password("etcd", "pässword") == Identity(before.number, before.generation)
+    assert bench.table.users["etcd"].password_hash.startswith("$argon2id$")
+    assert (bench.table.counters, len(bench.table.tokens)) == (counters, 1)
+    bench.clock.advance(PASSWORD_CACHE_S)
+    assert await bench.by_password("etcd", "pässword") == Identity(before.number, before.generation)
+
+
+@pytest.mark.parametrize(("stored", "presented"), [("x" * 72, "x" * 72 + "typo"), ("a", "a\0a")])
+async def test_an_ambiguous_bcrypt_match_does_not_replace_the_password(
+    stored: str, presented: str
+) -> None:
+    """etcd accepts both passwords, so hashing the presented one could lock out the user."""
+    bench = BcryptBench(stored)
+    await bench.by_password("etcd", presented)
+    await bench.by_password("etcd", stored)
+
+
+def test_a_late_rehash_does_not_undo_a_password_change() -> None:
+    bench = BcryptBench("old")
+    late = RehashPassword("etcd", bench.table.users["etcd"].generation, "hash of the old one")
+    bench.do(SetPassword("etcd", "new"), late)
+    assert bench.table.users["etcd"].password_hash == "new"
+    bench.do(DeleteUser("etcd"), late)
+    assert "etcd" not in bench.table.users
+
+
+async def test_bcrypt_runs_on_the_hashing_thread_and_is_throttled(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    bench, threads = BcryptBench("secret"), list[str]()
+    monkeypatch.setattr(
+        bcrypt, "checkpw", lambda *_: threads.append(threading.current_thread().name)
+    )
+    for number in range(FREE_FAILURES + 1):
+        with pytest.raises(Unauthenticated):
+            await bench.by_password("etcd", f"guess {number}")
+    with pytest.raises(Overloaded):
+        await bench.by_password("etcd", "secret")
+    assert threads == ["passwords_0"] * (FREE_FAILURES + 1)
 
 
 # --- Token usage ------------------------------------------------------------------------------
