@@ -1,7 +1,6 @@
 """The coordination recipes against one real node, on both clients."""
 
 import asyncio
-import inspect
 import json
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
@@ -28,7 +27,7 @@ from kvorum.client.settings import KvorumSettingsSource
 from kvorum.client.txn import delete, key, put
 from tests.support.command_line import CommandLine
 from tests.support.wait import soon
-from tests.unit.client.scripted import client_of, entered, make_client, settled
+from tests.unit.client.scripted import call, client_of, entered, make_client, settled
 
 
 @pytest.fixture
@@ -47,13 +46,6 @@ async def other(url: str) -> AsyncIterator[Client]:
 @pytest.fixture
 def name() -> str:
     return f"app/{uuid4().hex}"
-
-
-async def call(method: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
-    """Call a method of either client without blocking the event loop."""
-    if inspect.iscoroutinefunction(method):
-        return await method(*arguments, **options)
-    return await asyncio.to_thread(method, *arguments, **options)
 
 
 # --- update, still_held ----------------------------------------------------------------------

@@ -37,6 +37,13 @@ async def settled(value: Any) -> Any:
     return await value if inspect.isawaitable(value) else value
 
 
+async def call(method: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
+    """Call a method of either client without blocking the event loop."""
+    if inspect.iscoroutinefunction(method):
+        return await method(*arguments, **options)
+    return await asyncio.to_thread(method, *arguments, **options)
+
+
 async def listed(items: Any) -> list[Any]:
     """Collect a sync or async iterator into a list."""
     if hasattr(items, "__aiter__"):
