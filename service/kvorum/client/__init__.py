@@ -12,8 +12,8 @@ The exceptions of :mod:`kvorum.client.errors` can also be imported from here. Re
 :mod:`kvorum.client.model`, and transaction builders in :mod:`kvorum.client.txn`.
 
 Internally, a core without I/O builds requests (``request``, ``calls``), decides on retries
-(``retry``) and tracks streams and leases (``feeds``, ``leasing``). The packages ``aio`` and
-``sync`` perform the I/O. tools/generate_client.py generates most of ``sync`` from ``aio``.
+(``retry``) and tracks streams and leases (``feeds``, ``leasing``, ``recipes``). The packages
+``aio`` and ``sync`` perform the I/O. tools/generate_client.py generates most of ``sync``.
 """
 
 from typing import TYPE_CHECKING, Any

@@ -86,10 +86,10 @@ def test_the_page_is_true(page: str, tmp_path: Path, monkeypatch: pytest.MonkeyP
     try:
         node.start(ETCD_ADDRESS=f"localhost:{free_port()}")  # as `kvorum dev` has it
         address = node.environ["REST_ADDRESS"]
+        monkeypatch.setenv("KVORUM_ENDPOINT", node.url)
         environ = {
             **os.environ,
             "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
-            "KVORUM_ENDPOINT": f"http://{address}",
             "NO_COLOR": "1",
         }
         for kind, block in _BLOCK.findall((DOCS / page).read_text(encoding="utf-8")):
@@ -154,12 +154,15 @@ def test_an_application_connects_as_documented(tmp_path: Path) -> None:
 
 
 @pytest.fixture
-def recipes(tmp_path: Path) -> Iterator[tuple[NodeProcess, dict[str, Any]]]:
+def recipes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[tuple[NodeProcess, dict[str, Any]]]:
     """Start a node, run the tutorial's Python blocks, and yield the node and their namespace."""
     node = NodeProcess(tmp_path)
     try:
         node.start()
         address = node.environ["REST_ADDRESS"]
+        monkeypatch.setenv("KVORUM_ENDPOINT", node.url)
         namespace: dict[str, Any] = {"__name__": "__main__"}
         for kind, block in _BLOCK.findall(
             (DOCS / "getting-started/tutorial.md").read_text(encoding="utf-8")

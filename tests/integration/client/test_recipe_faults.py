@@ -1,7 +1,7 @@
 """All recipes keep their guarantees through a leader kill, a partition and a paused process.
 
 Each test runs two processes of ``recipe_worker``, which uses every recipe with both clients. The
-first one leads and holds a permit when the fault begins, and the second one waits for both.
+first one leads and holds a permit when the fault starts, and the second one waits for both.
 """
 
 import asyncio
@@ -231,6 +231,7 @@ async def test_recipes_need_only_an_application_grant_and_survive_a_restore(tmp_
             admin.users.roles.add("app")
             for prefix in ("app/", "_locks/app%2F", "_elections/app%2F"):
                 admin.users.roles.grant("app", "both", prefix=prefix)
+            admin.users.add("root", password, roles=["root"])
             admin.users.add("ann", password, roles=["app"])
             token = admin.users.tokens.create("test", user="ann").text
             admin.users.set_mode("on", root_password=password)

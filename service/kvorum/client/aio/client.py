@@ -621,7 +621,8 @@ class AsyncClient(Shell):
         A coroutine is cancelled, and need not take the argument. A blocking job must return when
         ``leadership.lost`` is set. That happens before the lease can expire and another process can
         take over. A job that is paused or slow to stop can still overlap with its successor, so
-        fence its writes with ``leadership.still_held``.
+        fence its writes with ``leadership.still_held``. The same holds if an operator releases the
+        leadership, which is noticed within a third of ``ttl_s``.
 
         If the job returns or raises while it leads, this resigns and does the same. If the client
         is closed, the job is stopped and the result is None. ``value`` and ``ttl_s`` are those of
