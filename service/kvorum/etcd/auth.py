@@ -3,7 +3,10 @@
 Users and roles are shared with the REST API.
 """
 
+import re
+from base64 import b64decode
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
@@ -22,7 +25,7 @@ from kvorum.etcd.api import Headers, Messages, async_unary, service, stream
 from kvorum.etcd.convert import key_range
 from kvorum.etcd.errors import EtcdError, raise_unavailable
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Handlers, StreamHandler, host_of
+from kvorum.http2.calls import CallFailed, Handlers, Status, StreamHandler, host_of
 from kvorum.mvcc.auth import FIXED_ROLES, ROOT
 from kvorum.mvcc.commands import (
     Access,
@@ -40,11 +43,15 @@ from kvorum.mvcc.commands import (
     SetMode,
     SetPassword,
 )
+from kvorum.mvcc.format_level import BCRYPT_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, single_key
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.types import Action
 from kvorum.security import NAME_CHARACTERS_MAX
+
+BCRYPT_HASH: Final = re.compile(rb"\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}")
+"""A bcrypt hash with a cost of at most 16. Checking a costlier one would block all other logins."""
 
 
 def change_handler(
@@ -115,6 +122,9 @@ class Users:
         users, needs_password = self._node.users, not self._node.options.has_client_ca
         if request.password:
             await users.set_password(request.name, request.password, characters_min=1)
+        elif request.hashedPassword:
+            self._node.check_role(ROOT, Action("changeUsers"))  # the hash sets the cost of logins
+            await users.change(SetPassword(request.name, self._decoded(request.hashedPassword)))
         elif (
             request.name == ROOT and needs_password and (await users.status()).mode is not Mode.OFF
         ):
@@ -122,6 +132,18 @@ class Users:
         else:
             await users.change(SetPassword(request.name, ""))
         return pb.HeaderResponse(header=self._headers.now())
+
+    def _decoded(self, hashed: str) -> str:
+        """Return the bcrypt hash in a ``hashedPassword`` field, or raise ``CallFailed``."""
+        with suppress(ValueError):
+            found = BCRYPT_HASH.fullmatch(b64decode(hashed, validate=True))
+            if found and self._node.store_info().format_level >= BCRYPT_LEVEL:
+                return found[0].decode()
+        raise CallFailed(
+            Status.INVALID_ARGUMENT,
+            "hashedPassword must be a Base64 bcrypt hash with a cost of 4 to 16, and needs format "
+            f"level {BCRYPT_LEVEL}",
+        )
 
     async def _get(self, request: pb.AuthUserGetRequest) -> pb.AuthUserGetResponse:
         user = await self._node.users.user(request.name)

@@ -23,6 +23,7 @@ from google.protobuf.message import DecodeError
 from msgspec.structs import replace
 
 from kvorum.errors import SnapshotDamaged
+from kvorum.etcd.auth import BCRYPT_HASH
 from kvorum.etcd.convert import content_type_of, key_range, lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.auth import RESERVED_PREFIX, ROOT, Counters, Role, User, UsersTable
@@ -315,9 +316,6 @@ def _store(
 
 # --- Users and roles ------------------------------------------------------------------------------
 
-_BCRYPT: Final = re.compile(rb"\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}")
-"""A bcrypt hash with a cost of at most 16. Checking a costlier one would block all other logins."""
-
 
 def _users(
     auth: dict[bytes, bytes],
@@ -340,7 +338,7 @@ def _users(
     for number, (encoded, content) in enumerate(sorted(users.items()), 1):
         name, user = encoded.decode(errors="backslashreplace"), pb.StoredUser.FromString(content)
         password_hash = b"" if user.options.no_password else user.password
-        if password_hash and not _BCRYPT.fullmatch(password_hash):
+        if password_hash and not BCRYPT_HASH.fullmatch(password_hash):
             password_hash = b""
             warnings.append(
                 f"user {name!r} needs a new password, because its hash is not bcrypt with a cost "

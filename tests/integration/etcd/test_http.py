@@ -2,14 +2,17 @@
 
 import json
 import re
+import ssl
 from collections.abc import Iterator
 from contextlib import closing
+from pathlib import Path
 
 import httpx
 import pytest
 from wsproto.events import AcceptConnection, RejectConnection
 
 from tests.etcd import websocket
+from tests.support.certificates import Authority
 from tests.support.nodes import NodeProcess
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
@@ -138,3 +141,20 @@ def test_the_metrics_of_etcds_mixin_are_exported(port: Port) -> None:
     }
     assert re.search(r'grpc_server_handling_seconds_bucket\{grpc_method="Range"', text)
     assert re.search(r'grpc_method="Snapshot".*grpc_type="server_stream"', text)
+
+
+def test_a_websocket_is_authenticated_by_its_client_certificate(tmp_path: Path) -> None:
+    authority, users = Authority(tmp_path), tmp_path / "users"
+    users.mkdir()
+    (users / "root").write_text(PASSWORD)
+    cert, key = map(str, authority.node()[:2])
+    node, address = NodeProcess(tmp_path), f"localhost:{free_port()}"
+    node.environ |= {"TLS_CERT_FILE": cert, "TLS_KEY_FILE": key, "ETCD_ADDRESS": address}
+    node.tls, root = (ssl.create_default_context(cafile=authority.ca) for _ in range(2))
+    root.load_cert_chain(*authority.user("root")[:2])
+    with closing(node):
+        node.start(TLS_CLIENT_CA_FILE=str(authority.ca), AUTH_SETUP_DIR=str(users))
+        for tls, text in ((node.tls, "user name is empty"), (root, f"https://{address}")):
+            with websocket.connect(address, "/v3/cluster/member/list", tls=tls) as socket:
+                socket.send("{}")
+                assert text in (socket.receive() or "")

@@ -7,6 +7,7 @@ import httpx
 
 from kvorum.mvcc.format_level import MOVES_LEVEL
 from tests.released.answers import level
+from tests.support.certificates import Authority
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
@@ -23,15 +24,23 @@ def call(node: NodeProcess, method: str, **request: Any) -> dict[str, Any]:
 
 def move(node: NodeProcess, *, through: NodeProcess) -> None:
     """Give a member a new peer address, at which it listens from its next start on."""
-    name, address = node.environ["SELF_ID"], f"localhost:{free_port()}"
+    name, address = node.environ["SELF_ID"], f"127.0.0.2:{free_port()}"
     before = call(through, "list")[name]
-    after = call(through, "update", ID=before["ID"], peerURLs=[f"http://{address}"])[name]
-    assert (after["ID"], after["peerURLs"]) == (before["ID"], [f"http://{address}"])
+    after = call(through, "update", ID=before["ID"], peerURLs=[f"https://{address}"])[name]
+    assert (after["ID"], after["peerURLs"]) == (before["ID"], [f"https://{address}"])
     node.environ["LISTEN_ADDRESS"] = address
 
 
 def test_members_reach_each_other_at_their_new_addresses(tmp_path: Path) -> None:
-    with LocalCluster(tmp_path) as cluster:
+    """The peer certificate is valid for the old host only."""
+    authority = Authority(tmp_path)
+    cert, key = map(str, authority.node()[:2])
+    tls = {
+        "PEER_TLS_CERT_FILE": cert,
+        "PEER_TLS_KEY_FILE": key,
+        "PEER_TLS_CA_FILE": str(authority.ca),
+    }
+    with LocalCluster(tmp_path, **tls) as cluster:
         one, two, three = cluster.nodes
         for node in cluster.nodes:
             node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
@@ -54,4 +63,4 @@ def test_members_reach_each_other_at_their_new_addresses(tmp_path: Path) -> None
         listed = call(three, "list", linearizable=True)
         for node in cluster.nodes:
             urls = listed[node.environ["SELF_ID"]]["peerURLs"]
-            assert urls == [f"http://{node.environ['LISTEN_ADDRESS']}"]
+            assert urls == [f"https://{node.environ['LISTEN_ADDRESS']}"]

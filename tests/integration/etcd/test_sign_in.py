@@ -1,7 +1,10 @@
 """Authentication of etcd clients, and the effect of permission changes on them."""
 
 import asyncio
+from base64 import b64encode
+from functools import partial
 
+import bcrypt
 import pytest
 from prometheus_client import CollectorRegistry
 
@@ -400,3 +403,19 @@ async def test_root_needs_no_password_if_it_can_use_a_certificate() -> None:
         await node.auth.internal.users.change(RevokeAllTokens("root"))
         await node.ask("AuthEnable", "stranger", pb.EmptyRequest())
         assert (await node.auth.internal.users.status()).mode is Mode.ON
+
+
+async def test_a_password_can_be_set_by_its_bcrypt_hash() -> None:
+    hashed = b64encode(bcrypt.hashpw(b"pw", bcrypt.gensalt(4))).decode()
+    async with closed_node() as node:
+        await node.add_user("ann")
+        change = partial(pb.AuthUserChangePasswordRequest, name="ann")
+        for user, text, error in (
+            ("ann", hashed, "permission denied"),
+            ("root", "bm9uc2Vuc2U=", "must be a Base64 bcrypt hash"),
+            ("root", "ü", "must be a Base64 bcrypt hash"),
+        ):
+            with pytest.raises(CallFailed, match=error):
+                await node.ask("UserChangePassword", user, change(hashedPassword=text))
+        await node.ask("UserChangePassword", "root", change(hashedPassword=hashed))
+        await sign_in(node, "ann", "pw")
