@@ -18,6 +18,7 @@ from kvorum.raft.membership import (
     Promote,
     Remove,
     Replace,
+    address_of,
     encode_change,
     encode_membership,
 )
@@ -88,6 +89,10 @@ memberships = st.builds(
     outgoing=lists,
     learners=lists,
     heirs=lists,
+).flatmap(
+    lambda membership: st.sampled_from(
+        (membership, membership.with_moves({address_of(membership.voters[0]): "moved:1"}))
+    )
 )
 changes = st.one_of(
     st.builds(AddLearner, st.text(max_size=20)),
