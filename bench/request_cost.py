@@ -22,8 +22,10 @@ import urllib.request
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
 from itertools import count
 from pathlib import Path
+from threading import Event
 from typing import Any
 
 import uvloop
@@ -34,10 +36,16 @@ from kvorum.cli.main import main as kvorum
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.client import Client, connect
 from kvorum.http2.client_calls import ClientCall
-from kvorum.node.housekeeping import PeriodicWork
+from kvorum.node.driver import Driver
 
 VALUE = b"x" * 256
-IDLE_S = 1.0
+IDLE_S = 2.0
+SLOW_CLOCK = {
+    "BROADCAST_TIME_MS": "1000",
+    "MIN_ELECTION_TIMEOUT_MS": "3000",
+    "MAX_ELECTION_TIMEOUT_MS": "4000",
+}
+"""Timers are ten times slower than by default, so that few expire during a delayed request."""
 _PROFILE_FILE = "BENCH_PROFILE_FILE"  # the variable that makes this module run a node
 
 Request = Callable[[], Awaitable[None]]
@@ -50,13 +58,13 @@ Counts = dict[str, float]
 def serve(path: Path) -> None:
     """Run a node. SIGUSR1 starts the profiler or stops it, and writes its counts to ``path``."""
     profile: cProfile.Profile | None = None
-    tick = PeriodicWork.tick
+    tick = Driver._tick  # noqa: SLF001 - wrapped below
 
-    def unprofiled_tick(work: PeriodicWork, *arguments: Any) -> None:
+    def unprofiled_tick(driver: Driver) -> None:
         """Leave out periodic work: a busy node ticks more often than an idle one."""
         if profile is not None:
             profile.disable()
-        tick(work, *arguments)
+        tick(driver)
         if profile is not None:
             profile.enable()
 
@@ -75,7 +83,7 @@ def serve(path: Path) -> None:
         if profile is not None:
             profile.enable()
 
-    PeriodicWork.tick = unprofiled_tick  # type: ignore[method-assign, assignment]
+    Driver._tick = unprofiled_tick  # type: ignore[method-assign, assignment]  # noqa: SLF001
     signal.signal(signal.SIGUSR1, toggle)
     kvorum(["serve"])
 
@@ -97,7 +105,7 @@ class ProfiledCluster(LocalCluster):
             os.kill(self.pid(node), signal.SIGUSR1)
             deadline_s = time.monotonic() + 30
             while not path.exists() and time.monotonic() < deadline_s:
-                time.sleep(0.001)
+                Event().wait(0.001)
             calls.update(json.loads(path.read_text()))
             path.unlink()
         return dict(calls)
@@ -313,7 +321,8 @@ def main() -> None:
     parser.add_argument("--requests", type=int, default=200, help="requests per client")
     parser.add_argument("--top", type=int, default=0, help="functions to list for each row")
     options = parser.parse_args()
-    with running(lambda path: ProfiledCluster(3, path, {}), prefix="kvorum-bench-") as cluster:
+    make = partial(ProfiledCluster, 3, settings=SLOW_CLOCK)
+    with running(make, prefix="kvorum-bench-") as cluster:
         uvloop.run(measure(cluster, options))
 
 

@@ -120,11 +120,12 @@ CONSENSUS = (
             Edit(
                 log.RaftLog,
                 "splice",
-                "for offset, entry in enumerate(entries):",
-                "if entries and start + len(entries) < len(self._entries):\n"
-                "        del self._entries[start + len(entries) :]\n"
+                "for entry in entries:",
+                "if entries and entries[-1].index < self.last_index:\n"
+                "        del self._entries[entries[-1].index - self._offset :]\n"
+                "        self.last_index = entries[-1].index\n"
                 "        self.stable = min(self.stable, self.last_index)\n"
-                "    for offset, entry in enumerate(entries):",
+                "    for entry in entries:",
             ),
         ),
     ),
@@ -132,7 +133,11 @@ CONSENSUS = (
         "stable-survives-truncation",
         "entries that replace others count as durable because those were",
         ("model", "explorer", "simulator"),
-        (Edit(log.RaftLog, "splice", "self.stable = min(self.stable, self.last_index)", "pass"),),
+        (
+            Edit(
+                log.RaftLog, "_truncate", "self.stable = min(self.stable, self.last_index)", "pass"
+            ),
+        ),
     ),
     Mutant(
         "stale-save-makes-stable",
@@ -140,7 +145,10 @@ CONSENSUS = (
         ("explorer", "model", "simulator"),
         (
             Edit(
-                log.RaftLog, "saved", "if self.contains(last):", "if last.index <= self.last_index:"
+                log.RaftLog,
+                "saved",
+                "self.term_at(last.index) == last.term",
+                "last.index <= self.last_index",
             ),
         ),
     ),
@@ -210,8 +218,8 @@ CONSENSUS = (
             Edit(
                 core.Core,
                 "_next_save",
-                "min(state.log.commit, state.log.stable)",
-                "state.log.commit",
+                "min(log.commit, log.stable)",
+                "log.commit",
             ),
         ),
     ),

@@ -19,7 +19,7 @@ DISKS = (
         "answered-before-written",
         "the log says that a batch is durable when it has only been handed to the worker",
         ("simulator",),
-        (Edit(Wal, "append", "return future", "return _done()"),),
+        (Edit(Wal, "append", "self._write, frame))", "self._write, frame)) and _done()"),),
     ),
     Mutant(
         "page-cache-trusted",

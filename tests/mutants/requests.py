@@ -124,8 +124,8 @@ REQUESTS = (
             Edit(
                 Proposals,
                 "_requeue",
-                "self._queue.appendleft(write)",
-                "self._queue.appendleft(write)\n"
+                "self.queue.appendleft(write)",
+                "self.queue.appendleft(write)\n"
                 "            from msgspec import msgpack\n"
                 "            from msgspec.structs import replace\n"
                 "            from kvorum.mvcc.commands import Command, encode_command\n"

@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.raft.core import COMMITTED_MAX
-from kvorum.raft.messages import AppendEntries, Propose
+from kvorum.raft.messages import AppendEntries, AppendResponse, Propose
 from kvorum.raft.types import EntryKind, HardState, Index, Term, Ticket
 from tests.support.raft_cluster import Cluster
 from tests.support.raft_cores import (
@@ -156,6 +156,26 @@ def test_a_follower_whose_client_waits_learns_the_commit_index_at_once() -> None
     )
     appends = feed(leader, ack(3, term=1, match=2)).of(AppendEntries)
     assert [a.commit for a in appends if a.to == "2"] == [2]
+
+
+def test_a_notice_of_the_commit_index_is_applied_but_not_acknowledged() -> None:
+    leader, follower = make_leader(), make_core(2, log=log_of(1))
+    feed(leader, ack(2, term=1, match=1))
+    leader.announce_commit()
+    [notice] = drain(leader).of(AppendEntries)
+    assert notice.is_notice
+    assert feed(follower, notice).messages == []
+    assert follower.state.log.applied == 1
+
+
+def test_a_notice_that_does_not_match_the_log_is_rejected() -> None:
+    """§3.5: the leader learns of a lost append without waiting for the next heartbeat."""
+    leader, follower = make_leader(), make_core(2)
+    feed(leader, ack(2, term=1, match=1))
+    leader.announce_commit()
+    [response] = feed(follower, *drain(leader).of(AppendEntries)).of(AppendResponse)
+    assert not response.success
+    assert follower.state.log.commit == 0
 
 
 def test_followers_learn_the_commit_index_with_the_next_entries() -> None:

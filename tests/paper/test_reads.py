@@ -231,6 +231,20 @@ def test_and_so_does_one_that_was_no_witness_of_the_round() -> None:
     assert [(append.to, append.commit) for append in out.of(AppendEntries)] == [("2", 2)]
 
 
+def test_a_notice_does_not_replace_the_heartbeat_of_a_round() -> None:
+    """A notice gets no response, so its recipient is still asked if the witnesses are silent."""
+    leader = confirmed_leader(5, 3)
+    leader.propose(Ticket(9), b"x")
+    drain(leader)
+    feed(leader, *(ack(n, term=1, match=2) for n in (2, 3, 4, 5)))
+    leader.read_index(Ticket(8))
+    leader.announce_commit()
+    assert [each.to for each in drain(leader).of(AppendEntries) if each.is_notice] == ["2", "4"]
+    leader.state.reads.witnesses = None
+    asked = [(each.to, each.is_notice) for each in drain(leader).of(AppendEntries)]
+    assert asked == [("2", False), ("4", False)]
+
+
 def test_a_follower_vouches_for_nothing_but_its_own_reads() -> None:
     """Other reads may have arrived after the follower sent its request."""
     leader = reading_leader()

@@ -90,7 +90,7 @@ def something_else_committed(cluster: SimulatedCluster) -> RunningNode:
 def committed_too_early(cluster: SimulatedCluster) -> RunningNode:
     node = leader_of(cluster)
     log, term = node.core.state.log, node.core.state.term
-    log._entries.append(Entry(term, Index(log.last_index + 1), EntryKind.NOOP, b""))
+    log.append(Entry(term, Index(log.last_index + 1), EntryKind.NOOP, b""))
     log.commit = log.last_index
     return node
 

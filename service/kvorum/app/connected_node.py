@@ -3,6 +3,7 @@
 import asyncio
 import time
 from collections.abc import Callable
+from functools import partial
 from random import SystemRandom
 from typing import Final
 
@@ -33,17 +34,10 @@ _BOOT_TIME: Final[int] = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 
 
 class SystemClock:
-    """The system's monotonic clock."""
+    """One of the system's monotonic clocks."""
 
-    def monotonic_s(self) -> float:
-        return time.monotonic()
-
-
-class BootTimeClock:
-    """A monotonic clock that keeps running while the machine is suspended."""
-
-    def monotonic_s(self) -> float:
-        return time.clock_gettime(_BOOT_TIME)
+    def __init__(self, read: Callable[[], float]) -> None:
+        self.monotonic_s = read
 
 
 class Node:
@@ -76,7 +70,7 @@ class Node:
         tracing = None if spans is None else NodeTracing(spans, self._name_of)
         self.transport = Transport(
             transport_options,
-            lambda messages: self.member.deliver(messages),  # noqa: PLW0108 - created below
+            lambda messages: self.member.driver.deliver(messages),  # noqa: PLW0108 - created below
             own_facts,
             self._open_watch,
             observer=metrics.peers,
@@ -93,8 +87,8 @@ class Node:
                 snapshots=snapshots,
                 state_mark=state_mark,
                 peers=self.transport,
-                clock=SystemClock(),
-                boot_clock=BootTimeClock(),
+                clock=SystemClock(time.monotonic),
+                boot_clock=SystemClock(partial(time.clock_gettime, _BOOT_TIME)),
                 random_ticks=SystemRandom().randint,
                 name_of=self._name_of,
                 tracing=tracing,

@@ -45,11 +45,11 @@ class Applier:
         self._proposals = proposals
         self._log_time = log_time
         self._listeners = listeners
-        self._core = context.core
+        self._log = context.core.state.log
         self._clock = context.clock
         self._apply_times = context.metrics.replication.applies
         self._tracing = context.tracing
-        self._paused: tuple[Entry, int | None, float] | None = None  # with its start, in ns and s
+        self.paused: tuple[Entry, int | None, float] | None = None  # with its start, in ns and s
         if context.tracing is not None:
             context.tracing.entries.reached(Index(context.machine.applied_index))
 
@@ -58,33 +58,25 @@ class Applier:
         """The index of the last applied entry."""
         return Index(self._state_machine.applied_index)
 
-    @property
-    def is_paused(self) -> bool:
-        """Whether an entry is partly applied, and :meth:`apply_committed` must be called again."""
-        return self._paused is not None
-
     def apply_committed(self) -> None:
         """Apply committed entries until none is left or the time slice is used up.
 
         Entries are taken one at a time, because one can cost as much as thousands of others. An
-        entry that deletes many keys takes many calls, during which :attr:`is_paused` is set.
+        entry that deletes many keys takes many calls, between which it is :attr:`paused`.
         """
-        now_s = self._clock.monotonic_s()
-        if self._paused is not None and not self._resume(*self._paused, now_s + LONG_SLICE_S):
+        log, now_s = self._log, self._clock.monotonic_s()
+        if self.paused is not None and not self._resume(*self.paused, now_s + LONG_SLICE_S):
             return
         until_s = now_s + APPLY_SLICE_S
         for _ in range(COMMITTED_MAX):
-            entries = self._core.take_committed(1)
-            if not entries:
+            if log.applied == log.commit or now_s >= until_s:
                 return
             start_s = now_s
-            self.apply(entries)
-            if self.is_paused:
+            self.apply(log.take_committed(1, 0))
+            if self.paused is not None:
                 return
             now_s = self._clock.monotonic_s()
             self._apply_times.observe(now_s - start_s)
-            if now_s >= until_s:
-                return
 
     def apply(self, entries: Sequence[Entry]) -> None:
         """Apply entries in order. An entry that cannot be decoded raises, which stops the node.
@@ -93,13 +85,13 @@ class Applier:
         """
         tracing = self._tracing
         for entry in entries:
-            assert self._paused is None, "an entry that pauses is the last of its call"
+            assert self.paused is None, "an entry that pauses is the last of its call"
             start_ns = None if tracing is None else tracing.before_apply(entry)
             if entry.kind is EntryKind.COMMANDS:
                 outcomes = self._state_machine.start(entry.index, entry.data)
                 self._log_time.observe(self._state_machine.time_ms)
                 if outcomes is None:
-                    self._paused = entry, start_ns, self._clock.monotonic_s()
+                    self.paused = entry, start_ns, self._clock.monotonic_s()
                 else:
                     self._notify(entry, outcomes, start_ns)
             else:
@@ -111,7 +103,7 @@ class Applier:
         while (outcomes := self._state_machine.resume()) is None:
             if self._clock.monotonic_s() >= until_s:
                 return False
-        self._paused = None
+        self.paused = None
         self._apply_times.observe(self._clock.monotonic_s() - start_s)
         self._notify(entry, outcomes, start_ns)
         return True
@@ -135,7 +127,7 @@ class Applier:
     def replace_state(self, machine: StateMachine) -> None:
         """Adopt the state of a snapshot, and notify listeners and pending writes."""
         self._state_machine.adopt(machine)
-        self._paused = None
+        self.paused = None
         self._log_time.observe(self._state_machine.time_ms)
         for listener in self._listeners:
             listener.restored()
@@ -162,12 +154,9 @@ class LogMemory:
         self._core = context.core
         self._machine = context.machine
 
-    def applied(self, _index: Index, _size_bytes: int) -> None:
+    def tick(self) -> None:
         least = self._options.log_memory_bytes
         self._core.log_bytes_max = max(least, self._machine.size_bytes // DATA_SHARE)
-
-    def restored(self) -> None:
-        """Ignore the installation of a snapshot: it leaves no log entries to trim."""
 
     def keep_from(self, snapshot: Snapshot) -> Index:
         """Return the first index to keep in the log after taking ``snapshot``."""

@@ -2,12 +2,13 @@
 
 The core does no I/O. The driver plays the role of the ``Ready`` loop in etcd's ``raftNode``. It is
 not a coroutine: the ``Scheduler`` calls the synchronous ``Driver._step`` when a component has work,
-when a log write completes, or when a tick is due. One step does all pending work, in this order:
+when a log write completes, or when a tick is due. A step does only the work that is pending:
 
-1. Finish the log write that completed, and only then send the votes and acknowledgements that
-   depend on it (thesis §3.8).
+1. Finish the log write that completed. This releases the votes and acknowledgements that depend on
+   it (thesis §3.8).
 2. Install or register snapshots, and pass received messages to the core.
-3. Tick. Messages come first, so that a stalled event loop does not look like a silent leader.
+3. Tick, and run all periodic work. Messages come first, so that a stalled event loop does not look
+   like a silent leader.
 4. Propose the queued writes, and request a read index for the queued reads.
 5. Process ``Ready``: send messages, apply committed entries and serve reads.
 6. Start the next log write. It overlaps with replication (§10.2.1).
@@ -22,6 +23,7 @@ import logging
 from asyncio import Future, Handle, TimerHandle
 from collections.abc import Callable, Sequence
 from contextvars import copy_context
+from math import inf
 from typing import Final
 
 import msgspec
@@ -39,9 +41,11 @@ from kvorum.node.monitoring import NodeObserver, WaitTimes
 from kvorum.node.ports import Clock
 from kvorum.node.proposals import SMALL_BATCH_BYTES, Proposals
 from kvorum.node.snapshots import SnapshotReceiver
-from kvorum.raft.core import Core, quiet_ticks
+from kvorum.raft.core import quiet_ticks
+from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,
+    AppendResponse,
     EventKind,
     InstallSnapshot,
     Message,
@@ -63,8 +67,7 @@ Callback = Callable[[], None]
 class Scheduler:
     """Runs the Raft driver's step on the event loop, once for any number of wake-ups.
 
-    A step costs as much as several requests. Work that is blocked therefore does not wake the
-    driver; the event that unblocks it does.
+    Work that is blocked does not wake the driver; the event that unblocks it does.
 
     The driver sets two attributes. ``is_batch_in_flight`` means that new writes must wait for a log
     write or for the leader's receipt. ``idle_ticks`` is the number of ticks until the next step if
@@ -126,8 +129,8 @@ class Scheduler:
     def call_later(self, delay_s: float, callback: Callback) -> TimerHandle:
         return self._loop.call_later(delay_s, callback)
 
-    def step_now(self) -> None:
-        """Run a step of the Raft driver immediately, in place of any scheduled one."""
+    def step_now(self, _cause: object = None) -> None:
+        """Run a step immediately, in place of any scheduled one. It can be a future's callback."""
         if self._scheduled is not None:
             self._scheduled.cancel()
             self._scheduled = None
@@ -240,7 +243,7 @@ class Ticker:
         self._clock = clock
         self._tick_s = tick_s
         self._catch_up_max = catch_up_max
-        self._next_s = clock.monotonic_s() + tick_s
+        self.next_s = clock.monotonic_s() + tick_s
         self.late_s = 0.0  # how much later than planned the last ticks were taken
 
     def take_due(self, idle_ticks: int = 1) -> int:
@@ -248,17 +251,24 @@ class Ticker:
 
         ``idle_ticks`` is how long the caller meant to sleep, which does not count as lateness.
         """
-        late_s = self._clock.monotonic_s() - self._next_s
+        late_s = self._clock.monotonic_s() - self.next_s
         if late_s < 0:
             return 0
         self.late_s = max(0.0, late_s - (idle_ticks - 1) * self._tick_s)
         due = int(late_s / self._tick_s) + 1
-        self._next_s += due * self._tick_s
+        self.next_s += due * self._tick_s
         return min(due, self._catch_up_max)
 
 
 _SLOW_BATCH_TICKS = 4
 """How long writes wait for others while commits are slow, when a missed batch costs a sync."""
+
+_NOTICE_DELAY_TICKS = 0.1
+"""How long the leader waits for an append to carry a new commit index, before it sends a notice.
+
+A client that writes again at once thus causes no additional messages.
+"""
+_TIMER_RESOLUTION_S = 0.001
 
 _log = logging.getLogger("kvorum.node")
 
@@ -284,6 +294,8 @@ class Driver:
     ) -> None:
         self._options = context.options
         self._core = context.core
+        self._state = context.core.state
+        self._clock = context.clock
         self._log = context.log
         self._peers = context.peers
         self._applier = applier
@@ -310,7 +322,9 @@ class Driver:
         self._ticks_since_batch = 0  # or since the last log write started
         self._queued_ticks = 0  # how long writes have been waiting for a batch
         self._is_slow = False  # whether recent commits were slow
-        self._is_cut_short = False  # whether the last step ended after applying
+        self._notice_s = inf  # when to report the commit index to followers that lack it
+        self._notice_timer: TimerHandle | None = None
+        self._membership: Membership | None = None  # as last passed to the transport
         self._is_removed = False  # The fence goes up once the removal has been applied.
         self._loaded: tuple[Snapshot, StateMachine, Future[None]] | None = None
         self._offered: tuple[Snapshot, Index] | None = None
@@ -324,7 +338,7 @@ class Driver:
         if self._tracing is not None:
             self._tracing.delivered(messages)
         room = self._options.inbox_max - len(self._inbox)
-        self._inbox.extend(messages[:room])
+        self._inbox += messages[:room]
         self._scheduler.wake()
         if len(messages) > room:
             self._observer.inbox_full(len(messages) - room)
@@ -360,32 +374,56 @@ class Driver:
     # --- One step ----------------------------------------------------------------------
 
     def _step(self) -> None:
-        self._scheduler.is_batch_in_flight = False  # Recomputed at the end of the step.
-        self._finish_save()
-        self._process_snapshots()
-        self._step_messages()
-        is_alone = self._proposals.pending == 1 and _has_one_unapplied(self._core)
-        self._is_cut_short = is_alone and not self._is_cut_short  # Never twice in a row.
-        if self._is_cut_short:
-            # Respond to a lone client first, and leave the other work to the next step.
-            self._applier.apply_committed()
-            self._scheduler.wake()
-            return
-        self._tick()
-        self._note_leadership()
-        self._propose()
-        self._timing.update()
+        state, scheduler, periodic = self._state, self._scheduler, self._periodic
+        scheduler.is_batch_in_flight = False  # Recomputed at the end of the step.
+        has_ticked = self._feed_core()
         self._process(self._core.ready(committed_max=0))
-        self._periodic.note_membership()
-        self._periodic.settle()
-        if self._is_removed and not self._core.has_more():
-            self._fence.raise_for("it was removed from the cluster")
-        if self._has_work():
-            self._scheduler.wake()
+        has_unapplied = state.log.applied < state.log.commit
+        if self._applier.paused or (has_unapplied and not self._defers_apply()):
+            self._apply()
+        if self._reads.pending:
+            self._reads.serve(self._applier.applied)
+        if periodic.changes.pending or periodic.handover.waiting:
+            periodic.changes.settle()
+            periodic.handover.settle()
+        if state.membership is not self._membership or self._is_removed:
+            self._note_membership()
         if self._saving is not None and self._written is None:
             self._start_save(self._saving)
-        self._scheduler.is_batch_in_flight = self._is_batch_in_flight()
-        self._scheduler.idle_ticks = self._idle_ticks()
+        scheduler.is_batch_in_flight = self._is_batch_in_flight()
+        if self._proposals.writes.by_id or self._reads.pending:
+            scheduler.idle_ticks = 1  # Requests time out on ticks.
+        elif has_ticked or scheduler.idle_ticks > 1:
+            # Sleeping saves CPU when idle. One heartbeat is what the ticker can catch up on, and
+            # bounds how late a lease can expire.
+            scheduler.idle_ticks = min(quiet_ticks(state), self._options.heartbeat_ticks)
+
+    def _feed_core(self) -> bool:
+        """Pass all pending input to the core, and return whether that included a tick."""
+        if self._written is not None and self._written.done():
+            self._finish_save(self._written)
+        if self._loaded is not None or self._offered is not None:
+            self._process_snapshots()
+        if self._inbox:
+            self._step_messages()
+        now_s = self._clock.monotonic_s()
+        if now_s >= self._notice_s:
+            self._notice_s = inf
+            self._core.announce_commit()
+        is_tick_due = now_s >= self._ticker.next_s
+        if is_tick_due:
+            self._tick()
+        if (self._state.term, self._state.leader) != self._term_and_leader:
+            self._note_leadership()
+        leadership = self._leadership
+        if leadership.leader is not None and (
+            self._proposals.queue
+            or self._reads.pending
+            or self._periodic.empty_batches.is_due
+            or leadership.freshness.needs_confirmation
+        ):
+            self._propose()
+        return is_tick_due
 
     def _is_batch_in_flight(self) -> bool:
         """Return whether new writes must wait for the previous batch to be synced or accepted.
@@ -397,40 +435,29 @@ class Driver:
         """
         is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
         if self._leadership.is_leader:
-            return self._saving is not None and not (is_overdue and self._core.state.voting_peers)
-        return self._proposals.awaits_receipt and not (
+            return self._saving is not None and not (is_overdue and self._state.voting_peers)
+        return bool(self._proposals.sent) and not (
             is_overdue and self._is_slow and self._proposals.writes.size_bytes < SMALL_BATCH_BYTES
         )
 
-    def _idle_ticks(self) -> int:
-        """Return how many ticks may pass before the next step. Longer sleeps save CPU when idle.
-
-        The limit of one heartbeat is what the ticker can catch up on, and bounds how late a lease
-        can expire.
-        """
-        if self._proposals.pending or self._reads.pending:
-            return 1
-        return min(quiet_ticks(self._core.state), self._options.heartbeat_ticks)
-
     def _step_messages(self) -> None:
-        if not self._inbox:
-            return
         messages, self._inbox = self._inbox, []
-        step = self._core.step
+        state, step = self._state, self._core.step
         for message in messages:
             match message:
+                case AppendResponse():
+                    step(message)
+                    self._timing.heard(message)
+                case AppendEntries() | InstallSnapshot() if message.term >= state.term:
+                    self._leadership.heard(message.term)
+                    step(message)
+                    if type(message) is AppendEntries:
+                        freshness = self._leadership.freshness
+                        freshness.on_leader_commit(state.log, message.commit, message.term)
                 case Propose(kind=EntryKind.COMMANDS):
                     self._step_proposal(message)
                 case StateHash():
                     self._state_check.heard(message)
-                case AppendEntries() | InstallSnapshot() if message.term >= self._core.state.term:
-                    self._leadership.heard(message.term)
-                    step(message)
-                    if type(message) is AppendEntries:
-                        log = self._core.state.log
-                        self._leadership.freshness.on_leader_commit(
-                            log, message.commit, message.term
-                        )
                 case StatusNote():
                     self._periodic.reports.heard(message)
                 case RequestVote() | VoteResponse():
@@ -438,7 +465,6 @@ class Driver:
                     step(message)
                 case _:
                     step(message)
-        self._timing.heard(messages)
 
     def _step_proposal(self, proposal: Propose) -> None:
         """Validate a follower's forwarded writes, set the leader's time on them and propose them.
@@ -453,25 +479,23 @@ class Driver:
                 "rejected a forwarded batch that this release cannot decode",
                 extra={"peer": proposal.sender, "why": str(error)},
             )
-            self._peers.send((_rejection_of(proposal, self._core.state.term),))
+            self._peers.send((_rejection_of(proposal, self._state.term),))
             return
         data = stamped(proposal.data, self._stamps.now())
         self._core.step(msgspec.structs.replace(proposal, data=data))
 
     def _tick(self) -> None:
-        due = self._ticker.take_due(self._scheduler.idle_ticks)
+        state, due = self._state, self._ticker.take_due(self._scheduler.idle_ticks)
         self._ticks_since_batch += due
         for _ in range(due):
             self._core.tick()
-        state = self._core.state
-        if due and state.role is Role.LEADER and state.heartbeat_elapsed < due:
+        if state.role is Role.LEADER and state.heartbeat_elapsed < due:
             self._probe_freshness()  # Shares the round trip of the heartbeat that is due.
-        if due:
-            self._queued_ticks = self._queued_ticks + 1 if self._proposals.has_queued else 0
-            self._proposals.expire()
-            self._reads.expire()
-            self._periodic.tick(self._ticker.late_s)
-            self._is_slow = self._periodic.monitor.is_slow()
+        self._queued_ticks = self._queued_ticks + 1 if self._proposals.queue else 0
+        self._proposals.expire()
+        self._reads.expire()
+        self._periodic.tick(self._ticker.late_s)
+        self._is_slow = self._periodic.monitor.is_slow()
 
     def _probe_freshness(self) -> None:
         """Request a read index to measure how stale this node is (:mod:`kvorum.node.leader`)."""
@@ -481,21 +505,17 @@ class Driver:
 
     def _propose(self) -> None:
         """Propose the queued writes unless they must wait, and request a read index if needed."""
-        if self._leadership.leader is None:
-            return
         if self._leadership.freshness.needs_confirmation:
             self._probe_freshness()
-        if not (self._is_batch_in_flight() or self._batch_delay.is_active):
+        has_work = self._proposals.queue or self._periodic.empty_batches.is_due
+        if has_work and not (self._batch_delay.is_active or self._is_batch_in_flight()):
             self._propose_batches()
-        ticket = self._reads.take_ticket()
-        if ticket is not None:
+        if self._reads.pending and (ticket := self._reads.take_ticket()) is not None:
             self._core.read_index(ticket)
 
     def _propose_batches(self) -> None:
         empty_batches = self._periodic.empty_batches
-        if not (self._proposals.pending or empty_batches.is_due):
-            return
-        if self._is_slow and self._queued_ticks < _SLOW_BATCH_TICKS and self._proposals.has_queued:
+        if self._is_slow and self._queued_ticks < _SLOW_BATCH_TICKS and self._proposals.queue:
             return
         self._ticks_since_batch = 0
         stamp = self._stamps.now()
@@ -505,19 +525,23 @@ class Driver:
         if empty_batches.is_due:  # Any batch advances log time, so an empty one is a fallback.
             if not batches:
                 self._core.propose(INTERNAL_TICKET, encode_batch((), stamp))
-            empty_batches.proposed(self._core.state.log.last_index)
+            empty_batches.proposed(self._state.log.last_index)
 
     def _process(self, ready: Ready) -> None:
+        """Send the core's messages, and pass its other output to the components."""
+        state = self._state
         if self._tracing is not None:
-            self._tracing.ready(ready, self._core.state)
+            self._tracing.ready(ready, state)
         if ready.messages:
             self._peers.send(ready.messages)  # Overlaps with the sync (§10.2.1).
-            self._timing.sent(ready.messages)
-            self._periodic.monitor.sent(ready.messages)
-        if ready.save is not None:
-            self._saving = ready.save
+            if state.leader is None:
+                self._periodic.monitor.sent(ready.messages)
+        if state.role is Role.LEADER:
+            self._timing.update(ready.messages)
+        self._saving = ready.save or self._saving
         for event in ready.events:
             self._observer.event(event)
+            self._periodic.roles.update()
             self._is_removed = self._is_removed or event.kind is EventKind.REMOVED
         for receipt in ready.receipts:
             self._proposals.on_receipt(receipt, self._applier.applied)
@@ -528,15 +552,20 @@ class Driver:
             self._periodic.sender.want(wanted)
         for read in ready.read_states:
             self._reads.on_read_state(read)
-            self._leadership.freshness.on_read_state(
-                self._core.state.log, read, self._core.state.term
-            )
-        if self._has_work():
-            self._applier.apply_committed()
-        self._reads.serve(self._applier.applied)
+            self._leadership.freshness.on_read_state(state.log, read, state.term)
 
-    def _has_work(self) -> bool:
-        return self._applier.is_paused or (self._core.has_more() and not self._defers_apply())
+    def _apply(self) -> None:
+        """Apply committed entries for one time slice, and have the followers told of them soon."""
+        self._applier.apply_committed()
+        if self._applier.paused or self._state.log.applied < self._state.log.commit:
+            self._scheduler.wake()
+        if self._state.progress:
+            if self._notice_timer is not None:
+                self._notice_timer.cancel()
+            delay_s = _NOTICE_DELAY_TICKS * self._options.tick_s
+            self._notice_s = self._clock.monotonic_s() + delay_s
+            wake_s = delay_s + _TIMER_RESOLUTION_S  # A timer can fire early.
+            self._notice_timer = self._scheduler.call_later(wake_s, self._scheduler.wake)
 
     def _defers_apply(self) -> bool:
         """Return whether to postpone applying a committed entry until the log write has started.
@@ -547,8 +576,8 @@ class Driver:
         return (
             self._saving is not None
             and self._written is None
-            and _has_one_unapplied(self._core)
-            and not (self._proposals.pending or self._reads.pending)
+            and self._state.log.applied + 1 == self._state.log.commit
+            and not (self._proposals.writes.by_id or self._reads.pending)
         )
 
     # --- Log and snapshots -------------------------------------------------------------
@@ -581,43 +610,35 @@ class Driver:
             self._tracing.saving(save.entries, self._written)
         self._ticks_since_batch = 0
         self._periodic.stall.write_started()
-        self._written.add_done_callback(lambda _: self._scheduler.step_now())
+        self._written.add_done_callback(self._scheduler.step_now)
 
-    def _finish_save(self) -> None:
+    def _finish_save(self, written: "Future[None]") -> None:
         """Report a completed log write to the core. A failed write raises and is never retried."""
-        save, written = self._saving, self._written
-        if save is None or written is None or not written.done():
-            return
-        self._saving = self._written = None
+        save, self._saving, self._written = self._saving, None, None
+        assert save is not None, "only a save is written"
         self._periodic.stall.write_ended()
         written.result()
         self._core.advance(save)  # Releases votes and acknowledgements (§3.8).
-        messages = self._core.state.take_messages()
-        if messages:
-            if self._tracing is not None:
-                self._tracing.sending(messages)
-            self._peers.send(messages)
-            self._periodic.monitor.sent(messages)
 
-    # --- Leadership --------------------------------------------------------------------
+    # --- Leadership and membership -----------------------------------------------------
 
     def _note_leadership(self) -> None:
-        state = self._core.state
-        term_and_leader = (state.term, state.leader)
-        if term_and_leader == self._term_and_leader:
-            return
+        state = self._state
         if state.leader != self._term_and_leader[1]:
             self._observer.leader_changed(state.term, state.leader)
-        self._term_and_leader = term_and_leader
+        self._term_and_leader = (state.term, state.leader)
         self._leadership.report(state.leader)
         if state.leader is not None:
             self._proposals.on_new_leader()
 
-
-def _has_one_unapplied(core: Core) -> bool:
-    """Return whether exactly one committed entry remains to be applied."""
-    log = core.state.log
-    return log.applied + 1 == log.commit
+    def _note_membership(self) -> None:
+        """Pass a new membership to the transport, and stop serving once a removal is applied."""
+        state = self._state
+        if state.membership is not self._membership:
+            self._membership = state.membership
+            self._peers.set_members(state.memberships.latest_index, state.membership.members)
+        if self._is_removed and not self._core.has_more():
+            self._fence.raise_for("it was removed from the cluster")
 
 
 def _rejection_of(proposal: Propose, term: Term) -> ProposeResponse:

@@ -1,4 +1,4 @@
-"""Background work that the driver runs on each tick and at the end of each step.
+"""Background work that the driver runs on each tick.
 
 This module has the tasks that write to the log on the node's own behalf: creating the first
 revision, raising the format version, and registering this member. ``PeriodicWork`` runs them,
@@ -17,6 +17,7 @@ from kvorum.errors import KvorumError
 from kvorum.mvcc.commands import Advertise, Begin, Command, Introduce, encode_command
 from kvorum.mvcc.format_level import BEGIN_LEVEL, CLIENT_ADDRESSES_LEVEL, decode_level, encode_level
 from kvorum.mvcc.types import Outcome
+from kvorum.node.applier import LogMemory
 from kvorum.node.auth.login import TokenUsage
 from kvorum.node.context import NodeContext
 from kvorum.node.health import Availability, FullStore
@@ -25,13 +26,11 @@ from kvorum.node.log_time import INTERNAL_TICKET, EmptyBatches, LeaseGrace
 from kvorum.node.membership import LeadershipTransfer, MembershipChanges
 from kvorum.node.options import NodeOptions
 from kvorum.node.overview import Reports, RoleHistory
-from kvorum.node.ports import Peers
 from kvorum.node.proposals import Proposals
 from kvorum.node.snapshots import SnapshotSender
 from kvorum.node.watches.hub import IsolationMonitor
 from kvorum.raft.core import Core
 from kvorum.raft.log import RaftLog
-from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryKind, Role
 
 _log = logging.getLogger("kvorum.node")
@@ -242,7 +241,6 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     """The components with periodic work, and the order in which the driver runs them."""
 
     core: Core
-    peers: Peers
     empty_batches: EmptyBatches
     stall: StallDetector
     monitor: LatencyMonitor
@@ -259,7 +257,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     sender: SnapshotSender
     roles: RoleHistory
     reports: Reports
-    _membership: Membership | None = None  # as last passed to the transport
+    log_memory: LogMemory
 
     def tick(self, late_s: float) -> None:
         """Run all periodic tasks. ``late_s`` is how late the event loop is for this tick."""
@@ -277,21 +275,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
         self.availability.tick()
         self.cut_off.tick()
         self.token_uses.tick()
-
-    def note_membership(self) -> None:
-        """Pass the membership to the transport if it has changed."""
-        core = self.core
-        if core.membership is not self._membership:
-            self._membership = core.membership
-            self.peers.set_members(core.state.memberships.latest_index, core.membership.members)
-
-    def settle(self) -> None:
-        """Resolve the requests for membership changes and leadership transfers that finished.
-
-        Call this at the end of a driver step.
-        """
-        self.changes.settle()
-        self.handover.settle()
+        self.log_memory.tick()
         self.roles.update()
 
     def close(self) -> None:

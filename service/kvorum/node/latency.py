@@ -145,7 +145,7 @@ class LatencyMonitor:
         self._term_and_leader: tuple[Term, NodeId | None] = (Term(0), None)
         self._pre_vote_sent_s: float | None = None  # the oldest one without a response
         self._vote_sent: tuple[Term, float] | None = None
-        self._last_sync_s = 0.0
+        self.last_sync_s = 0.0  # the duration of the last log write; the stall detector sets it
 
     @property
     def commit_s(self) -> float:
@@ -161,14 +161,8 @@ class LatencyMonitor:
         """Return whether the pending commit, or a recent one, exceeded the election timeout."""
         return max(self.commit_wait_s, self.commit_s) > self._options.election_timeout_s_min
 
-    def synced(self, seconds: float) -> None:
-        """Record the duration of a completed log write."""
-        self._last_sync_s = seconds
-
     def sent(self, messages: Sequence[Message]) -> None:
-        """Record the send time of the vote requests in ``messages``, to time their round trips."""
-        if self._state.leader is not None:
-            return
+        """Record the send time of the vote requests in ``messages``, while no leader is known."""
         for message in messages:
             if not isinstance(message, RequestVote):
                 continue
@@ -197,7 +191,7 @@ class LatencyMonitor:
         elif self._vote_sent is not None and self._vote_sent[0] == response.term:
             # A vote is requested once per term, so this sample is exact. It includes the voter's
             # sync, which is assumed to take as long as ours.
-            latency.network.add(now_s - self._vote_sent[1] - self._last_sync_s)
+            latency.network.add(now_s - self._vote_sent[1] - self.last_sync_s)
             latency.pre_vote_s = 0.0
 
     def _pre_vote_wait_s(self, now_s: float) -> float:
@@ -215,7 +209,7 @@ class LatencyMonitor:
             self._commit.cancel()
             self._read_round.cancel()
             self._acks.clear()
-        latency.sync_s = max(self._last_sync_s, latency.excessive_s(writing_s))
+        latency.sync_s = max(self.last_sync_s, latency.excessive_s(writing_s))
         if state.leader is not None:
             self._pre_vote_sent_s, latency.pre_vote_s = None, 0.0
             self._commit.update(now_s, state.log.commit, state.log.last_index)
@@ -234,8 +228,8 @@ class LatencyMonitor:
         )
 
     def _time_followers(self, now_s: float) -> None:
-        state = self._state
-        self._read_round.update(now_s, state.reads.round - state.reads.checking, state.reads.round)
+        state, reads = self._state, self._state.reads
+        self._read_round.update(now_s, reads.round - bool(reads.checking), reads.round)
         if len(self._acks) > len(state.voting_peers):
             self._acks.clear()
         for voter in state.voting_peers:
@@ -253,7 +247,7 @@ class LatencyMonitor:
             return 0.0
         ack = self._acks.get(transfer.target)
         ack_s = 0.0 if ack is None else ack.peak.seconds()
-        slowest_s = max(ack_s, self._last_sync_s, self._latency.network.seconds())
+        slowest_s = max(ack_s, self.last_sync_s, self._latency.network.seconds())
         return 3 * self._latency.excessive_s(slowest_s)
 
     def faster_voter(self, writing_s: float) -> NodeId | None:
@@ -328,7 +322,6 @@ class StallDetector:
         self._core = core
         self._monitor = monitor
         self._writing_since_s: float | None = None
-        self._last_write_s = 0.0
         self._next_transfer_s = self._next_log_s = -inf
         self._is_logged = False  # the current stall
         self.is_disk_stalled = False  # the current write has stalled
@@ -341,21 +334,20 @@ class StallDetector:
     def hung_s(self) -> float:
         """Return the age of the log write in progress if the disk seems hung, or 0 if only slow."""
         waited_s = self.writing_s()
-        limit_s = max(HUNG_S, HUNG_SYNCS * min(self._last_write_s, HUNG_S))
+        limit_s = max(HUNG_S, HUNG_SYNCS * min(self._monitor.last_sync_s, HUNG_S))
         return waited_s if waited_s > limit_s else 0
 
     def write_started(self) -> None:
         self._writing_since_s = self._clock.monotonic_s()
 
     def write_ended(self) -> None:
-        self._last_write_s = self.writing_s()
-        self._monitor.synced(self._last_write_s)
+        self._monitor.last_sync_s = self.writing_s()
         self._writing_since_s = None
         if self.is_disk_stalled:
             if self._is_logged:
                 _log.warning(
                     "the slow write to the log has completed",
-                    extra={"seconds": round(self._last_write_s, 3)},
+                    extra={"seconds": round(self._monitor.last_sync_s, 3)},
                 )
             self.is_disk_stalled = self._is_logged = False
             self._set_eligible(True)

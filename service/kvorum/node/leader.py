@@ -99,10 +99,12 @@ class Freshness:
         return None if self._complete_s is None else self._clock.monotonic_s() - self._complete_s
 
     def _set_target(self, log: RaftLog, commit: Index, term: Term, since_s: float) -> None:
-        self._check_applied(log)
+        if self._target is not None:
+            self._check_applied(log)
         if self._target is None:
             self._target = (commit, term, since_s)
-            self._check_applied(log)
+            if log.applied >= commit:
+                self._check_applied(log)
 
     def _check_applied(self, log: RaftLog) -> None:
         if self._target is None:
@@ -144,6 +146,7 @@ class KnownLeader:
         self._boot_clock = boot_clock or clock
         self._is_connected = is_connected
         self.leader: NodeId | None = None
+        self.is_leader = False
         self._leaderless_since_s = clock.monotonic_s()
         self._heard_s: float | None = None
         self._reached_s = clock.monotonic_s()
@@ -178,11 +181,7 @@ class KnownLeader:
             self.heard()  # It was in contact with a leader, itself, until now.
         if leader == self._self and not self.is_leader:
             self.freshness.invalidate()
-        self.leader = leader
-
-    @property
-    def is_leader(self) -> bool:
-        return self.leader == self._self
+        self.leader, self.is_leader = leader, leader == self._self
 
     def leaderless_s(self) -> float:
         """Return how long this node has had no leader, or 0 if it has one."""

@@ -272,7 +272,6 @@ class Member:
         own_report = OwnReport(context, roles, self.stall, self.state_check, self._ports.host)
         return PeriodicWork(
             core=context.core,
-            peers=context.peers,
             empty_batches=EmptyBatches(context, stamps=self.stamps),
             stall=self.stall,
             monitor=self._monitor,
@@ -288,6 +287,7 @@ class Member:
             full_store=FullStore(context),
             sender=SnapshotSender(context, request_snapshot=self._taker.request_snapshot),
             roles=roles,
+            log_memory=self._log_memory,
             reports=Reports(context, own_report),
         )
 
@@ -345,7 +345,6 @@ class Member:
             self.periodic.empty_batches,
             self._revocations,
             self.hub,
-            self._log_memory,
         )
         return Driver(
             context,

@@ -103,8 +103,8 @@ class _PendingChange(Struct, eq=False):
 class MembershipChanges:
     """Proposes membership changes, retries them, and reports their outcomes.
 
-    The driver must pass it all receipts, and call ``settle`` after each step and ``expire`` on each
-    tick.
+    The driver must pass it all receipts, and call ``expire`` on each tick, and ``settle`` after
+    each step while changes are ``pending``.
     """
 
     def __init__(self, context: NodeContext) -> None:
@@ -115,7 +115,7 @@ class MembershipChanges:
         self._clock = context.clock
         self._leadership = context.leadership
         self._last_ticket = context.options.incarnation + _TICKET_OFFSET
-        self._pending: dict[Ticket, _PendingChange] = {}
+        self.pending: dict[Ticket, _PendingChange] = {}
         self._retries: list[_PendingChange] = []  # not appended; retried on the next tick
         self._replicas = RecurrenceTracker(context.clock.monotonic_s)  # that ask to be added
         self._asked: dict[str, float] = {}  # by peer: the earliest time of the next proposal
@@ -172,7 +172,7 @@ class MembershipChanges:
         pending.proposed_s = self._clock.monotonic_s()
         self._last_ticket += 1
         ticket = Ticket(self._last_ticket)
-        self._pending[ticket] = pending
+        self.pending[ticket] = pending
         self._core.propose(ticket, encode_change(pending.change), EntryKind.MEMBERSHIP)
         self._wake()
 
@@ -181,7 +181,7 @@ class MembershipChanges:
 
         Receipts of other proposals are ignored.
         """
-        pending = self._pending.get(receipt.ticket)
+        pending = self.pending.get(receipt.ticket)
         if pending is None:
             return
         if receipt.entry is not None:
@@ -190,7 +190,7 @@ class MembershipChanges:
         if receipt.refusal and pending.unsure:
             pending.rejection = receipt.refusal
             return
-        del self._pending[receipt.ticket]
+        del self.pending[receipt.ticket]
         if receipt.refusal:
             _fail(pending, Conflict(receipt.refusal))
         else:
@@ -198,16 +198,14 @@ class MembershipChanges:
 
     def settle(self) -> None:
         """Resolve the futures of changes that have completed or were definitely lost."""
-        if not self._pending:
-            return
         state = self._core.state
         applied, membership = state.log.applied, state.membership
         is_final = not membership.is_joint and state.memberships.latest_index <= applied
-        for ticket, pending in list(self._pending.items()):
+        for ticket, pending in list(self.pending.items()):
             if pending.entry is not None and pending.entry.index <= applied:
                 self._check_entry(ticket, pending, pending.entry)
             if is_final and (pending.is_applied or _has_taken_effect(pending, membership)):
-                self._pending.pop(ticket, None)
+                self.pending.pop(ticket, None)
                 if not pending.future.done():
                     pending.future.set_result(None)
 
@@ -224,7 +222,7 @@ class MembershipChanges:
         elif term is None:
             pending.entry, pending.unsure = None, True
         else:
-            del self._pending[ticket]
+            del self.pending[ticket]
             _fail(pending, Rejected("the leader changed and the change was not made; try again"))
 
     def expire(self) -> None:
@@ -241,23 +239,23 @@ class MembershipChanges:
                 _fail(pending, NoLeader(self._leadership.no_leader_message()))
         latency = self._leadership.latency
         late_s = now_s - latency.extra_request_s()
-        for ticket in [t for t, pending in self._pending.items() if pending.deadline_s <= late_s]:
-            _fail_as_unknown(self._pending.pop(ticket))
+        for ticket in [t for t, pending in self.pending.items() if pending.deadline_s <= late_s]:
+            _fail_as_unknown(self.pending.pop(ticket))
         overdue_s = now_s - self._options.election_timeout_s_max - latency.extra_silence_s()
-        for ticket, pending in list(self._pending.items()):
+        for ticket, pending in list(self.pending.items()):
             if pending.entry is None and not pending.rejection and pending.proposed_s < overdue_s:
-                del self._pending[ticket]
+                del self.pending[ticket]
                 pending.unsure = True
                 self._propose(pending)
 
     def close(self) -> None:
         """Fail all pending changes with ``OutcomeUnknown``, because the node is stopping."""
-        for pending in (*self._pending.values(), *self._retries):
+        for pending in (*self.pending.values(), *self._retries):
             _fail(
                 pending,
                 OutcomeUnknown("this node stopped before the change was complete", request_id=""),
             )
-        self._pending.clear()
+        self.pending.clear()
         self._retries.clear()
 
     def replace_lost_member(self, member: NodeId) -> None:
@@ -371,7 +369,7 @@ class LeadershipTransfer:
         self._from: NodeId | None = None
         self._target: NodeId | None = None  # None lets the leader choose
         self._deadline_s = 0.0
-        self._waiting: Future[None] | None = None
+        self.waiting: Future[None] | None = None
 
     def start(self, target: NodeId | None) -> "Future[None]":
         """Start a transfer to ``target``, or to any voter if it is None. Return its future.
@@ -382,7 +380,7 @@ class LeadershipTransfer:
         leader = self._leadership.leader
         if leader is None:
             raise NoLeader(self._leadership.no_leader_message())
-        if self._waiting is not None:
+        if self.waiting is not None:
             raise Conflict("a leadership transfer is already in progress; wait until it completes")
         if target == leader:
             raise Conflict(f"{target} is already the leader")
@@ -391,13 +389,13 @@ class LeadershipTransfer:
             raise Conflict(reason)
         self._from, self._target = leader, target
         self._deadline_s = self._clock.monotonic_s() + self._timeout_s
-        self._waiting = asyncio.get_running_loop().create_future()
+        self.waiting = asyncio.get_running_loop().create_future()
         self._wake()
-        return self._waiting
+        return self.waiting
 
     def settle(self) -> None:
         """Resolve the transfer's future if the leader has changed or the transfer has failed."""
-        waiting = self._waiting
+        waiting = self.waiting
         if waiting is None:
             return
         leader, state = self._leadership.leader, self._core.state
@@ -438,11 +436,11 @@ class LeadershipTransfer:
 
     def close(self) -> None:
         """Fail a pending transfer, because the node is stopping."""
-        if self._waiting is not None:
+        if self.waiting is not None:
             self._end(Stopped("this node is stopping; try another node"))
 
     def _end(self, error: Exception | None) -> None:
-        waiting, self._waiting = self._waiting, None
+        waiting, self.waiting = self.waiting, None
         assert waiting is not None, "a transfer must be pending"
         if waiting.done():
             return

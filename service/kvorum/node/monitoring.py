@@ -35,44 +35,31 @@ class WaitTimes:
         self._commits = CommitTimes(context.metrics.replication.commits)
         self._round_trips = RoundTrips(context.metrics.replication)
 
-    def heard(self, messages: Sequence[Message]) -> None:
-        """On the leader, measure peer round trips from incoming AppendEntries responses."""
-        if self._led_term is None:
-            return
-        now_s = self._clock.monotonic_s()
-        for message in messages:
-            if type(message) is AppendResponse and message.term == self._led_term:
-                self._round_trips.on_response(message, now_s)
+    def heard(self, response: AppendResponse) -> None:
+        """Measure a peer's round trip if ``response`` is for the term that this node leads."""
+        if response.term == self._led_term and self._state.role is Role.LEADER:
+            self._round_trips.on_response(response, self._clock.monotonic_s())
 
-    def update(self) -> None:
-        """On the leader, update the commit latency metric from the log's last and commit indexes.
+    def update(self, sent: Sequence[Message]) -> None:
+        """Time new entries and commits, and start timing the round trips of the ``sent`` messages.
 
-        Call this after a step has appended its entries, before sending them.
+        The leader calls this in each step.
         """
         state = self._state
-        if state.role is not Role.LEADER:
-            self._led_term = None
-        elif state.term == self._led_term:
+        if state.term == self._led_term:
             self._commits.update(state.log.last_index, state.log.commit, self._clock)
         else:
             self._led_term = state.term
             self._commits.reset(state.log.last_index)
             self._round_trips.reset()
-
-    def sent(self, messages: Sequence[Message]) -> None:
-        """On the leader, start timing the round trips of outgoing AppendEntries to voters."""
-        if self._led_term is None:
-            return
-        now_s = self._clock.monotonic_s()
-        timeout_ticks = self._state.options.election_ticks_max
-        voters = self._state.voting_peers  # Commits do not wait for learners, which may be distant.
-        for message in messages:
-            if type(message) is not AppendEntries or message.to not in voters:
+        for message in sent:
+            if type(message) is not AppendEntries or message.is_notice:
                 continue
-            progress = self._state.progress.get(message.to)
-            if progress is not None:
-                is_silent = progress.silent_ticks >= timeout_ticks
-                self._round_trips.sent(message, now_s, is_silent=is_silent)
+            # Commits do not wait for learners, which may be distant.
+            if message.to in state.voting_peers:
+                silent_ticks = state.progress[message.to].silent_ticks
+                is_silent = silent_ticks >= state.options.election_ticks_max
+                self._round_trips.sent(message, self._clock.monotonic_s(), is_silent=is_silent)
 
 
 class CommitTimes:
@@ -114,6 +101,7 @@ _NEVER = -1.0
 """The send time while no message is being timed."""
 _NOTHING = -1
 """The expected match index or round if the response is not identified by it."""
+_NOT_TIMED = (_NEVER, _NOTHING, _NOTHING)
 
 
 class _Peer:
@@ -127,48 +115,10 @@ class _Peer:
 
     def __init__(self, durations: Distribution) -> None:
         self.durations = durations
-        self.sent_s = _NEVER
-        self.match = self.round = _NOTHING
+        self.sent_s, self.match, self.round = _NOT_TIMED
         self.sent_match = 0  # the highest index sent to the peer
         self.sent_round = 0
         self.is_quiet = True
-
-    def sent(self, end: int, entries: int, read_round: int, now_s: float) -> None:
-        """Record an AppendEntries sent to this peer, and time its round trip if possible.
-
-        ``end`` is its last index, or ``prev.index`` if it is empty.
-        """
-        if self.match == self.round:  # No identifiable message is being timed.
-            self._choose(end, entries, read_round, now_s)
-        if entries and end > self.sent_match:
-            self.sent_match = end
-        self.sent_round = read_round
-        self.is_quiet = False
-
-    def _choose(self, end: int, entries: int, read_round: int, now_s: float) -> None:
-        """Start timing an AppendEntries round trip, if its response can be identified."""
-        self.sent_s = now_s
-        if entries and end > self.sent_match:
-            self.match = end
-        elif read_round > self.sent_round:
-            self.round = read_round
-        elif entries or not self.is_quiet:
-            self.sent_s = _NEVER
-
-    def on_response(self, response: AppendResponse, now_s: float) -> None:
-        if not response.success:
-            self.cancel()  # The entries must be resent, which would distort the sample.
-            return
-        self.is_quiet = response.match >= self.sent_match
-        is_it = response.match >= self.match and response.round >= self.round
-        if is_it and self.sent_s != _NEVER:
-            self.durations.observe(now_s - self.sent_s)
-            self.cancel()
-
-    def cancel(self) -> None:
-        """Abandon the current round-trip measurement for this peer."""
-        self.sent_s = _NEVER
-        self.match = self.round = _NOTHING
 
 
 class RoundTrips:
@@ -196,15 +146,31 @@ class RoundTrips:
         peer = self._peers.get(append.to)
         if peer is None:
             peer = self._peers[append.to] = _Peer(self._metrics.round_trips(append.to))
-        entries = len(append.entries)
-        peer.sent(append.prev.index + entries, entries, append.round, now_s)
+        end = append.entries[-1].index if append.entries else 0
         if is_silent:
-            peer.cancel()
+            peer.sent_s, peer.match, peer.round = _NOT_TIMED
+        elif peer.match == peer.round == _NOTHING:  # No identifiable message is being timed.
+            peer.sent_s = now_s
+            if end > peer.sent_match:
+                peer.match = end
+            elif append.round > peer.sent_round:
+                peer.round = append.round
+            elif end or not peer.is_quiet:
+                peer.sent_s = _NEVER
+        peer.sent_match = max(peer.sent_match, end)
+        peer.sent_round, peer.is_quiet = append.round, False
 
     def on_response(self, response: AppendResponse, now_s: float) -> None:
         peer = self._peers.get(response.sender)
-        if peer is not None:
-            peer.on_response(response, now_s)
+        if peer is None:
+            return
+        if response.success:  # Otherwise entries must be resent, which would distort the sample.
+            peer.is_quiet = response.match >= peer.sent_match
+            if response.match < peer.match or response.round < peer.round:
+                return
+            if peer.sent_s != _NEVER:
+                peer.durations.observe(now_s - peer.sent_s)
+        peer.sent_s, peer.match, peer.round = _NOT_TIMED
 
 
 # --- Events ---------------------------------------------------------------------------

@@ -4,7 +4,7 @@ The process and the simulator each implement them.
 """
 
 from asyncio import Future
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from typing import Protocol
 
 from msgspec import Struct
@@ -193,7 +193,8 @@ class Peers(Protocol):
 class Clock(Protocol):
     """A monotonic clock. A node never reads the wall clock."""
 
-    def monotonic_s(self) -> float: ...
+    @property
+    def monotonic_s(self) -> Callable[[], float]: ...
 
 
 class HostSample(Struct, frozen=True, kw_only=True):

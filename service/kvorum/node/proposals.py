@@ -90,7 +90,7 @@ class Write:
 
     def is_done(self) -> bool:
         """Return whether every client that waits for this write has a result or has gone away."""
-        return self._waiter.done() and all(waiter.done() for waiter in self._others)
+        return self._waiter.done() and (not self._others or all(w.done() for w in self._others))
 
     def resolve(self, outcome: Outcome) -> None:
         """Deliver the outcome to the clients that still wait."""
@@ -137,21 +137,15 @@ class PendingWrites:
         self._machine = context.machine
         self._applying_s = NEVER_S  # when an entry was last seen partly applied
         self._metrics = context.metrics.raft
-        self._by_id: dict[str, Write] = {}
+        self.by_id: dict[str, Write] = {}
         self._by_age: deque[Write] = deque()  # oldest first, so also in deadline order
         # When each id fell in doubt, oldest first. A plain dict gets slower at finding its first
         # item with every removal from the front.
         self._in_doubt: OrderedDict[str, float] = OrderedDict()
         self._in_doubt_max = max(IN_DOUBT_MIN, IN_DOUBT_FACTOR * context.options.pending_writes_max)
         self.is_closed = False
-        self.size_bytes = 0  # of the commands in _by_id
+        self.size_bytes = 0  # of the commands in by_id
         self.rejected_s = NEVER_S  # when the current leader last rejected a batch
-
-    def __len__(self) -> int:
-        return len(self._by_id)
-
-    def find(self, request_id: str) -> Write | None:
-        return self._by_id.get(request_id)
 
     def admit(
         self,
@@ -174,7 +168,7 @@ class PendingWrites:
             if write.in_doubt:
                 raise write.unknown_outcome() from rejection
             raise
-        self._by_id[request_id] = write
+        self.by_id[request_id] = write
         self._by_age.append(write)
         self.size_bytes += len(command)
         return write
@@ -187,8 +181,8 @@ class PendingWrites:
             self._metrics.proposals_failed("no_leader")
             raise NoLeader(self._leadership.no_leader_message())
         full = ""
-        if len(self._by_id) >= options.pending_writes_max:
-            full = f"{len(self._by_id)} writes are waiting on this node (PENDING_WRITES_MAX)"
+        if len(self.by_id) >= options.pending_writes_max:
+            full = f"{len(self.by_id)} writes are waiting on this node (PENDING_WRITES_MAX)"
         elif self.size_bytes + size_bytes > options.pending_bytes_max:
             full = f"{self.size_bytes} bytes of writes are waiting on this node (PENDING_BYTES_MAX)"
         if full:
@@ -197,7 +191,7 @@ class PendingWrites:
 
     def resolve(self, outcomes: Iterable[Outcome]) -> int:
         """Complete the pending writes that ``outcomes`` belong to, and return their number."""
-        by_id, in_doubt, resolved = self._by_id, self._in_doubt, 0
+        by_id, in_doubt, resolved = self.by_id, self._in_doubt, 0
         if not by_id and not in_doubt:
             return 0
         for outcome in outcomes:
@@ -217,15 +211,15 @@ class PendingWrites:
 
     def resolve_known(self, outcome_of: Callable[[str], Outcome | None]) -> None:
         """Resolve every write for which ``outcome_of`` finds a stored outcome."""
-        for request_id in list(self._by_id):
+        for request_id in list(self.by_id):
             outcome = outcome_of(request_id)
             if outcome is not None:
                 self.resolve((outcome,))
 
     def forget(self, write: Write) -> None:
         """Drop a write that no client waits for, and remember its id if it may still be applied."""
-        if self._by_id.get(write.request_id) is write:
-            del self._by_id[write.request_id]
+        if self.by_id.get(write.request_id) is write:
+            del self.by_id[write.request_id]
             self.size_bytes -= len(write.command)
             write.command = b""
             if write.in_doubt or not write.queued:
@@ -388,8 +382,8 @@ class Proposals:
         self._metrics = context.metrics.raft
         self._on_queued = on_queued
         self.writes = PendingWrites(context)
-        self._queue: deque[Write] = deque()
-        self._batches: dict[Ticket, _Batch] = {}  # sent, awaiting a receipt
+        self.queue: deque[Write] = deque()
+        self.sent: dict[Ticket, _Batch] = {}  # sent, awaiting a receipt
         self._placed: dict[Index, list[_Batch]] = {}  # appended, by log index
         self._applied_term = Term(0)
         self._restored = Index(0)  # the last index of the last installed snapshot
@@ -399,15 +393,7 @@ class Proposals:
 
     @property
     def pending(self) -> int:
-        return len(self.writes)
-
-    @property
-    def has_queued(self) -> bool:
-        return bool(self._queue)
-
-    @property
-    def awaits_receipt(self) -> bool:
-        return bool(self._batches)
+        return len(self.writes.by_id)
 
     # --- From clients ------------------------------------------------------------------
 
@@ -424,13 +410,13 @@ class Proposals:
         Raises ``Rejected`` if the command is certainly not applied, and ``OutcomeUnknown`` if it is
         not accepted while an earlier attempt is in doubt.
         """
-        known = self.writes.find(request_id)
+        known = self.writes.by_id.get(request_id)
         if known is not None and not known.is_done():
             known.join(waiter)
         else:
             if known is not None:  # All of its clients have gone away.
                 self.writes.forget(known)
-            self._queue.append(self.writes.admit(request_id, command, waiter, weight, permissions))
+            self.queue.append(self.writes.admit(request_id, command, waiter, weight, permissions))
             self._on_queued()
         if self._traces is not None:
             self._traces.submitted(request_id, waiter)
@@ -443,13 +429,13 @@ class Proposals:
         size_bytes = 0
         # With authentication on, the batch records the state against which it was authorized.
         checked_index = self._machine.applied_index if self._machine.users.counters.mode else None
-        while self._queue and not self._is_backing_off and size_bytes < self._flow.bytes_max:
+        while self.queue and not self._is_backing_off and size_bytes < self._flow.bytes_max:
             writes = self._take_writes()
             if not writes:
                 break
             self._last_ticket += 1
             ticket = Ticket(self._last_ticket)
-            self._batches[ticket] = _Batch(writes, self._clock.monotonic_s())
+            self.sent[ticket] = _Batch(writes, self._clock.monotonic_s())
             data = encode_batch([write.command for write in writes], stamp, checked_index)
             size_bytes += len(data)
             self._metrics.proposed(len(writes))
@@ -462,12 +448,12 @@ class Proposals:
         taken: list[Write] = []
         size_bytes = weight = 0
         bytes_max = min(BATCH_BYTES_MAX, self._flow.bytes_max)
-        while self._queue and weight < BATCH_WEIGHT_MAX:
-            size_bytes += len(self._queue[0].command)
-            weight += self._queue[0].weight
+        while self.queue and weight < BATCH_WEIGHT_MAX:
+            size_bytes += len(self.queue[0].command)
+            weight += self.queue[0].weight
             if taken and (size_bytes > bytes_max or weight > BATCH_WEIGHT_MAX):
                 break
-            write = self._queue.popleft()
+            write = self.queue.popleft()
             if write.is_done():
                 self.writes.forget(write)
             else:
@@ -479,18 +465,18 @@ class Proposals:
 
     def on_receipt(self, receipt: Receipt, applied: Index) -> None:
         """Handle the leader's report that a batch was appended, or certainly was not."""
-        batch = self._batches.pop(receipt.ticket, None)
+        batch = self.sent.pop(receipt.ticket, None)
         if batch is None:
             return
         now_s = self._clock.monotonic_s()
-        if not self._batches:  # The last receipt of a burst took longest.
+        if not self.sent:  # The last receipt of a burst took longest.
             self._flow.observe(now_s - batch.sent_s)
         if receipt.entry is None:
             # Back off and send less, or the retry would be rejected too.
             self._is_backing_off, self.writes.rejected_s = True, now_s
             self._flow.bytes_max = SMALL_BATCH_BYTES
             self._requeue(batch)
-            self._queue = deque(sorted(self._queue, key=_is_large))
+            self.queue = deque(sorted(self.queue, key=_is_large))
         elif receipt.entry.index <= self._restored:
             self._requeue_in_doubt(batch)
         elif receipt.entry.index <= applied:
@@ -538,8 +524,8 @@ class Proposals:
         """
         self._is_backing_off, self.writes.rejected_s = False, NEVER_S
         self._flow.reset()
-        for ticket in reversed(list(self._batches)):
-            self._requeue_in_doubt(self._batches.pop(ticket))
+        for ticket in reversed(list(self.sent)):
+            self._requeue_in_doubt(self.sent.pop(ticket))
 
     def _requeue_in_doubt(self, batch: _Batch) -> None:
         """Requeue a batch of writes for retry, marking them as possibly applied already.
@@ -559,7 +545,7 @@ class Proposals:
             if write.is_done():
                 self.writes.forget(write)
             else:
-                self._queue.appendleft(write)
+                self.queue.appendleft(write)
         self._on_queued()
 
     def on_permissions_revoked(self, only_tokens: bool) -> None:
@@ -567,7 +553,7 @@ class Proposals:
 
         ``only_tokens`` means that only credentials were revoked, so one check per caller is enough.
         """
-        _recheck(self._queue, only_tokens)
+        _recheck(self.queue, only_tokens)
 
     def on_restored(self, outcome_of: Callable[[str], Outcome | None], applied: Index) -> None:
         """Complete or requeue the writes whose log entries an installed snapshot replaced.
@@ -593,16 +579,16 @@ class Proposals:
         self.writes.expire()
         self._drop_done()
         overdue_s = now_s - self._flow.timeout_s
-        overdue = [ticket for ticket, batch in self._batches.items() if batch.sent_s < overdue_s]
+        overdue = [ticket for ticket, batch in self.sent.items() if batch.sent_s < overdue_s]
         if overdue:
             self._flow.observe(self._flow.timeout_s)
         for ticket in reversed(overdue):
-            self._requeue_in_doubt(self._batches.pop(ticket))
+            self._requeue_in_doubt(self.sent.pop(ticket))
 
     def _drop_done(self) -> None:
         """Drop finished writes from the queue's front, where they pile up while the disk stalls."""
-        while self._queue and self._queue[0].is_done():
-            self.writes.forget(self._queue.popleft())
+        while self.queue and self.queue[0].is_done():
+            self.writes.forget(self.queue.popleft())
 
     def close(self) -> None:
         """Fail all pending writes and reject new ones, because the node stops or is fenced."""

@@ -73,10 +73,13 @@ class SnapshotTaker:
         self._retry_s = 0.0  # no snapshot starts before this time
         self._last_attempted = Index(0)  # the index of the last attempt, even if it failed
 
-    def applied(self, _index: Index, size_bytes: int) -> None:
+    def applied(self, index: Index, size_bytes: int) -> None:
         """Add an applied entry's size to the log size, and start a snapshot if one is due."""
         self._log_bytes += size_bytes
-        if not self._wanted.is_set() and self._is_due():
+        newest, options = self._store.newest, self._options
+        entries = index - newest.last.index if newest else index
+        is_long = entries >= options.snapshot_entries or self._log_bytes >= options.snapshot_bytes
+        if is_long and self._is_due():
             self._wanted.set()
 
     def restored(self) -> None:

@@ -621,17 +621,10 @@ class NodeTracing:
         self.entries.leads(state.term, is_leader=state.role is Role.LEADER, at_ns=at_ns)
         for receipt in ready.receipts:
             self._on_receipt(receipt, state)
-        self.sending(ready.messages)
+        for message in ready.messages:
+            self._on_message(message, at_ns)
         self.entries.committed(state.log.commit, at_ns)
         self._expire(at_ns)
-
-    def sending(self, messages: Sequence[Message]) -> None:
-        """Start or end the trace spans affected by Raft messages that are being sent to peers."""
-        if self.is_idle:
-            return
-        at_ns = self.spans.now_ns()
-        for message in messages:
-            self._on_message(message, at_ns)
 
     def _on_receipt(self, receipt: Receipt, state: State) -> None:
         batch, entry = self.writes.settle(receipt.ticket), receipt.entry

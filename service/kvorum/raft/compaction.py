@@ -138,14 +138,12 @@ COVERED_FACTOR: Final = 40
 
 
 def trim(state: State, bytes_max: int) -> None:
-    """Drop the oldest entries if the log uses more than ``bytes_max`` bytes of memory.
+    """Drop the oldest entries of a log that uses more than ``bytes_max`` bytes of memory.
 
     Only applied and stable entries are dropped. A leader keeps those that a follower lacks, up to
     ``COVERED_FACTOR`` times the limit.
     """
     log = state.log
-    if log.memory_bytes <= bytes_max:
-        return
     held = (progress.match for progress in state.progress.values())
     index = min(log.applied, log.stable, *held)
     if TRIM_FRACTION * (index - log.base.index) >= log.last_index - log.base.index:

@@ -115,8 +115,20 @@ class Core:
 
         Raises ``ValueError`` if this release cannot read an entry in it. The node must then stop.
         """
-        assert message.to == self.state.node, "the transport delivers only our own messages"
-        _step(self.state, message)
+        state = self.state
+        assert message.to == state.node, "the transport delivers only our own messages"
+        match message:
+            case AppendResponse() | InstallSnapshotResponse() | VoteResponse():
+                if message.sender in state.progress or message.sender in state.peers:
+                    _on_response(state, message)
+            case AppendEntries() | InstallSnapshot():
+                _on_leader_message(state, message)
+            case RequestVote():
+                _on_request_vote(state, message)
+            case TimeoutNow():
+                _on_timeout_now(state, message)
+            case _:
+                _on_request(state, message)
 
     def propose(self, ticket: Ticket, data: bytes, kind: EntryKind = EntryKind.COMMANDS) -> None:
         """Propose to append ``data`` to the log. A follower forwards it to the leader.
@@ -158,6 +170,10 @@ class Core:
             state.send(
                 ReadIndex(to=state.leader, sender=state.node, term=state.term, ticket=ticket)
             )
+
+    def announce_commit(self) -> None:
+        """Send the commit index to the followers that lack it, without waiting for a tick."""
+        replication.broadcast_commit(self.state)
 
     # --- Leadership -------------------------------------------------------------------
 
@@ -239,53 +255,45 @@ class Core:
         work, because nothing is returned twice. It may keep calling the core while a save is in
         progress. The next save is only returned after ``advance``.
         """
-        state = self.state
+        state, log = self.state, self.state.log
         if state.role is Role.LEADER:
             replication.flush(state)
         save = None if self._saving else self._next_save()
-        committed = self.take_committed(committed_max)
-        compaction.trim(state, self.log_bytes_max)
-        state.log.free_dropped()
-        ready = Ready(
-            tuple(state.messages),
-            save,
-            committed,
-            tuple(state.receipts),
-            tuple(state.read_states),
-            tuple(state.events),
-            tuple(state.chunks),
-            tuple(state.chunks_wanted),
-        )
-        state.clear_outboxes()
+        committed = log.take_committed(committed_max, COMMITTED_BYTES_MAX) if committed_max else ()
+        if log.memory_bytes > self.log_bytes_max:
+            compaction.trim(state, self.log_bytes_max)
+        if log.dropped:
+            log.free_dropped()
+        ready = Ready(tuple(state.messages), save, committed)
+        state.messages = []
+        if state.receipts or state.read_states or state.events:
+            ready.receipts, state.receipts = tuple(state.receipts), []
+            ready.read_states, state.read_states = tuple(state.read_states), []
+            ready.events, state.events = tuple(state.events), []
+        if state.chunks or state.chunks_wanted:
+            ready.chunks, state.chunks = tuple(state.chunks), []
+            ready.chunks_wanted, state.chunks_wanted = tuple(state.chunks_wanted), []
         return ready
-
-    def take_committed(self, limit: int) -> tuple[Entry, ...]:
-        """Return the next committed entries, at most ``limit``, for the caller to apply.
-
-        This avoids building a ``Ready``.
-        """
-        return self.state.log.take_committed(limit, COMMITTED_BYTES_MAX)
 
     def _next_save(self) -> Save | None:
         """Return the state that must be persisted next, or None if everything is durable.
 
         In that case, the messages that were waiting for a sync are released immediately.
         """
-        state = self.state
-        entries = state.log.unstable(state.options.save_bytes_max)
-        waiting: tuple[Message, ...] = ()
-        if not entries or entries[-1].index == state.log.last_index:
-            # Messages may acknowledge the whole log, so they wait for the save that completes it.
-            waiting = tuple(state.messages_after_sync)
-            state.messages_after_sync.clear()
+        state, log = self.state, self.state.log
         changed = (state.term, state.vote) != (state.durable.term, state.durable.vote)
-        if not entries and not changed and state.rebase is None:
-            state.messages.extend(waiting)
+        if log.stable == log.last_index and not changed and state.rebase is None:
+            state.messages += state.messages_after_sync
+            state.messages_after_sync = []
             return None
+        entries = log.unstable(state.options.save_bytes_max)
+        waiting: tuple[Message, ...] = ()
+        if not entries or entries[-1].index == log.last_index:
+            # Messages may acknowledge the whole log, so they wait for the save that completes it.
+            waiting, state.messages_after_sync = tuple(state.messages_after_sync), []
         # The commit hint only covers entries that are already durable, so that it stays valid if a
         # crash interrupts this save.
-        commit = min(state.log.commit, state.log.stable)
-        hard_state = HardState(state.term, state.vote, commit)
+        hard_state = HardState(state.term, state.vote, min(log.commit, log.stable))
         self._saving = Save(hard_state, entries, waiting, state.rebase)
         return self._saving
 
@@ -300,12 +308,12 @@ class Core:
         state = self.state
         self._saving = None
         election.on_durable(state, save.hard_state)
-        state.messages.extend(save.messages)
+        state.messages += save.messages
         if save.base == state.rebase:
             state.rebase = None
         # If a snapshot was installed during the write, the next save discards these entries.
         if save.entries and state.rebase is None:
-            state.log.saved(save.entries[-1].id)
+            state.log.saved(save.entries[-1])
             if state.role is Role.LEADER:
                 replication.advance_commit(state)
 
@@ -315,21 +323,6 @@ class Core:
 
 
 # --- Message dispatch -----------------------------------------------------------------
-
-
-def _step(state: State, message: Message) -> None:
-    match message:
-        case AppendResponse() | InstallSnapshotResponse() | VoteResponse():
-            if message.sender in state.progress or message.sender in state.peers:
-                _on_response(state, message)
-        case AppendEntries() | InstallSnapshot():
-            _on_leader_message(state, message)
-        case RequestVote():
-            _on_request_vote(state, message)
-        case TimeoutNow():
-            _on_timeout_now(state, message)
-        case _:
-            _on_request(state, message)
 
 
 def _adopt_term(state: State, term: Term, reason: str) -> None:
@@ -346,7 +339,7 @@ def _on_leader_message(state: State, message: AppendEntries | InstallSnapshot) -
         return
     if message.term > state.term or state.role is not Role.FOLLOWER:
         state.become_follower(message.term, message.sender, f"{message.sender} leads")
-    else:
+    elif message.sender != state.leader:
         state.follow(message.sender)
     if isinstance(message, AppendEntries):
         replication.on_append_entries(state, message)

@@ -89,11 +89,10 @@ def on_durable(state: State, hard_state: HardState) -> None:
 
     After a slow sync, the election timer restarts, because the election only starts now.
     """
-    was_persisting_vote = state.is_persisting_vote
-    state.durable = hard_state
     was_slow = state.delays.election_ticks or state.election_elapsed >= state.election_timeout
-    if was_persisting_vote and was_slow:
+    if was_slow and state.is_persisting_vote:
         state.restart_election_timer(is_contested=True)
+    state.durable = hard_state
     if state.role is Role.CANDIDATE and state.durable.term == state.term:
         _count_vote(state, state.node, granted=True)
 

@@ -18,6 +18,7 @@ from operator import attrgetter
 from kvorum.raft.types import ORIGIN, Entry, EntryId, Index, Term
 
 _term_of = attrgetter("term")
+_data_of = attrgetter("data")
 
 FREED_MAX = 4096
 """The number of dropped entries that are freed at a time. This takes less than a millisecond."""
@@ -29,9 +30,13 @@ ENTRY_MEMORY_BYTES = 128
 """The approximate size of an entry in memory, excluding its data."""
 
 
-def memory_of(entries: Iterable[Entry]) -> int:
+def data_bytes(entries: Iterable[Entry]) -> int:
+    return sum(map(len, map(_data_of, entries)))
+
+
+def memory_of(entries: Sequence[Entry]) -> int:
     """Return the approximate memory use of ``entries`` in bytes."""
-    return sum(len(entry.data) + ENTRY_MEMORY_BYTES for entry in entries)
+    return data_bytes(entries) + len(entries) * ENTRY_MEMORY_BYTES
 
 
 class RaftLog:
@@ -40,9 +45,10 @@ class RaftLog:
     def __init__(self, entries: Sequence[Entry], commit: Index, base: EntryId = ORIGIN) -> None:
         """Create a log from the entries on disk, which must directly follow ``base``."""
         self._entries = list(entries)
-        self._dropped: list[Entry] = []  # freed gradually by free_dropped()
+        self.dropped: list[Entry] = []  # freed gradually by free_dropped()
         self.memory_bytes = memory_of(entries)  # excludes dropped entries
         self._set_base(base)
+        self.last_index = Index(base.index + len(entries))
         assert not entries or entries[0].index == base.index + 1, "entries must follow the base"
         assert commit <= self.last_index, "recovery verifies the commit hint"
         self.commit = max(commit, base.index)
@@ -59,10 +65,6 @@ class RaftLog:
         return Index(self._offset + 1)
 
     @property
-    def last_index(self) -> Index:
-        return Index(self._offset + len(self._entries))
-
-    @property
     def last(self) -> EntryId:
         """The id of the last entry, or ``base`` if the log is empty."""
         return self._entries[-1].id if self._entries else self.base
@@ -71,7 +73,7 @@ class RaftLog:
         """Return the term at ``index``, or None if it is below ``base`` or beyond the log's end."""
         at = index - self._offset
         if at > 0:
-            return self._entries[at - 1].term if at <= len(self._entries) else None
+            return self._entries[at - 1].term if index <= self.last_index else None
         return None if at else self.base.term
 
     def contains(self, entry: EntryId) -> bool:
@@ -85,6 +87,8 @@ class RaftLog:
         """
         start = first - 1 - self._offset
         assert start >= 0, "the entries have been compacted"
+        if first >= self.last_index:
+            return tuple(self._entries[start:])
         end, size = start, 0
         while end < len(self._entries):
             size += len(self._entries[end].data) + ENTRY_OVERHEAD_BYTES
@@ -101,14 +105,15 @@ class RaftLog:
     def size_bytes(self, first: Index) -> int:
         """Return the total data size of the entries in memory from index ``first``."""
         start = max(first - 1 - self._offset, 0)
-        return sum(len(entry.data) for entry in self._entries[start:])
+        return data_bytes(self._entries[start:])
 
     # --- Appending --------------------------------------------------------------------
 
     def append(self, entry: Entry) -> None:
-        """Append an entry that this node created as the leader."""
-        assert entry.index == self.last_index + 1, "a leader only appends (§3.6.3)"
+        """Add an entry at the end of the log."""
+        assert entry.index == self.last_index + 1, "the log has no gaps"
         self._entries.append(entry)
+        self.last_index = entry.index
         self.memory_bytes += len(entry.data) + ENTRY_MEMORY_BYTES
 
     def splice(self, prev: Index, entries: Sequence[Entry]) -> Index | None:
@@ -118,26 +123,29 @@ class RaftLog:
         an entry with a different term, so a delayed message cannot remove entries that a later
         message added. Returns the index of the first removed entry, or None if none was removed.
         """
-        start = prev - self._offset
-        assert start >= 0, "compacted entries cannot be replaced"
-        for offset, entry in enumerate(entries):
-            at = start + offset
-            is_taken = at < len(self._entries)
-            if is_taken and self._entries[at].term == entry.term:
-                continue
-            if is_taken:
-                assert entry.index > self.commit, (
-                    f"the leader replaces entry {entry.index}, which was committed here (§3.6.3): "
-                    "other nodes have lost what they acknowledged. Keep this data directory: it "
-                    "may be the only one that has it"
-                )
-                self.memory_bytes -= memory_of(self._entries[at:])
-                del self._entries[at:]
-                self.stable = min(self.stable, self.last_index)
-            self._entries.extend(entries[offset:])
-            self.memory_bytes += memory_of(entries[offset:])
-            return entry.index if is_taken else None
-        return None
+        assert prev >= self._offset, "compacted entries cannot be replaced"
+        removed = None
+        for entry in entries:
+            if entry.index <= self.last_index:
+                if self.term_at(entry.index) == entry.term:
+                    continue
+                self._truncate(entry.index)
+                removed = entry.index
+            self.append(entry)
+        return removed
+
+    def _truncate(self, first: Index) -> None:
+        """Remove the entries from index ``first`` on."""
+        assert first > self.commit, (
+            f"the leader replaces entry {first}, which was committed here (§3.6.3): "
+            "other nodes have lost what they acknowledged. Keep this data directory: it "
+            "may be the only one that has it"
+        )
+        start = first - 1 - self._offset
+        self.memory_bytes -= memory_of(self._entries[start:])
+        del self._entries[start:]
+        self.last_index = Index(first - 1)
+        self.stable = min(self.stable, self.last_index)
 
     # --- Compaction (§5.1) ------------------------------------------------------------
 
@@ -149,23 +157,22 @@ class RaftLog:
         count = index - self._offset
         dropped = self._entries[:count]
         self.memory_bytes -= memory_of(dropped)
-        self._dropped += dropped
+        self.dropped += dropped
         self._entries = self._entries[count:]
         self._set_base(EntryId(term, index))
 
     def restart(self, base: EntryId) -> None:
         """Discard all entries and continue after ``base``, the end of an installed snapshot."""
         assert base.index > self.commit, "the snapshot must be ahead of the commit index"
-        self._dropped += self._entries
+        self.dropped += self._entries
         self._entries = []
         self.memory_bytes = 0
         self._set_base(base)
-        self.commit = self.applied = self.stable = base.index
+        self.commit = self.applied = self.stable = self.last_index = base.index
 
     def free_dropped(self) -> None:
         """Release the memory of some compacted entries; all at once could stall the event loop."""
-        if self._dropped:
-            del self._dropped[-FREED_MAX:]
+        del self.dropped[-FREED_MAX:]
 
     # --- Finding the last matching entry, one term at a time (§3.5) -------------------
 
@@ -201,10 +208,10 @@ class RaftLog:
         """Return the next entries that are not on disk yet, up to about ``bytes_max`` bytes."""
         return self.slice(Index(self.stable + 1), bytes_max)
 
-    def saved(self, last: EntryId) -> None:
+    def saved(self, last: Entry | EntryId) -> None:
         """Mark the entries up to ``last`` as on disk, unless replaced during the write."""
-        if self.contains(last):
-            self.stable = max(self.stable, last.index)
+        if last.index > self.stable and self.term_at(last.index) == last.term:
+            self.stable = last.index
 
     def take_committed(self, limit: int, bytes_max: int) -> tuple[Entry, ...]:
         """Return the next committed entries for the state machine, and advance ``applied``.
@@ -214,7 +221,7 @@ class RaftLog:
         """
         start = end = self.applied - self._offset
         commit, size = self.commit - self._offset, 0
-        while end < min(commit, start + limit):
+        while end < commit and end - start < limit:
             size += len(self._entries[end].data)
             if size > bytes_max and end > start:
                 break

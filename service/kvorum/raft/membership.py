@@ -381,10 +381,10 @@ def quorums_of(membership: Membership, node: NodeId) -> tuple[Quorum, ...]:
 
 def is_majority(quorums: Sequence[Quorum], agrees: Callable[[NodeId], bool]) -> bool:
     """Return whether a majority of every quorum agrees. This node always counts as agreeing."""
-    return all(
-        quorum.includes_self + sum(map(agrees, quorum.others)) >= quorum.needed
-        for quorum in quorums
-    )
+    for quorum in quorums:
+        if quorum.includes_self + sum(map(agrees, quorum.others)) < quorum.needed:
+            return False
+    return True
 
 
 class VoteResult(StrEnum):

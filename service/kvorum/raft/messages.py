@@ -62,6 +62,8 @@ class AppendEntries(Struct, frozen=True, gc=False, kw_only=True):
     ``prev`` is the entry that precedes ``entries``, and ``commit`` is the leader's commit index.
     ``round`` is the leader's latest ReadIndex round (§6.4). A response that repeats it proves that
     the follower still accepted this leader after the round started.
+
+    ``is_notice`` marks a message that only reports the commit index. It needs no acknowledgement.
     """
 
     to: NodeId
@@ -71,6 +73,7 @@ class AppendEntries(Struct, frozen=True, gc=False, kw_only=True):
     entries: tuple[Entry, ...] = ()
     commit: Index
     round: int = 0
+    is_notice: bool = False
 
 
 class AppendResponse(Struct, frozen=True, gc=False, kw_only=True):
@@ -322,7 +325,7 @@ class ChunkWanted(Struct, frozen=True):
     parts: int = 1
 
 
-class Ready(Struct, frozen=True):
+class Ready(Struct):
     """The work that the driver must do next. Each item is returned exactly once.
 
     * ``messages``: send these. They need not wait for ``save``, so a leader replicates entries
@@ -338,8 +341,8 @@ class Ready(Struct, frozen=True):
     messages: tuple[Message, ...]
     save: Save | None
     committed: tuple[Entry, ...]
-    receipts: tuple[Receipt, ...]
-    read_states: tuple[ReadState, ...]
-    events: tuple[Event, ...]
+    receipts: tuple[Receipt, ...] = ()
+    read_states: tuple[ReadState, ...] = ()
+    events: tuple[Event, ...] = ()
     chunks: tuple[InstallSnapshot, ...] = ()
     chunks_wanted: tuple[ChunkWanted, ...] = ()

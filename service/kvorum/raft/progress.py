@@ -69,7 +69,7 @@ class Progress:
         self.has_responded = False  # has responded in this term
         self.silent_ticks = 0  # since its last response, or since tracking started
         self.commit_sent = Index(0)  # the commit index in the last message
-        self.awaits = Index(0)  # a client of the follower waits for this index to commit
+        self.awaits = Index(0)  # the follower is notified of every commit up to this index
         self.round_sent = 0  # ReadIndex rounds (§6.4)
         self.round_acked = 0
         self.snapshot: Snapshot | None = None  # the snapshot that is being sent
@@ -141,7 +141,8 @@ class Progress:
         """Record that the follower has the log up to ``match``; return whether that is progress."""
         while self._inflight and self._inflight[0][0] <= match:
             self._inflight_bytes -= self._inflight.popleft()[1]
-        self.next = max(self.next, Index(match + 1))
+        if self.next <= match:
+            self.next = Index(match + 1)
         self.state = ProgressState.REPLICATE
         self.snapshot = None
         self.waiting = False

@@ -12,6 +12,7 @@ leader's side of that is in :mod:`kvorum.raft.compaction`.
 """
 
 from kvorum.raft import compaction, read_only, reconfiguration, transfer
+from kvorum.raft.log import data_bytes
 from kvorum.raft.membership import Quorum, committed_index, is_majority
 from kvorum.raft.messages import AppendEntries, AppendResponse, EventKind, InstallSnapshot, Snapshot
 from kvorum.raft.progress import Progress, ProgressState
@@ -99,7 +100,8 @@ def tick(state: State) -> None:
 
 def flush(state: State) -> None:
     """Send each follower its new entries, or a heartbeat if one is due."""
-    read_only.start_round(state)
+    if state.reads.forming:
+        read_only.start_round(state)
     for peer, progress in state.progress.items():
         _flush_peer(state, peer, progress)
     if state.departing:
@@ -118,11 +120,11 @@ def _flush_peer(state: State, peer: NodeId, progress: Progress) -> None:
     while progress.next <= log.last_index and progress.may_send_entries():
         entries = log.slice(progress.next, state.options.append_bytes_max)
         _send_append(state, peer, progress, entries)
-        progress.sent(entries[-1].index, sum(len(entry.data) for entry in entries))
-    is_awaited = progress.commit_sent < min(log.commit, progress.awaits)
-    is_asked = progress.round_sent < state.reads.round and state.reads.asks(peer)
-    if is_awaited or is_asked or progress.due:
-        _send_append(state, peer, progress, ())
+        progress.sent(entries[-1].index, data_bytes(entries))
+    if progress.due or (progress.round_sent < state.reads.round and state.reads.asks(peer)):
+        _send_append(state, peer, progress)
+    elif progress.commit_sent < progress.awaits and progress.commit_sent < log.commit:
+        _send_append(state, peer, progress, is_notice=True)
 
 
 def _notify_removed(state: State) -> None:
@@ -134,48 +136,50 @@ def _notify_removed(state: State) -> None:
 
 
 def _send_append(
-    state: State, peer: NodeId, progress: Progress, entries: tuple[Entry, ...]
+    state: State,
+    peer: NodeId,
+    progress: Progress,
+    entries: tuple[Entry, ...] = (),
+    *,
+    is_notice: bool = False,
 ) -> None:
-    progress.due = False
+    """Send a follower entries, a heartbeat, or a notice of the commit index.
+
+    During a snapshot transfer ``prev`` is ``ORIGIN``, which makes a heartbeat that every follower
+    accepts and that changes nothing in its log.
+    """
+    prev = ORIGIN
+    if progress.state is not ProgressState.SNAPSHOT:
+        term = state.log.term_at(Index(progress.next - 1))
+        assert term is not None, "next is at most one past the end of the log"
+        prev = EntryId(term, Index(progress.next - 1))
     progress.commit_sent = state.log.commit
-    progress.round_sent = state.reads.round
+    if not is_notice:  # A notice gets no response, so it cannot confirm a round.
+        progress.due, progress.round_sent = False, state.reads.round
     state.send(
         AppendEntries(
             to=peer,
             sender=state.node,
             term=state.term,
-            prev=_prev_entry(state, progress),
+            prev=prev,
             entries=entries,
             commit=state.log.commit,
             round=state.reads.round,
+            is_notice=is_notice,
         )
     )
 
 
-def _prev_entry(state: State, progress: Progress) -> EntryId:
-    """Return the ``prev`` field of the next AppendEntries to a follower.
-
-    During a snapshot transfer this is ``ORIGIN``, which makes a heartbeat that every follower
-    accepts and that changes nothing in its log.
-    """
-    if progress.state is ProgressState.SNAPSHOT:
-        return ORIGIN
-    prev = Index(progress.next - 1)
-    term = state.log.term_at(prev)
-    assert term is not None, "next is at most one past the end of the log"
-    return EntryId(term, prev)
-
-
 def broadcast_commit(state: State) -> None:
-    """Schedule a heartbeat for each follower that has not been sent the current commit index.
+    """Schedule a notice for each follower that has not been sent the current commit index.
 
     Commits do not normally get a message of their own. The next AppendEntries carries the index,
     and only a follower with a waiting client is notified immediately. This function covers the
-    remaining case, and is called on a tick when the whole log is committed.
+    remaining case, in which no further write follows.
     """
     for progress in state.progress.values():
-        if progress.state is ProgressState.REPLICATE and progress.commit_sent < state.log.commit:
-            progress.due = True
+        if progress.state is ProgressState.REPLICATE:
+            progress.awaits = max(progress.awaits, state.log.commit)
 
 
 def heartbeat(state: State) -> None:
@@ -201,16 +205,12 @@ def on_append_response(state: State, response: AppendResponse) -> None:
     if response.round > progress.round_acked:
         progress.round_acked = response.round
         read_only.confirm(state)
-    if response.success:
-        _on_accepted(state, progress, response.match)
-    elif response.conflict:
-        _on_rejected(state, progress, response, response.conflict)
-
-
-def _on_accepted(state: State, progress: Progress, match: Index) -> None:
-    if progress.state is ProgressState.SNAPSHOT and match < state.log.base.index:
+    if not response.success:
+        if response.conflict:
+            _on_rejected(state, progress, response, response.conflict)
+    elif progress.state is ProgressState.SNAPSHOT and response.match < state.log.base.index:
         return  # The follower still needs the snapshot.
-    if progress.accepted(match) and match > state.log.commit:
+    elif progress.accepted(response.match) and response.match > state.log.commit:
         advance_commit(state)
 
 
@@ -281,13 +281,16 @@ def on_append_entries(state: State, append: AppendEntries) -> None:
         return
     # Skip the entries that are compacted here. They are committed, so they match the leader's.
     prev, entries = Index(append.prev.index + skip), append.entries[skip:]
-    removed = state.splice_entries(prev, entries)
+    removed = state.splice_entries(prev, entries) if entries else None
     if removed is not None:
         state.emit(EventKind.TRUNCATE, append.sender, f"from index {removed}")
     end = Index(prev + len(entries))
-    state.commit_to(max(log.commit, min(append.commit, end)))
-    match = end if entries else min(end, log.stable)
-    _acknowledge(state, append.sender, match, append.round)
+    commit = min(append.commit, end)
+    if commit > log.commit:
+        state.commit_to(commit)
+    if not append.is_notice:
+        match = end if entries else min(end, log.stable)
+        _acknowledge(state, append.sender, match, append.round)
 
 
 def _acknowledge(state: State, leader: NodeId, match: Index, read_round: int = 0) -> None:

@@ -63,8 +63,8 @@ class ReadQueue:
 
     def __init__(self) -> None:
         self.round = 0
-        self._forming: list[ReadRequest] = []
-        self._checking: list[ReadRequest] = []
+        self.forming: list[ReadRequest] = []  # wait for the next round
+        self.checking: list[ReadRequest] = []  # wait for a quorum to confirm the current round
         self._index = Index(0)
         self.waited_ticks = 0  # the age of the current round
         self.witnesses: frozenset[NodeId] | None = None  # the peers to contact; None means all
@@ -74,7 +74,7 @@ class ReadQueue:
         return self.witnesses is None or peer in self.witnesses
 
     def add(self, request: ReadRequest) -> None:
-        self._forming.append(request)
+        self.forming.append(request)
 
     def start_round(self, commit: Index) -> bool:
         """Start a ReadIndex round if reads are waiting and none is active; return whether it did.
@@ -82,28 +82,23 @@ class ReadQueue:
         ``commit`` becomes the read index of the batch. It must be the leader's current commit
         index, and the leader must have committed an entry in its term.
         """
-        if self._checking or not self._forming:
+        if self.checking or not self.forming:
             return False
         self.round += 1
         self.waited_ticks = 0
         self._index = commit
-        self._checking, self._forming = self._forming, []
+        self.checking, self.forming = self.forming, []
         return True
-
-    @property
-    def checking(self) -> bool:
-        """Whether a ReadIndex round is waiting for a quorum to confirm this node's leadership."""
-        return bool(self._checking)
 
     def confirm(self) -> tuple[Index, Sequence[ReadRequest]]:
         """End the ReadIndex round that a quorum confirmed. Return its read index and requests."""
-        confirmed, self._checking = self._checking, []
+        confirmed, self.checking = self.checking, []
         return self._index, confirmed
 
     def drop(self) -> Sequence[ReadRequest]:
         """Remove and return all pending ReadIndex requests, when the leader steps down."""
-        dropped = self._checking + self._forming
-        self._checking, self._forming = [], []
+        dropped = self.checking + self.forming
+        self.checking, self.forming = [], []
         return dropped
 
 
@@ -131,6 +126,7 @@ class State:
         is_introduced: IsIntroduced,
     ) -> None:
         self.options = options
+        self.node = options.node
         self.is_introduced = is_introduced
         self.log = RaftLog(entries, hard_state.commit, base)
         self.snapshot: Snapshot | None = None  # the latest one that can be sent to followers
@@ -182,10 +178,6 @@ class State:
         self.use_latest_membership()
         self.on_membership_committed()
 
-    @property
-    def node(self) -> NodeId:
-        return self.options.node
-
     # --- Log --------------------------------------------------------------------------
     # The membership is derived from the log (§4.1), so the rules must change the log's entries and
     # commit index through the following methods.
@@ -194,9 +186,9 @@ class State:
         """Append a new entry to the leader's log. ``replication.flush`` sends it later."""
         entry = Entry(self.term, Index(self.log.last_index + 1), kind, data)
         self.log.append(entry)
-        if kind is EntryKind.MEMBERSHIP:
-            self._adopt_memberships((entry,))
-        return entry.id
+        if kind is EntryKind.MEMBERSHIP and self.memberships.add(entry):
+            self._change_membership()
+        return EntryId(entry.term, entry.index)
 
     def splice_entries(self, prev: Index, entries: Sequence[Entry]) -> Index | None:
         """Add the leader's entries to a follower's log, as ``RaftLog.splice`` does.
@@ -208,13 +200,10 @@ class State:
         if removed is not None and self.memberships.latest_index >= removed:
             self.memberships.truncate(removed)
             self._change_membership()
-        self._adopt_memberships(entries)
-        return removed
-
-    def _adopt_memberships(self, entries: Sequence[Entry]) -> None:
         for entry in entries:
             if entry.kind is EntryKind.MEMBERSHIP and self.memberships.add(entry):
                 self._change_membership()
+        return removed
 
     def _change_membership(self) -> None:
         before = self.membership
@@ -307,14 +296,12 @@ class State:
 
     def send_after_sync(self, message: Message) -> None:
         """Queue a message that must wait until the term, vote and log are durable (§3.8)."""
-        if isinstance(message, AppendResponse) and message.success:
+        if self.messages_after_sync and isinstance(message, AppendResponse) and message.success:
             self._supersede_acknowledgement(message)
         self.messages_after_sync.append(message)
 
     def _supersede_acknowledgement(self, message: AppendResponse) -> None:
         """Drop the last queued acknowledgement if ``message`` makes it redundant."""
-        if not self.messages_after_sync:
-            return
         earlier = self.messages_after_sync[-1]
         if (
             isinstance(earlier, AppendResponse)
@@ -336,20 +323,6 @@ class State:
     ) -> None:
         """Queue an event, such as a vote or a leader change, for the driver to log."""
         self.events.append(Event(kind, self.term, node, reason, is_transfer))
-
-    def take_messages(self) -> Sequence[Message]:
-        """Remove and return the messages that can be sent now, without building a ``Ready``."""
-        messages, self.messages = self.messages, []
-        return messages
-
-    def clear_outboxes(self) -> None:
-        """Clear the queued messages, events and other output after a ``Ready`` has taken them."""
-        self.messages.clear()
-        self.receipts.clear()
-        self.read_states.clear()
-        self.events.clear()
-        self.chunks.clear()
-        self.chunks_wanted.clear()
 
     # --- Election timer and roles -----------------------------------------------------
 

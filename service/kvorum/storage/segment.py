@@ -82,10 +82,7 @@ class Frame(Struct, frozen=True, gc=False):
     header: bytes
     payload: bytes
     batch: Batch
-
-    @property
-    def size_bytes(self) -> int:
-        return len(self.header) + len(self.payload)
+    size_bytes: int  # of the header and the payload
 
 
 def encode(
@@ -117,7 +114,7 @@ def encode(
     checksum = crc32c(head)
     header = head + _CRC.pack(checksum)
     batch = Batch(hard_state, entries, base)
-    return Frame(sequence, previous, checksum, header, payload, batch)
+    return Frame(sequence, previous, checksum, header, payload, batch, HEADER_BYTES + len(payload))
 
 
 def decode_header(data: Content, offset: int) -> Header | None:
@@ -167,12 +164,13 @@ def _encode_state(state: HardState | None) -> tuple[int, list[bytes]]:
 def _encode_entries(entries: Sequence[Entry], parts: list[bytes]) -> None:
     index = entries[0].index
     parts.append(_FIRST.pack(index))
-    pack = _ENTRY.pack
+    pack, data = _ENTRY.pack, []
     for expected, entry in enumerate(entries, index):
         if entry.index != expected:
             raise ValueError(f"expected entry {expected}, found entry {entry.index}")
         parts.append(pack(entry.term, entry.kind, len(entry.data)))
-    parts.extend([entry.data for entry in entries])
+        data.append(entry.data)
+    parts += data
 
 
 def _decode_state(flags: int, body: bytes) -> tuple[HardState | None, int]:

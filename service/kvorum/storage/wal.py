@@ -52,7 +52,7 @@ FreeSpace = Callable[[], object]
 UseLevel = Callable[[int], None]
 """A blocking callback that records a new format level in the data directory."""
 Observe = Callable[[float, int, int], None]
-"""A callback that receives the seconds, bytes and entry count of each durable batch."""
+"""A callback that receives the seconds, bytes and entries of each batch, on the worker's thread."""
 
 
 class LogWriteError(KvorumError):
@@ -239,28 +239,6 @@ class LogWriter:
         )
 
 
-class _Append:
-    """A worker job that writes one batch, and the callback that reports its duration."""
-
-    __slots__ = ("_frame", "_observe", "_seconds", "_writer")
-
-    def __init__(self, writer: LogWriter, frame: Frame, observe: Observe) -> None:
-        self._writer = writer
-        self._frame = frame
-        self._observe = observe
-        self._seconds = 0.0
-
-    def __call__(self) -> None:
-        started = perf_counter()
-        self._writer.write(self._frame)
-        self._seconds = perf_counter() - started
-
-    def report(self, future: "Future[None]") -> None:
-        if not future.cancelled() and future.exception() is None:
-            frame = self._frame
-            self._observe(self._seconds, frame.size_bytes, len(frame.batch.entries))
-
-
 class Wal:
     """The on-disk ``LogStore``. The caller owns the worker and closes it after the log."""
 
@@ -293,10 +271,12 @@ class Wal:
         if not entries and hard_state is None and base is None:
             return _done()
         frame = self._writer.frame(hard_state, entries, base)
-        append = _Append(self._writer, frame, self._observe)
-        future = self._submit(append)
-        future.add_done_callback(append.report)
-        return future
+        return self._submit(partial(self._write, frame))
+
+    def _write(self, frame: Frame) -> None:
+        start_s = perf_counter()
+        self._writer.write(frame)
+        self._observe(perf_counter() - start_s, frame.size_bytes, len(frame.batch.entries))
 
     def release(self, index: Index) -> "Future[None]":
         """Remove the segments that have no entry after ``index``.

@@ -154,6 +154,7 @@ def encode_append_request(message: AppendEntries) -> pb.AppendEntriesRequest:
         prevLogTerm=message.prev.term,
         leaderCommit=message.commit,
         round=message.round,
+        isNotice=message.is_notice,
     )
     add = request.entries.add
     for entry in message.entries:
@@ -271,16 +272,16 @@ _ENCODERS: dict[type[Any], tuple[str, Callable[[Any], Any]]] = {
 def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -> bytes:
     """Encode ``messages`` in order, and their trace ``notes``, as one frame."""
     frame = pb.PeerFrame()
-    frame.batch.SetInParent()  # an empty batch is still a batch
-    add = frame.batch.messages.add
+    batch = frame.batch
+    batch.SetInParent()  # an empty batch is still a batch
     for message in messages:
         if type(message) is StatusNote:  # older releases reject unknown message kinds
-            frame.batch.statusNotes.add(term=message.term, report=message.report)
+            batch.statusNotes.add(term=message.term, report=message.report)
             continue
         name, encode = _ENCODERS[type(message)]
-        add(**{name: encode(message)})
+        batch.messages.add(**{name: encode(message)})
     for note in notes:
-        frame.batch.traces.add(
+        batch.traces.add(
             subject=pb.TraceNote.Subject.ValueType(note.subject),
             number=note.number,
             term=note.term,
@@ -321,6 +322,7 @@ def _encode_identically(one: AppendEntries, other: AppendEntries) -> bool:
         one.prev == other.prev
         and one.commit == other.commit
         and one.round == other.round
+        and one.is_notice == other.is_notice
         and one.term == other.term
         and one.sender == other.sender
         and one.entries == other.entries
@@ -344,7 +346,9 @@ def _position(term: int, index: int) -> EntryId:
     """Validate an entry id. Term and index are both 0 for the position before the first entry."""
     if (term == 0) != (index == 0):
         malformed(f"there is no entry {index} of term {term}")
-    return EntryId(_term(term), log_index(index))
+    if term > NUMBER_MAX or index > NUMBER_MAX:
+        malformed(f"the term {term} or the index {index} is out of range")
+    return EntryId(Term(term), Index(index))
 
 
 def _same_sender(named: str, sender: NodeId) -> None:
@@ -363,20 +367,23 @@ def _readable(what: str, decode: Callable[[bytes], object], data: bytes) -> None
         malformed(f"{what} cannot be read: {error}")
 
 
-def _decode_entries(wire: pb.AppendEntriesRequest, prev: EntryId) -> tuple[Entry, ...]:
+def _decode_entries(
+    items: Iterable[pb.LogEntry], prev: EntryId, term_max: int
+) -> tuple[Entry, ...]:
     """Decode the entries that follow ``prev``, and check that terms never decrease (§3.5)."""
-    log_index(prev.index + len(wire.entries))
     entries = []
-    term = max(prev.term, 1)
-    for index, item in enumerate(wire.entries, prev.index + 1):
-        if not term <= item.term <= wire.term:
-            malformed(f"entry {index} of term {item.term} after one of term {term}")
-        term = item.term
-        kind = _KINDS.get(item.kind)
+    last_term = prev.term or 1
+    for index, item in enumerate(items, prev.index + 1):
+        term, kind = item.term, _KINDS.get(item.kind)
+        if index > NUMBER_MAX:
+            malformed(f"index {index} is out of range")
+        if not last_term <= term <= term_max:
+            malformed(f"entry {index} of term {term} after one of term {last_term}")
         if kind is None:
             malformed(f"entry {index} is of the unknown kind {item.kind}")
         if kind is EntryKind.MEMBERSHIP:
             _readable(f"entry {index}", decode_membership, item.command)
+        last_term = term
         entries.append(Entry(Term(term), Index(index), kind, item.command))
     return tuple(entries)
 
@@ -406,14 +413,16 @@ def _decode_append_request(
 ) -> AppendEntries:
     _same_sender(wire.leaderId, sender)
     prev = _position(wire.prevLogTerm, wire.prevLogIndex)
+    term, items = _term(wire.term), wire.entries
     return AppendEntries(
         to=to,
         sender=sender,
-        term=_term(wire.term),
+        term=term,
         prev=prev,
-        entries=_decode_entries(wire, prev),
+        entries=_decode_entries(items, prev, term) if items else (),
         commit=log_index(wire.leaderCommit),
         round=wire.round,
+        is_notice=wire.isNotice,
     )
 
 
@@ -463,7 +472,7 @@ def _decode_propose_response(
         term=_term(wire.term),
         ticket=Ticket(wire.ticket),
         entry=entry,
-        refusal=shown(wire.refusal, REASON_CHARACTERS_MAX),
+        refusal=wire.refusal and shown(wire.refusal, REASON_CHARACTERS_MAX),
     )
 
 
@@ -589,15 +598,16 @@ def decode_batch(
     frame = parse(pb.PeerFrame, raw)
     if frame.WhichOneof("frame") != "batch":
         malformed("a frame after the first must be a batch")
-    if traces is not None and frame.batch.traces:
-        traces.incoming(sender, tuple(_decode_notes(frame.batch.traces)))
+    batch = frame.batch
+    if traces is not None and batch.traces:
+        traces.incoming(sender, tuple(_decode_notes(batch.traces)))
     messages: list[Message] = []
-    for wire in frame.batch.messages:
+    for wire in batch.messages:
         kind = wire.WhichOneof("kind")
         if kind is None:
             malformed("a message of unknown kind")
         messages.append(_DECODERS[kind](getattr(wire, kind), sender, to))
-    for note in frame.batch.statusNotes:
+    for note in batch.statusNotes:
         found = StatusNote(to=to, sender=sender, term=_term(note.term), report=note.report)
         messages.append(found)
     return messages

@@ -1,15 +1,24 @@
 """Outgoing links: the sending side of the transport.
 
 A link dials its peer, performs the handshake, sends frames until the stream ends, and redials with
-backoff. While the connection keeps up, ``OutgoingLink.push`` writes frames directly, without a task
-switch. The link's task takes over only under back-pressure.
+backoff. While the connection keeps up, ``OutgoingLink.send`` writes each frame directly. The send
+queue and the link's task take over only for large bursts and under back-pressure.
 """
 
 import asyncio
 import logging
+import sys
 import time
 from asyncio import Task, TaskGroup
-from collections.abc import AsyncIterator, Callable, Collection, Hashable, Iterator, Mapping
+from collections.abc import (
+    AsyncIterator,
+    Callable,
+    Collection,
+    Hashable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import asynccontextmanager, contextmanager
 from random import Random
 
@@ -108,6 +117,9 @@ _TRANSIENT = (RejectionKind.RENAMED, RejectionKind.NOT_READY)  # these resolve b
 
 _PROBLEMS = ("dial", "unreachable", "lost", "too-large", "plain")
 
+_DIRECT_MESSAGES_MAX = 8
+"""Longer bursts are queued, because they may need several frames."""
+
 _FAILURES_BEFORE_WARNING = 8  # a few seconds, including backoff
 
 
@@ -172,10 +184,11 @@ class OutgoingLink:
         self._logger = logger
         self._traces = traces
         self._frames = frames
+        self._direct_bytes_max = min(options.frame_bytes_max, options.message_bytes_max)
         self._failures = 0  # attempts since the last connection
         self._is_retired = False
         self._call: ClientCall | None = None
-        self._idle_call: tuple[ClientCall, Flush] | None = None  # set while push() may write
+        self._idle_call: tuple[ClientCall, Flush] | None = None  # set while nothing is queued
         self._uid: str | None = None  # the connected peer's data directory
         self.level_max = 0
         """The newest format version that the peer supports, or 0 while disconnected."""
@@ -195,11 +208,24 @@ class OutgoingLink:
             message_bytes_max=options.message_bytes_max,
         )
 
-    def send(self, message: Message) -> None:
-        """Queue ``message`` for the next :meth:`push`, or drop it. Never blocks."""
-        reason = self._outbox.offer(message)
-        if reason is not None:
-            self._dropped(1, reason)
+    def send(self, messages: Sequence[Message]) -> None:
+        """Send ``messages`` now as one frame, or else queue or drop them. Never blocks."""
+        if self._idle_call is not None and len(messages) <= _DIRECT_MESSAGES_MAX:
+            call, flush = self._idle_call
+            if not call.is_over and self._send_frame(call, messages, self._direct_bytes_max):
+                flush()
+                if call.waiting:
+                    self._wake_task()
+                return
+        for message in messages:
+            reason = self._outbox.offer(message)
+            if reason is not None:
+                self._dropped(1, reason)
+        self._wake_task()
+
+    def _wake_task(self) -> None:
+        self._idle_call = None
+        self._outbox.wake()
 
     @property
     def is_connected(self) -> bool:
@@ -402,9 +428,11 @@ class OutgoingLink:
                 flush()
                 await call.drain()
             elif self._outbox:
-                self._send_frame(call)
+                messages = self._outbox.take(self._options.frame_bytes_max)
+                self._send_frame(call, messages, sys.maxsize)
             elif self._is_retired:
                 call.end_sending()
+                flush()
                 await _end_of(call)
                 return
             else:
@@ -415,27 +443,19 @@ class OutgoingLink:
         await _end_of(call)
         raise _Ended("the peer ended the stream")
 
-    def push(self) -> None:
-        """Send queued messages now, as one frame in one write.
+    def _send_frame(self, call: ClientCall, messages: Sequence[Message], bytes_max: int) -> bool:
+        """Add ``messages`` to the stream as one frame, unless it would exceed ``bytes_max``.
 
-        Anything that the connection cannot take at once is left to the link's task.
+        Return whether it was added. The caller must then flush the connection.
         """
-        if self._idle_call is None:
-            return
-        call, flush = self._idle_call
-        if self._outbox and not call.waiting and not call.is_over:
-            call.connection.outgoing.awake = True  # flushed below, so schedule no flush
-            self._send_frame(call)
-            flush()
-        if self._outbox or call.waiting:
-            self._outbox.wake()
-
-    def _send_frame(self, call: ClientCall) -> None:
-        messages = self._outbox.take(self._options.frame_bytes_max)
         notes = () if self._traces is None else self._traces.outgoing(self._peer, messages)
         raw = self._frames.encode(messages, notes)
+        if len(raw) > bytes_max:
+            return False
+        call.connection.outgoing.awake = True  # so that it schedules no flush of its own
         call.push(raw)
         self._observer.sent(self._peer, len(messages), len(raw))
+        return True
 
     def _dropped(self, messages: int, reason: DropReason) -> None:
         if messages:

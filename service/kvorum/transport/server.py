@@ -10,6 +10,7 @@ the node is ready. All are NOT_SERVING during shutdown.
 import asyncio
 import time
 from collections.abc import Callable, Coroutine, Mapping, Sequence
+from functools import partial
 from typing import Any, Final, NoReturn, Protocol
 
 import grpc
@@ -104,16 +105,10 @@ class _Caller(Struct, eq=False):
 
     hello: Hello
     call: PeerCall
+    address: str
+    member: NodeId
     cut: bool = False
     since_s: float = field(default_factory=time.monotonic)
-
-    @property
-    def address(self) -> str:
-        return self.hello.sender_address
-
-    @property
-    def member(self) -> NodeId:
-        return self.hello.member
 
 
 class IncomingStreams:
@@ -184,13 +179,13 @@ class IncomingStreams:
         hello = await self._admit(call)
         if hello is None:
             return
-        caller = _Caller(hello, call)
+        caller = _Caller(hello, call, hello.sender_address, hello.member)
         self._callers[caller.address] = caller
         self._handshake.known.note_address(hello)
         is_direct = hello.direct_host == host_of(call.peer)  # no proxy or NAT in between
         self._on_caller(caller.member, hello.direct_host if is_direct else "")
         try:
-            await call.receive_all(lambda raw: self._take(caller, raw))
+            await call.receive_all(partial(self._take, caller))
         finally:
             if self._callers.get(caller.address) is caller:
                 del self._callers[caller.address]

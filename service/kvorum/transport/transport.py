@@ -104,19 +104,16 @@ class Transport:
         if self._known.exclusion:
             self._observer.dropped("", len(messages), DropReason.DISOWNED)
             return
-        links, calls = self._links.by_member, self._calls
-        used: dict[OutgoingLink, None] = {}
+        by_peer: dict[NodeId, list[Message]] = {}
         for message in messages:
-            if calls.waiting and calls.resolve(message):
-                continue
-            link = links.get(message.to)
+            if not (self._calls.waiting and self._calls.resolve(message)):
+                by_peer.setdefault(message.to, []).append(message)
+        for peer, batch in by_peer.items():
+            link = self._links.by_member.get(peer)
             if link is None:
-                self._observer.dropped("", 1, DropReason.UNKNOWN_PEER)
+                self._observer.dropped("", len(batch), DropReason.UNKNOWN_PEER)
             else:
-                link.send(message)
-                used[link] = None
-        for link in used:
-            link.push()
+                link.send(batch)
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
         """Update the links to the membership in log entry ``index``, committed or not.

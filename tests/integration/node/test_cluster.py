@@ -157,7 +157,7 @@ async def _assert_nothing_waits(cluster: NodeCluster) -> None:
     def idle() -> bool:
         return all(
             not (node.proposals.pending or node.proposals.writes.size_bytes or node.reads.pending)
-            and not node.proposals._batches
+            and not node.proposals.sent
             and not node.proposals.writes._by_age
             for node in cluster.running.values()
         )

@@ -481,6 +481,23 @@ async def test_a_deposed_leader_proposes_no_format_upgrade() -> None:
         assert bench.sent(Propose) == []
 
 
+@in_virtual_time
+async def test_followers_learn_of_the_last_commit_before_the_next_tick() -> None:
+    """Their watches would otherwise wait for up to a tick."""
+    async with DriverBench() as bench:
+        await bench.lead()
+        _ = await bench.put("a")
+        await bench.saved()
+        await bench.acknowledge(OTHER, 2)
+        bench.peers.take()
+        await bench.turn()
+        assert bench.peers.sent == [], "the next append may still carry the commit index"
+        bench.clock.advance(bench.options.tick_s / 2)
+        await asyncio.sleep(bench.options.tick_s / 2)
+        [notice] = bench.sent(AppendEntries)
+        assert (notice.to, notice.commit, notice.is_notice) == (OTHER, 2, True)
+
+
 # --- rest ------------------------------------------------------------------------------
 
 
@@ -502,8 +519,9 @@ async def test_an_idle_driver_sleeps_longer() -> None:
 async def test_a_follower_wakes_up_for_its_election_timeout() -> None:
     async with DriverBench() as bench:
         await bench.follow()
+        await bench.tick()
         assert bench.scheduler.idle_ticks == bench.options.heartbeat_ticks
-        await bench.tick(bench.options.election_ticks_max - 2)
+        await bench.tick(bench.options.election_ticks_max - 3)
         assert bench.scheduler.idle_ticks == 2
 
 

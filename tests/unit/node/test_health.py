@@ -4,7 +4,6 @@ import asyncio
 from asyncio import Future
 
 import pytest
-from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
 from kvorum.health_issues import LAG_MAX
@@ -94,7 +93,7 @@ async def test_a_node_that_is_becoming_a_voter_is_not_ready(
 async def test_a_new_member_is_not_ready_before_it_has_heard_of_itself() -> None:
     """Its first message may be a snapshot, which does not reveal the leader's commit index."""
     bench = ServiceBench()
-    bench.core.state.options = replace(bench.core.state.options, node=NodeId(f"{SELF}#9"))
+    bench.core.state.node = NodeId(f"{SELF}#9")
     why = "catching up after startup: 9 entries behind the leader"
     assert bench.service.is_ready() == (False, why)
 

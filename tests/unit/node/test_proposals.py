@@ -45,7 +45,7 @@ def assert_empty(bench: Bench) -> None:
     proposals = bench.proposals
     assert proposals.pending == 0
     assert proposals.writes.size_bytes == 0
-    assert not proposals._batches
+    assert not proposals.sent
     assert not proposals._placed
 
 
@@ -665,7 +665,7 @@ async def test_writes_given_up_on_do_not_pile_up_while_no_batch_is_taken() -> No
         run_out_of_patience(bench)
     last = bench.submit("last", put_command("last"))
     bench.proposals.expire()
-    assert [write.request_id for write in bench.proposals._queue] == ["last"]
+    assert [write.request_id for write in bench.proposals.queue] == ["last"]
     assert not last.done()
 
 

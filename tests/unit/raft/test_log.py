@@ -33,7 +33,7 @@ def test_a_commit_hint_beyond_the_log_is_a_fault_of_recovery() -> None:
 def test_entries_follow_each_other() -> None:
     log = make_log(1)
     log.append(entry(1, 2))
-    with pytest.raises(AssertionError, match="only appends"):
+    with pytest.raises(AssertionError, match="no gaps"):
         log.append(entry(1, 4))
     assert log.unstable(1 << 20) == (entry(1, 2),)
 
@@ -153,4 +153,4 @@ def test_dropped_entries_are_freed_gradually() -> None:
     assert log.first_index == count + 1
     for left in (2 * FREED_MAX, FREED_MAX, 0, 0):
         log.free_dropped()
-        assert len(log._dropped) == left
+        assert len(log.dropped) == left

@@ -12,7 +12,7 @@ def request(ticket: int) -> ReadRequest:
 def test_no_round_without_reads() -> None:
     queue = ReadQueue()
     assert not queue.start_round(Index(3))
-    assert (queue.round, queue.checking) == (0, False)
+    assert (queue.round, bool(queue.checking)) == (0, False)
 
 
 def test_a_round_takes_everything_that_waits() -> None:
@@ -20,7 +20,7 @@ def test_a_round_takes_everything_that_waits() -> None:
     queue.add(request(1))
     queue.add(request(2))
     assert queue.start_round(Index(3))
-    assert (queue.round, queue.checking) == (1, True)
+    assert (queue.round, bool(queue.checking)) == (1, True)
     assert queue.confirm() == (3, [request(1), request(2)])
     assert not queue.checking
 
@@ -42,7 +42,7 @@ def test_drop_returns_all_requests_and_keeps_the_round_number() -> None:
     queue.start_round(Index(3))
     queue.add(request(2))
     assert queue.drop() == [request(1), request(2)]
-    assert (queue.checking, queue.drop()) == (False, [])
+    assert (bool(queue.checking), queue.drop()) == (False, [])
     queue.add(request(3))
     assert queue.start_round(Index(3))
     assert queue.round == 2, "a number is never used twice"

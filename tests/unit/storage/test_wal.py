@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import errno
-import threading
 from collections.abc import Sequence
 from itertools import pairwise
 from pathlib import Path
@@ -251,17 +250,13 @@ async def test_close_finishes_what_is_queued_and_refuses_more(worker: Worker) ->
         await wal.release(Index(1))
 
 
-async def test_observer_sees_each_sync_on_the_event_loop(worker: Worker) -> None:
-    seen: list[tuple[float, int, int, int]] = []
-    fs = new_log()
-    wal, _ = open_log(
-        fs, WAL, worker, observe=lambda *sync: seen.append((*sync, threading.get_ident()))
-    )
+async def test_observer_sees_each_sync_before_the_append_completes(worker: Worker) -> None:
+    seen: list[tuple[float, int, int]] = []
+    wal, _ = open_log(new_log(), WAL, worker, observe=lambda *sync: seen.append(sync))
     await wal.append(None, [entry(1)])
-    assert len(seen) == 1
-    seconds, size, entries, thread = seen[0]
+    [(seconds, size, entries)] = seen
     assert seconds >= 0
-    assert (size % 32, entries, thread) == (0, 1, threading.get_ident())
+    assert (size % 32, entries) == (0, 1)
     await wal.close()
 
 

@@ -1,7 +1,7 @@
 """A lock-free histogram for the request path.
 
 ``prometheus_client`` takes a lock and searches the buckets linearly, which costs 1.5 µs per
-observation. All observations here happen on the event loop, so a list and a binary search suffice.
+observation. Here only one thread updates each histogram, so a list and a binary search suffice.
 """
 
 from bisect import bisect_left

@@ -179,6 +179,7 @@ class AppendEntriesRequest(_message.Message):
     ENTRIES_FIELD_NUMBER: _builtins.int
     LEADERCOMMIT_FIELD_NUMBER: _builtins.int
     ROUND_FIELD_NUMBER: _builtins.int
+    ISNOTICE_FIELD_NUMBER: _builtins.int
     term: _builtins.int
     leaderId: _builtins.str
     """member id of the leader"""
@@ -188,6 +189,8 @@ class AppendEntriesRequest(_message.Message):
     leaderCommit: _builtins.int
     round: _builtins.int
     """the leader's latest ReadIndex round (§6.4); echoed in the response"""
+    isNotice: _builtins.bool
+    """only reports leaderCommit; a follower that accepts it need not respond"""
     @_builtins.property
     def entries(self) -> _containers.RepeatedCompositeFieldContainer[Global___LogEntry]: ...
     def __init__(
@@ -200,10 +203,11 @@ class AppendEntriesRequest(_message.Message):
         entries: _abc.Iterable[Global___LogEntry] | None = ...,
         leaderCommit: _builtins.int = ...,
         round: _builtins.int = ...,
+        isNotice: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["entries", b"entries", "leaderCommit", b"leaderCommit", "leaderId", b"leaderId", "prevLogIndex", b"prevLogIndex", "prevLogTerm", b"prevLogTerm", "round", b"round", "term", b"term"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["entries", b"entries", "isNotice", b"isNotice", "leaderCommit", b"leaderCommit", "leaderId", b"leaderId", "prevLogIndex", b"prevLogIndex", "prevLogTerm", b"prevLogTerm", "round", b"round", "term", b"term"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
