@@ -892,6 +892,14 @@ paths:
           keys, so it may be empty and still have a `cursor`. Repeat this parameter with the cursor.
         schema:
           type: string
+      - name: ignoreCase
+        in: query
+        required: false
+        description: Ignore case when matching `contains`.
+        allowEmptyValue: true
+        schema:
+          type: boolean
+          default: false
       - name: preview
         in: query
         required: false
@@ -2577,7 +2585,8 @@ paths:
       tags:
       - users
       summary: Log out
-      description: Revokes the token that this request was sent with. Returns 409 if there is none.
+      description: Revokes the token that this request was sent with. Returns 409 if there is none. An
+        API token in a cookie stays valid, because applications may use it too.
       operationId: logout
       parameters:
       - name: Idempotency-Key
@@ -2764,6 +2773,58 @@ paths:
           $ref: '#/components/responses/NoLeader'
         '504':
           $ref: '#/components/responses/OutcomeUnknown'
+  /auth/cookie:
+    post:
+      tags:
+      - users
+      summary: Sign in a browser with a token
+      description: Returns the request's bearer token as an HttpOnly cookie.
+      operationId: setLoginCookie
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The change is in effect on every node.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/DoneAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+          headers:
+            Set-Cookie:
+              description: 'With `cookie: true`: the token, under a name that ends with the cluster id.
+                Logging out empties it.'
+              schema:
+                type: string
+              example: kvorum-login-http-5f0c2a9e3b7d1846=kvt_9f86d081884c7d65_2a_60303ae2…; Path=/; HttpOnly;
+                SameSite=Strict
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/UserChangeRefused'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /auth/me/password:
     put:
       tags:

@@ -40,7 +40,11 @@ kvorum serve --env-file node.env
 - The environment overrides the file, and the node logs each override. The container image sets
   `DATA_DIR`, `REST_ADDRESS` and `LISTEN_ADDRESS` in the environment, so change those with
   `docker run --env`.
-- Relative paths are resolved against the directory of the env file.
+- Paths may contain `~`, `$NAME` and `${NAME}`, unless they exist as written. Relative paths are
+  resolved against the directory of the env file.
+- Sizes accept a unit: `KiB`, `MiB`, `GiB` and `TiB` (or `Ki`, `Mi`, …) are powers of 1024, and
+  `kB`, `MB`, `GB` and `TB` (or `k`, `M`, …) are powers of 1000. Durations accept `ms`, `s`, `m`,
+  `h` and `d`, as in `1h30m`. A plain number has the unit in the variable's name.
 - An invalid value, or an unknown variable in the file, stops the node with exit code 2 and a
   message that names the variable.
 - A variable of an etcd server, such as `ETCD_INITIAL_CLUSTER`, has no effect. The node logs a

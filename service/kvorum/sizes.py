@@ -1,7 +1,33 @@
-"""Human-readable formatting of sizes and durations."""
+"""Parsing and formatting of sizes and durations."""
+
+import re
+from fractions import Fraction
 
 _UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
 _MINUTE_S, _HOUR_S, _DAY_S = 60, 3600, 86_400
+_NUMBER = r"([0-9]{1,30}(?:\.[0-9]{0,30})?|\.[0-9]{1,30})\s*"
+_SIZE = re.compile(_NUMBER + r"(?:([kmgt])(i?))?b?", re.IGNORECASE | re.ASCII)
+_DURATION = re.compile(_NUMBER + r"(ms|s|min|m|h|d)\s*")
+_UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
+
+
+def parse_size(text: str) -> int | None:
+    """Return the bytes in a size such as ``2GiB``, ``512Mi`` or ``1.5 MB``, or None if invalid.
+
+    As in Kubernetes, units with an "i" are powers of 1024, and the others are powers of 1000.
+    """
+    if (size := _SIZE.fullmatch(text.strip())) is None:
+        return None
+    power = " kmgt".index((size[2] or " ").lower())
+    return int(Fraction(size[1]) * (1024 if size[3] else 1000) ** power)
+
+
+def parse_duration_ms(text: str) -> Fraction | None:
+    """Return the milliseconds in a duration such as ``1.5s`` or ``1h30m``, or None if invalid."""
+    parts = _DURATION.findall(text)
+    if not parts or _DURATION.sub("", text).strip():
+        return None
+    return sum((Fraction(number) * _UNITS_MS[unit] for number, unit in parts), Fraction())
 
 
 def size_text(size_bytes: float) -> str:

@@ -323,7 +323,7 @@ class TestProblems:
             ("REST_URL", "ftp://node1.kv.example", "is not a base URL"),
             ("PENDING_BYTES_MAX", "1000", "is less than the largest write"),
             ("SNAPSHOT_ENTRIES", "0", "0 is less than 1"),
-            ("SNAPSHOT_BYTES", "64M", "'64M' is not a whole number"),
+            ("SNAPSHOT_BYTES", "64X", "'64X' is not a whole number"),
             ("SNAPSHOT_KEEP_ENTRIES", "-1", "-1 is less than 0"),
             ("STATE_CHECK_INTERVAL_S", "-1", "-1 is less than 0"),
         ],
@@ -531,3 +531,66 @@ class TestVariablesOfEtcd:
 
     def test_the_advice_names_only_settings_that_exist(self) -> None:
         assert set(re.findall(r"[A-Z]+_[A-Z_]+", " ".join(ETCD_VARIABLES.values()))) <= set(FIELDS)
+
+
+class TestUnits:
+    @pytest.mark.parametrize(
+        ("name", "text", "expected"),
+        [
+            ("QUOTA_BYTES", "2GiB", 2 << 30),
+            ("QUOTA_BYTES", "1.5 gb", 1_500_000_000),
+            ("HISTORY_BYTES_MAX", "512Mi", 512 << 20),
+            ("KEY_BYTES_MAX", "200B", 200),
+            ("TOKEN_TTL_S", "1h30m", 5400),
+            ("HISTORY_AGE_S_MAX", "7d", 604_800),
+            ("REQUEST_TIMEOUT_MS", "1.1s", 1100),
+        ],
+    )
+    def test_are_converted(self, name: str, text: str, expected: int) -> None:
+        assert getattr(load(**{name: text}), name.lower()) == expected
+
+    def test_every_size_and_duration_takes_one(self) -> None:
+        for name, field in FIELDS.items():
+            units = {"BYTES": "B", "MS": "ms", "S": "s"}
+            for word in units.keys() & set(name.replace("PER_S", "").split("_")):
+                settings = load(**{name: f"{field.default}{units[word]}"})
+                assert getattr(settings, name.lower()) == field.default
+
+    @pytest.mark.parametrize(
+        ("name", "text", "words"),
+        [
+            ("QUOTA_BYTES", "1h", "a size such as 64MiB"),
+            ("TOKEN_TTL_S", "2GiB", "a duration such as 30s"),
+            ("TOKEN_TTL_S", "1h30", "a duration such as 30s"),
+            ("TOKEN_TTL_S", "-1h", "a duration such as 30s"),
+            ("HISTORY_AGE_S_MAX", "1500ms", "not a multiple of 1s"),
+            ("VALUE_BYTES_MAX", "1GiB", "is greater than 4194304"),
+            ("USER_REQUESTS_PER_S_MAX", "1m", "is not a whole number"),
+        ],
+    )
+    def test_invalid_ones_are_rejected(self, name: str, text: str, words: str) -> None:
+        assert words in complaint(**{name: text})
+
+
+class TestPathExpansion:
+    @pytest.mark.parametrize("start", ["~", "$HOME", "${HOME}"])
+    def test_applies_to_every_path(self, write_env: WriteEnv, start: str) -> None:
+        names = [name for name in FIELDS if name.endswith(("_FILE", "_DIR", "AUDIT_LOG"))]
+        path = write_env("".join(f"{name}={start}/x\n" for name in names))
+        settings = load_settings(path, CONTRACT | {"HOME": "/home/ann"})
+        assert {str(getattr(settings, name.lower())) for name in names} == {"/home/ann/x"}
+
+    @pytest.mark.parametrize("start", ["$UNSET", "${UNSET}", "${A:-b}", "~no-such-user"])
+    def test_an_undefined_name_is_rejected(self, start: str) -> None:
+        assert f"DATA_DIR contains {start}, which is not" in complaint(DATA_DIR=f"{start}/kv")
+
+    def test_existing_data_is_not_abandoned(self, write_env: WriteEnv, tmp_path: Path) -> None:
+        (tmp_path / "~/kv").mkdir(parents=True)
+        settings = load_settings(write_env("DATA_DIR=~/kv"), CONTRACT | {"HOME": "/home/ann"})
+        assert settings.data_dir == tmp_path / "~/kv"
+        assert "DATA_DIR is not expanded" in settings.warnings[0]
+
+
+def test_a_misplaced_quote_does_not_hide_a_variable(write_env: WriteEnv) -> None:
+    said = file_complaint(write_env('DATA_DIR="/a\nAUDIT_LOG=/b"\n'))
+    assert "DATA_DIR in line 1 includes AUDIT_LOG in its value" in said

@@ -27,7 +27,7 @@ TOPICS = {
     "Keys": ("get", "put", "del", "cas", "increment", "ls", "txn", "watch", "compact"),
     "Leases and locks": ("lease", "lock", "elect"),
     "Import and export": ("import", "export"),
-    "Authentication": ("login", "logout", "auth", "user", "role", "token"),
+    "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),
     "Cluster": ("status", "check", "selftest", "member", "transfer", "rollout"),
     "Backup and recovery": ("snapshot", "backup", "recover", "wal-dump"),
     "Running nodes": ("serve", "dev", "variables", "certs"),

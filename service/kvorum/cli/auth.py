@@ -1,10 +1,11 @@
-"""The `auth`, `user`, `role`, `token`, `login` and `logout` commands."""
+"""The `auth`, `user`, `role`, `token`, `login`, `logout` and `whoami` commands."""
 
 from argparse import Namespace
 from collections.abc import Sequence
 from contextlib import suppress
 from math import inf
 from typing import TypedDict
+from urllib.parse import quote
 
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import (
@@ -19,7 +20,7 @@ from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import reports_errors, timeout_of, with_client
 from kvorum.client import Client
 from kvorum.client.errors import Refused
-from kvorum.client.model import NewToken, Permission, Role, Token, User, UsersMode, Visitor
+from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode, Visitor
 
 # --- Text output -----------------------------------------------------------------------------
 
@@ -29,6 +30,7 @@ _MODES = {
     "here",
     "on": "authentication is enabled",
 }
+_UNENFORCED = {"off": _MODES["off"], "optional": "authentication is optional: nothing is denied"}
 _DAY_S = 86_400
 
 
@@ -74,9 +76,19 @@ def role_text(role: Role) -> str:
 def _permissions(role: Role) -> list[str]:
     if role.is_fixed:
         return ["built-in role"]
-    return [
-        printable(f"{_VERBS[one.access]} {_describe_keys(one)}") for one in role.permissions
-    ] or ["no permissions"]
+    return _permission_lines(role.permissions)
+
+
+def _permission_lines(permissions: Sequence[Permission]) -> list[str]:
+    lines = [printable(f"{_VERBS[one.access]} {_describe_keys(one)}") for one in permissions]
+    return lines or ["no permissions"]
+
+
+def caller_text(me: Me) -> str:
+    rows = [("user", me.user or "anonymous"), ("roles", ", ".join(me.roles) or "none")]
+    lines = _permission_lines(me.permissions)
+    rows += [("" if at else "permissions", line) for at, line in enumerate(lines)]
+    return "\n".join([*columns(rows), *([] if me.mode == "on" else [_UNENFORCED[me.mode]])])
 
 
 _VERBS = {"read": "read", "write": "write", "both": "read and write"}
@@ -165,6 +177,12 @@ def run_status(client: Client, arguments: Namespace, console: Console) -> int:
     return _done(found, arguments, console, status_text(found), raw=found.mode)
 
 
+@with_client
+def run_whoami(client: Client, arguments: Namespace, console: Console) -> int:
+    me = client.users.me()
+    return _done(me, arguments, console, caller_text(me), raw=me.user)
+
+
 # --- user ------------------------------------------------------------------------------------
 
 
@@ -183,7 +201,8 @@ def run_delete_user(client: Client, arguments: Namespace, console: Console) -> i
 
 @with_client
 def run_set_password(client: Client, arguments: Namespace, console: Console) -> int:
-    name, current = arguments.name, None
+    name = arguments.name = _named_user(client, arguments)
+    current = None
     if _needs_current_password(client, arguments):
         current = _password(arguments, console, name)
     password = _new_password(arguments, console, _CURRENT_FIRST if current else "")
@@ -193,14 +212,15 @@ def run_set_password(client: Client, arguments: Namespace, console: Console) -> 
 
 @with_client
 def run_list_users(client: Client, arguments: Namespace, console: Console) -> int:
-    users = client.users.list()
+    me = _restricted(client)
+    users = [client.users.show(me.user)] if me else client.users.list()
     names = "\n".join(user.name for user in users)
     return _done({"users": users}, arguments, console, user_table(users), raw=names)
 
 
 @with_client
 def run_show_user(client: Client, arguments: Namespace, console: Console) -> int:
-    user = client.users.show(arguments.name)
+    user = client.users.show(_named_user(client, arguments))
     return _done(user, arguments, console, user_table([user]), raw="\n".join(user.roles))
 
 
@@ -233,7 +253,8 @@ def run_delete_role(client: Client, arguments: Namespace, console: Console) -> i
 
 @with_client
 def run_list_roles(client: Client, arguments: Namespace, console: Console) -> int:
-    roles = client.users.roles.list()
+    me = _restricted(client)
+    roles = [*map(client.users.roles.show, me.roles)] if me else client.users.roles.list()
     names = "\n".join(role.name for role in roles)
     return _done({"roles": roles}, arguments, console, role_table(roles), raw=names)
 
@@ -246,14 +267,30 @@ def run_show_role(client: Client, arguments: Namespace, console: Console) -> int
 
 @with_client
 def run_grant_permission(client: Client, arguments: Namespace, console: Console) -> int:
+    lock_prefixes = _lock_prefixes(arguments)
     role = client.users.roles.grant(arguments.name, arguments.access, **_keys(arguments))
+    for prefix in lock_prefixes:
+        role = client.users.roles.grant(arguments.name, arguments.access, prefix=prefix)
     return _done(role, arguments, console, role_text(role))
 
 
 @with_client
 def run_revoke_permission(client: Client, arguments: Namespace, console: Console) -> int:
+    for prefix in _lock_prefixes(arguments):  # first, so that a failed command can be repeated
+        held = client.users.roles.show(arguments.name).permissions
+        if any(one.prefix == prefix for one in held):
+            client.users.roles.revoke(arguments.name, prefix=prefix)
     role = client.users.roles.revoke(arguments.name, **_keys(arguments))
     return _done(role, arguments, console, role_text(role))
+
+
+def _lock_prefixes(arguments: Namespace) -> list[str]:
+    """Return the key prefixes of the locks and elections that --with-locks selects."""
+    if not arguments.with_locks:
+        return []
+    if arguments.prefix is None:
+        raise usage_error("--with-locks requires --prefix")
+    return [kind + quote(arguments.prefix, safe="") for kind in ("_locks/", "_elections/")]
 
 
 class _Keys(TypedDict):
@@ -284,7 +321,8 @@ def run_create_token(client: Client, arguments: Namespace, console: Console) -> 
 
 @with_client
 def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> int:
-    former, lasts_s = _token(client, arguments.id), _whole_seconds(arguments.lasts)
+    former = next((token for token in _tokens(client) if token.id == arguments.id), None)
+    lasts_s = _whole_seconds(arguments.lasts)
     overlap_s = round(arguments.overlap or 0)
     made = client.users.tokens.rotate(arguments.id, overlap_s=overlap_s, lasts_s=lasts_s or 0)
     if former is not None:
@@ -296,7 +334,7 @@ def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> 
 
 @with_client
 def run_list_tokens(client: Client, arguments: Namespace, console: Console) -> int:
-    tokens = client.users.tokens.list(arguments.owner or "")
+    tokens = _tokens(client, arguments.owner)
     ids = "\n".join(token.id for token in tokens)
     return _done({"tokens": tokens}, arguments, console, token_table(tokens), raw=ids)
 
@@ -321,11 +359,10 @@ def _whole_seconds(seconds: float | None) -> int | None:
     return max(1, round(seconds)) if seconds else None
 
 
-def _token(client: Client, token_id: str) -> Token | None:
-    """Look up a token among those that the current user may list."""
-    own = client.users.me()
-    tokens = client.users.tokens.list("" if "root" in own.roles else own.user)
-    return next((token for token in tokens if token.id == token_id), None)
+def _tokens(client: Client, owner: str | None = None) -> Sequence[Token]:
+    """Return the tokens of ``owner``, or else all that the caller may list."""
+    me = None if owner else _restricted(client)
+    return client.users.tokens.list(me.user if me else owner or "")
 
 
 def _warn_of_early_expiry(made: NewToken, asked_s: float, console: Console) -> None:
@@ -345,6 +382,19 @@ def _done(
         arguments.output, json=json_block(result), raw=text if raw is None else raw, text=text
     )
     return Exit.DONE
+
+
+def _restricted(client: Client) -> Me | None:
+    """Return the caller if it may see only its own user, roles and tokens."""
+    me = client.users.me()
+    return me if me.user and "root" not in me.roles else None
+
+
+def _named_user(client: Client, arguments: Namespace) -> str:
+    name: str | None = client.users.me().user or None if arguments.name is None else arguments.name
+    if name is None:
+        raise usage_error("give a user NAME: this command is not authenticated as a user")
+    return name
 
 
 def _needs_current_password(client: Client, arguments: Namespace) -> bool:

@@ -19,6 +19,7 @@ from kvorum.cli.errors import usage_error
 from kvorum.client.environment import Environment, read_secret, reread_token
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.http import RenewToken
+from kvorum.saved_text import with_home
 
 _SIGNING_IN = frozenset(("login", "logout"))
 _THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))
@@ -70,7 +71,7 @@ def admin_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None
     The socket exists once the cluster has users. It is not used if the command has other
     credentials, targets another node, or is `login` or `logout`.
     """
-    directory = environ.get("DATA_DIR")
+    directory = with_home(environ.get("DATA_DIR", ""))
     has_credentials = arguments.as_user or arguments.token_file or arguments.is_by_certificate
     if not directory or has_credentials or _may_be_remote(arguments.endpoint, environ):
         return None

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, usage_error
-from kvorum.cli.file_formats import Skipped, format_of
+from kvorum.cli.file_formats import UNSUPPORTED, Skipped, format_of
 from kvorum.cli.importing import INTERNAL_PREFIXES, LOCK_PREFIXES
 from kvorum.cli.new_file import cannot_write, gathered, resolve_links, written
 from kvorum.cli.output import (
@@ -53,7 +53,15 @@ def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
         case "env":
             return map(_assignment, items)
         case _:
-            return (json_line({"key": item.key} | value_fields(item)) + "\n" for item in items)
+            return map(_entry, items)
+
+
+def _entry(item: KeyValue) -> str:
+    """Serialize a key on one line. ``valueText`` keeps the layout of a multi-line JSON value."""
+    fields = {"key": item.key} | value_fields(item)
+    if item.is_json and (b"\n" in item.raw or b"\r" in item.raw):
+        fields["valueText"] = item.raw.decode()
+    return json_line(fields) + "\n"
 
 
 def _object(items: Iterable[KeyValue]) -> Iterator[str]:
@@ -100,10 +108,7 @@ def _unrepresentable(item: KeyValue, form: str, why: str) -> CommandFailed:
 
 # --- The command -----------------------------------------------------------------------------
 
-_OTHERS = frozenset(
-    {".yaml", ".yml", ".csv", ".tsv", ".toml", ".ini", ".xml"}
-    | {".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip"}
-)
+_OTHERS = {*UNSUPPORTED, ".yaml", ".yml", ".toml", ".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip"}
 """File extensions of unsupported formats, which cause a warning."""
 STANDARD_OUTPUTS = (STANDARD_INPUT, "/dev/stdout", "/dev/fd/1")
 """Names for stdout. The shell may have opened it for appending, so it is never replaced."""

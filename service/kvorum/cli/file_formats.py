@@ -1,4 +1,4 @@
-"""Readers for the import formats: JSON, JSON Lines and env files.
+"""Readers for the import formats: JSON, JSON Lines, env files, YAML and TOML.
 
 Readers yield an :class:`Entry` for each key and an :class:`InvalidEntry` for each bad one, so that
 one bad line does not stop an import. Both carry their line number.
@@ -7,19 +7,23 @@ one bad line does not stop an import. Both carry their line number.
 import codecs
 import json
 import re
+import tomllib
 from base64 import b64decode
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from decimal import Decimal
 from enum import Enum
-from io import StringIO
+from itertools import takewhile
 from pathlib import PurePath
 from typing import Any, NamedTuple, TextIO
 
 import msgspec
 from msgspec import UNSET, Raw, Struct, UnsetType
 
+from kvorum.cli.errors import failed
 from kvorum.cli.values import BYTES_TYPE, as_string, json_text
 from kvorum.client.model import JSON_TYPE
+from kvorum.saved_text import assignments
 
 
 class Entry(NamedTuple):
@@ -35,6 +39,10 @@ class Entry(NamedTuple):
     content_type: str = JSON_TYPE
     had_lease: bool = False
     is_record: bool = False
+
+
+class EtcdEntry(Entry):
+    """An entry from etcd. If its value is a JSON string, the quotes are part of its bytes."""
 
 
 class InvalidEntry(NamedTuple):
@@ -92,6 +100,7 @@ _BARE = frozenset({"key", "value"})
 _PRINTED = _BARE | {
     "keyBase64",
     "valueBase64",
+    "valueText",
     "contentType",
     "createRevision",
     "modRevision",
@@ -100,7 +109,7 @@ _PRINTED = _BARE | {
     "create_revision",  # etcd's spelling
     "mod_revision",
 }
-_ONLY_PRINTED = {"createRevision", "valueBase64", "keyBase64", "mod_revision"}
+_ONLY_PRINTED = {"createRevision", "valueBase64", "valueText", "keyBase64", "mod_revision"}
 """An exported entry with more than a key and a value has at least one of these fields."""
 _RESPONSE_FIELDS = {"isLeader", "leaderId"}
 API_RESPONSE_ERROR = (
@@ -119,6 +128,7 @@ class _Fields(Struct, rename="camel"):
     key_base64: Any = None
     value: Raw | UnsetType = UNSET
     value_base64: bytes | UnsetType = UNSET
+    value_text: Any = None
     content_type: str = BYTES_TYPE
     lease: Any = None
     flags: Any = UNSET
@@ -369,11 +379,23 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
     if isinstance(fields.value, Raw):
         if type(fields.flags) is int:  # any other type is not Consul's field
             return _entry_of_consul(line, fields.key, fields.value)
-        return Entry(line, fields.key, bytes(fields.value), had_lease=bool(fields.lease))
+        raw = _exact(bytes(fields.value), fields.value_text)
+        return Entry(line, fields.key, raw, had_lease=bool(fields.lease))
     assert isinstance(fields.value_base64, bytes)
     return Entry(
         line, fields.key, fields.value_base64, fields.content_type, had_lease=bool(fields.lease)
     )
+
+
+def _exact(value: bytes, text: object) -> bytes:
+    """Return the original ``text`` of a multi-line value, unless ``value`` was edited since."""
+    if isinstance(text, str):
+        with suppress(ValueError, RecursionError):
+            if msgspec.json.format(text, indent=-1) == msgspec.json.format(
+                value.decode(), indent=-1
+            ):
+                return text.encode()
+    return value
 
 
 def _unsupported_reason(fields: _Fields) -> str:
@@ -401,7 +423,7 @@ def _entry_of_etcd(line: int, fields: _Fields) -> Entry | InvalidEntry:
     except ValueError:
         is_json = False
     content_type = JSON_TYPE if is_json else BYTES_TYPE
-    return Entry(line, key, raw, content_type, had_lease=bool(fields.lease))
+    return EtcdEntry(line, key, raw, content_type, had_lease=bool(fields.lease))
 
 
 def _entry_of_consul(line: int, key: str, value: Raw) -> Entry | InvalidEntry:
@@ -423,34 +445,65 @@ _OF_SHELLS = "$`"
 _DOUBLE_QUOTED = re.compile(r'[^=]*=[^\S\r\n]*"((?:\\.|[^"\\])*)"', re.DOTALL)
 _SHELL_ESCAPE = re.compile(r"\\[$`]")
 _ESCAPE = re.compile(r"\\([\\'\"abfnrtv$`])")
-_JSON_LINES = (".jsonl", ".ndjson")
+_FORMATS = {
+    ".json": "json",
+    ".jsonl": "jsonl",
+    ".ndjson": "jsonl",
+    ".env": "env",
+    ".yaml": "yaml",
+    ".yml": "yaml",
+    ".toml": "toml",
+}
+UNSUPPORTED = {
+    ".csv": "CSV",
+    ".tsv": "TSV",
+    ".ini": "INI",
+    ".cfg": "INI",
+    ".xml": "XML",
+    ".plist": "XML",
+    ".properties": "Java properties",
+    ".hcl": "HCL",
+    ".tf": "HCL",
+    ".tfvars": "HCL",
+    ".xlsx": "Excel",
+    ".xls": "Excel",
+    ".ods": "OpenDocument",
+    ".rdb": "Redis dump",
+    ".json5": "JSON5",
+    ".jsonc": "JSON with comments",
+    ".sqlite": "SQLite",
+    ".sql": "SQL",
+}
+"""The names of the formats that are recognized by their extension, but cannot be imported."""
+
+Warn = Callable[[int, str], None]
+"""A callback for a line that is imported, but perhaps not as its author intended."""
+
+
+def named_format(name: str) -> str | None:
+    """Return the format that a file name implies, if any."""
+    path = PurePath(name.lower())
+    is_env = path.name == ".env" or path.name.startswith(".env.")
+    return _FORMATS.get(path.suffix, "env" if is_env else None)
 
 
 def format_of(name: str) -> str:
-    """Return the format that a file name implies, or "jsonl" by default."""
-    path = PurePath(name.lower())
-    match path.suffix:
-        case ".json":
-            return "json"
-        case ".env":
-            return "env"
-        case _:
-            is_env = path.name == ".env" or path.name.startswith(".env.")
-            return "env" if is_env else "jsonl"
+    return named_format(name) or "jsonl"
 
 
-def has_known_extension(name: str) -> bool:
-    """Return whether a file name implies a format."""
-    return format_of(name) != "jsonl" or PurePath(name.lower()).suffix in _JSON_LINES
-
-
-def read_entries(source: TextIO, form: str) -> Iterator[Entry | InvalidEntry]:
+def read_entries(
+    source: TextIO, form: str, warn: Warn = lambda *_: None
+) -> Iterator[Entry | InvalidEntry]:
     """Read the entries of a file in order. Raises :class:`Unreadable`."""
     match form:
         case "json":
             return _json_entries(source.read())
         case "env":
-            return _env_entries(source.read())
+            return _env_entries(source.read(), warn)
+        case "yaml":
+            return _YamlReader().entries(source.read())
+        case "toml":
+            return _toml_entries(source.read())
         case _:
             return read_stream(source)
 
@@ -470,28 +523,32 @@ def _json_entries(text: str) -> Iterator[Entry | InvalidEntry]:
     cursor.end("object")
 
 
-def _env_entries(text: str) -> Iterator[Entry | InvalidEntry]:
+def _env_entries(text: str, warn: Warn) -> Iterator[Entry | InvalidEntry]:
     r"""Read an env file. All values are strings, and variables are not interpolated.
 
     Exports escape carriage returns as ``\r``, but release 0.4.0 wrote them literally. They are
     therefore removed only if every line ends in one.
     """
-    from dotenv.parser import parse_stream  # noqa: PLC0415  # not in kvorum-client
-
     if text.count("\r\n") == text.count("\n"):  # Windows line endings
         text = text.replace("\r\n", "\n")
-    for binding in parse_stream(StringIO(text)):
-        original = binding.original.string
-        blank = original[: len(original) - len(original.lstrip())]
-        line = binding.original.line + blank.count("\n")
-        if binding.error or (binding.key is not None and binding.value is None):
-            yield InvalidEntry(
-                line, f"expected NAME=value: {original.strip().partition(chr(10))[0]}"
+    lines: dict[str, int] = {}
+    for found in assignments(text):
+        name, line = found.name, found.line
+        if found.value is None:
+            is_open = found.shown.partition("=")[2].lstrip().startswith(("'", '"'))
+            problem = (
+                "a quote is not closed, or text follows it" if is_open else "expected NAME=value"
             )
-        elif binding.key is not None:
-            assert binding.value is not None
-            value = _decode_shell_escapes(original) or binding.value
-            yield Entry(line, binding.key, as_string(value))
+            yield InvalidEntry(line, f"{problem}: {found.shown}")
+            continue
+        if other := found.swallowed:
+            warn(
+                line, f"{other}=… is part of the value of {name}; is a quote or line break missing?"
+            )
+        if name in lines:
+            warn(line, f"{name} replaces the value in line {lines[name]}")
+        lines[name] = line
+        yield Entry(line, name, as_string(_decode_shell_escapes(found.text) or found.value))
 
 
 def _decode_shell_escapes(assignment: str) -> str:
@@ -506,3 +563,131 @@ def _unescaped(escape: re.Match[str]) -> str:
     if escape[1] in _OF_SHELLS:
         return escape[1]
     return codecs.decode(escape[0], "unicode-escape")
+
+
+# --- YAML and TOML ---------------------------------------------------------------------------
+
+_encode = msgspec.json.Encoder(decimal_format="number").encode
+members_of = msgspec.json.Decoder(dict[str, Raw]).decode
+_decode_merged = msgspec.json.Decoder(dict[str, Raw] | list[dict[str, Raw]]).decode
+_TOML_NAME = re.compile(r"""[\s\[]*("[^"]*"|'[^']*'|[\w-]*)""")
+_YAML_TAG = "tag:yaml.org,2002:"
+_YAML_TYPES = ("str", "int", "float", "bool", "null", "timestamp", "map", "seq")
+_YAML_WORDS = re.compile("null|Null|NULL|true|True|TRUE|false|False|FALSE")
+_YAML_NUMBER = re.compile(
+    r"[-+]?(?:(?:0|[1-9][0-9]*)(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?"
+)
+_YAML_OTHER_BASE = re.compile("0x[0-9a-fA-F]{1,16}|0o[0-7]{1,22}")
+
+
+def _toml_entries(text: str) -> Iterator[Entry | InvalidEntry]:
+    try:
+        table = tomllib.loads(text, parse_float=Decimal)
+    except (ValueError, RecursionError) as error:
+        at = re.search(r"\(at line (\d+)", str(error))
+        raise Unreadable(int(at[1]) if at else text.count("\n") + 1, str(error)) from error
+    lines: dict[str, int] = {}  # tomllib keeps no positions, so find each name's first line
+    for number, line in enumerate(text.split("\n"), 1):
+        lines.setdefault(_TOML_NAME.findall(line)[0].strip("\"'"), number)
+    for key, value in table.items():
+        try:
+            yield Entry(lines.get(key, 1), key, json_text(_encode(value).decode()))
+        except (ValueError, RecursionError):
+            yield InvalidEntry(lines.get(key, 1), f"{key} contains inf or nan, which JSON lacks")
+
+
+class _YamlReader:
+    """A converter from the events of PyYAML's safe loader to JSON text.
+
+    PyYAML's own constructors follow YAML 1.1, in which `no` is false and `1:30` is 90. They also
+    round numbers, drop duplicate keys silently, and do not limit the expansion of aliases.
+    """
+
+    def __init__(self) -> None:
+        self._events: Iterator[Any] = iter(())
+        self._anchors: dict[str, bytes] = {}
+        self._aliased_bytes = 0
+        self._line = 1
+
+    def entries(self, text: str) -> Iterator[Entry]:
+        try:
+            import yaml  # noqa: PLC0415  # not in kvorum-client
+        except ModuleNotFoundError as error:
+            raise failed("reading YAML requires PyYAML: run `pip install pyyaml`") from error
+        self._events = yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+        found: dict[str, Entry] | None = None
+        try:
+            for event in self._events:
+                line = event.start_mark.line + 1
+                if isinstance(event, yaml.MappingStartEvent) and found is None:
+                    found = self._members()
+                elif isinstance(event, yaml.NodeEvent) and self._value(event) != b"null":
+                    reason = "expected one document with a mapping of keys to values"
+                    raise Unreadable(line, reason)
+        except yaml.MarkedYAMLError as error:
+            line = error.problem_mark.line + 1 if error.problem_mark else self._line
+            raise Unreadable(line, f"{error.problem} {error.context or ''}".strip()) from error
+        except (yaml.YAMLError, RecursionError, msgspec.DecodeError) as error:
+            raise Unreadable(self._line, str(error).partition("\n")[0]) from error
+        yield from (found or {}).values()
+
+    def _children(self) -> Iterator[Any]:
+        return takewhile(lambda event: hasattr(event, "anchor"), self._events)  # until its end
+
+    def _members(self) -> dict[str, Entry]:
+        """Consume a mapping. Its own members take precedence over those merged with `<<`."""
+        own: dict[str, Entry] = {}
+        merged: dict[str, Entry] = {}
+        for event in self._children():
+            line = event.start_mark.line + 1
+            if not hasattr(event, "value"):
+                raise Unreadable(line, "a key must be text; put a value such as {{ x }} in quotes")
+            self._value(event)
+            key, raw = event.value, self._value(next(self._events))
+            if key == "<<" and not event.style:
+                sources = _decode_merged(raw)
+                for source in sources if isinstance(sources, list) else [sources]:
+                    for name, value in source.items():
+                        merged.setdefault(name, Entry(line, name, bytes(value)))
+            elif key in own:
+                raise Unreadable(line, f"{key} is already set in line {own[key].line}")
+            else:
+                own[key] = Entry(line, key, raw)
+        return merged | own
+
+    def _value(self, event: Any) -> bytes:
+        """Consume the node that starts with ``event``, and return it as JSON text."""
+        self._line, kind = event.start_mark.line + 1, type(event).__name__
+        if kind == "AliasEvent":
+            if event.anchor not in self._anchors:
+                raise Unreadable(self._line, f"the alias *{event.anchor} is undefined or recursive")
+            self._aliased_bytes += len(self._anchors[event.anchor])
+            if self._aliased_bytes > LINE_CHARS_MAX:
+                raise Unreadable(self._line, f"aliases expand to over {LINE_CHARS_MAX >> 20} MiB")
+            return self._anchors[event.anchor]
+        tag = (event.tag or "").removeprefix(_YAML_TAG)
+        if tag and tag not in _YAML_TYPES:
+            raise Unreadable(self._line, f"the tag {tag} is not supported")
+        if kind == "SequenceStartEvent":
+            raw = b"[%b]" % b",".join([self._value(item) for item in self._children()])
+        elif kind == "MappingStartEvent":
+            raw = _encode({key: Raw(entry.raw) for key, entry in self._members().items()})
+        else:
+            is_string = tag == "str" or (event.style and not tag)
+            raw = as_string(event.value) if is_string else _yaml_scalar(event.value)
+        if event.anchor:
+            self._anchors[event.anchor] = raw
+        return raw
+
+
+def _yaml_scalar(text: str) -> bytes:
+    """Resolve a plain scalar as in YAML 1.2, except that `010`, `.inf` and `.nan` are strings."""
+    if text in ("", "~"):
+        return b"null"
+    if _YAML_WORDS.fullmatch(text):
+        return text.lower().encode()
+    if _YAML_NUMBER.fullmatch(text):
+        with suppress(ValueError):
+            return json_text(text)
+        return _encode(Decimal(text))  # +1, .5 or 1.
+    return _encode(int(text, 0) if _YAML_OTHER_BASE.fullmatch(text) else text)

@@ -1,5 +1,7 @@
 """The `kvorum import` command: read a file, write it in batches, and resume if interrupted."""
 
+import os
+import re
 import time
 from argparse import Namespace
 from collections import deque
@@ -19,17 +21,20 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.file_formats import (
     API_RESPONSE_ERROR,
+    UNSUPPORTED,
     Content,
     Entry,
+    EtcdEntry,
     InvalidEntry,
     Skipped,
     Unreadable,
     content_of,
     format_of,
-    has_known_extension,
+    members_of,
+    named_format,
     read_entries,
 )
-from kvorum.cli.new_file import written
+from kvorum.cli.new_file import with_ending, written
 from kvorum.cli.output import (
     FailureReporter,
     Progress,
@@ -42,7 +47,7 @@ from kvorum.cli.output import (
 from kvorum.cli.parsers.common import load
 from kvorum.cli.session import access_of, reports_errors, timeout_of
 from kvorum.cli.signals import graceful_termination
-from kvorum.cli.values import STANDARD_INPUT
+from kvorum.cli.values import BYTES_TYPE, STANDARD_INPUT
 from kvorum.client import Client
 from kvorum.client.errors import (
     ClientError,
@@ -52,6 +57,7 @@ from kvorum.client.errors import (
     PermissionDenied,
     Refused,
 )
+from kvorum.client.model import JSON_TYPE
 from kvorum.client.txn import key, put
 from kvorum.saved_text import encoding_of
 from kvorum.storage.fs import OsFileSystem
@@ -75,10 +81,12 @@ _UNPACKING = {
 }
 """The decompression command for each magic number."""
 
-_START_BYTES = 20
-"""Enough to recognize an encoding, a compressed file or a snapshot."""
+_SIGNATURES = {b"<?xml": "XML", b"SQLite format": "SQLite", b"REDIS00": "Redis dump"}
+_START_BYTES = 64
+_EXPORTED = re.compile(r'\s*\{"key":.*,\s*"value|\s*\{"key":\s*"[^"]*$')
+"""The start of JSON Lines, which `kvorum export` writes whatever the file's extension."""
 
-_OTHERS = "set the format with --format json, jsonl or env"
+_OTHERS = "set the format with --format json, jsonl, env, yaml or toml"
 
 
 class Source:
@@ -87,10 +95,15 @@ class Source:
     If ``form`` is None, the format is detected from the name and, for JSON, from the content.
     """
 
-    def __init__(self, name: str, form: str | None, prefix: str, stdin: TextIO) -> None:
-        self.name = name
-        self.form = form or format_of(name)
-        self.prefix = prefix
+    def __init__(self, arguments: Namespace, stdin: TextIO) -> None:
+        name, form = arguments.file, arguments.format
+        self.name: str = name
+        self.form: str = form or format_of(name)
+        self.prefix: str = arguments.prefix
+        self.warnings: dict[int, str] = {}
+        """Warnings by line number, complete once the file has been read."""
+        self._flattens: bool = arguments.flatten
+        self._is_raw: bool = arguments.raw
         self.path = Path(name)
         self.is_stream = name == STANDARD_INPUT or self.path.is_fifo() or self.path.is_char_device()
         """True for standard input and for process substitution, `<(command)`."""
@@ -102,17 +115,25 @@ class Source:
         """Yield the entries with the prefix applied. Raises :class:`CommandFailed`."""
         with self._open() as raw:
             start = raw.read(_START_BYTES)
-            self._reject_binary(start)
+            self._check_format(start)
             text = TextIOWrapper(
                 _PrefixedStream(start, raw), encoding=encoding_of(start), newline=""
             )
             try:
-                yield from map(self._placed, self._read(text))
+                entries = self._read(text)
+                if self._flattens or self._is_raw:
+                    entries = (part for entry in entries for part in self._converted(entry))
+                yield from map(self._placed, entries)
             except (Unreadable, UnicodeError) as error:
                 reason = (
                     error if isinstance(error, Unreadable) else "it is not UTF-8: save it as UTF-8"
                 )
                 raise failed(f"{self.name} cannot be read as {self.form}: {reason}") from error
+
+    @property
+    def conversion(self) -> str:
+        """The format and the options that decide which entries the file has."""
+        return self.form + "+flatten" * self._flattens + "+raw" * self._is_raw
 
     def note(self, *, nothing_good: bool) -> str:
         """Return a hint that the file's format may have been guessed wrongly, or "".
@@ -131,14 +152,26 @@ class Source:
     def _read(self, text: TextIO) -> Iterator[Entry | InvalidEntry]:
         if self.form == "json":
             return self._by_content(text.read())
-        if not self._is_guessed or self.form == "env":
-            return read_entries(text, self.form)
-        entries = read_entries(text, self.form)
-        return (
-            entries
-            if self.is_stream or has_known_extension(self.name)
-            else _first_is_valid(entries)
-        )
+        entries = read_entries(text, self.form, self.warnings.__setitem__)
+        is_known = not self._is_guessed or self.is_stream or named_format(self.name)
+        return entries if is_known else _first_is_valid(entries)
+
+    def _converted(self, entry: Entry | InvalidEntry) -> Iterator[Entry | InvalidEntry]:
+        """Apply --flatten and --raw to an entry."""
+        if isinstance(entry, InvalidEntry) or entry.content_type != JSON_TYPE:
+            yield entry
+            return
+        waiting = [entry]
+        while waiting:
+            part = waiting.pop()
+            if self._flattens and part.raw.startswith(b"{") and (members := members_of(part.raw)):
+                for name, raw in reversed(members.items()):
+                    waiting.append(part._replace(key=f"{part.key}/{name}", raw=bytes(raw)))
+            elif self._is_raw and part.raw.startswith(b'"') and not isinstance(part, EtcdEntry):
+                text = msgspec.json.decode(part.raw, type=str)
+                yield part._replace(raw=text.encode(), content_type=BYTES_TYPE)
+            else:
+                yield part
 
     def _by_content(self, text: str) -> Iterator[Entry | InvalidEntry]:
         content = content_of(text)
@@ -148,9 +181,19 @@ class Source:
         is_object = content is Content.KEYS or not self._is_guessed
         return read_entries(StringIO(text, newline=""), "json" if is_object else "jsonl")
 
-    def _reject_binary(self, start: bytes) -> None:
-        if start.startswith(b"KVORUMS1") or start[16:] == b"\xed\xda\x0c\xed":  # kvorum's or etcd's
+    def _check_format(self, start: bytes) -> None:
+        """Reject a file that is compressed, or in a format that is recognized but unsupported."""
+        if start.startswith(b"KVORUMS1") or start[16:20] == b"\xed\xda\x0c\xed":  # ours or etcd's
             raise failed(f"{self.name} is a snapshot; use `kvorum snapshot restore`")
+        signed = next((name for mark, name in _SIGNATURES.items() if start.startswith(mark)), None)
+        other = signed or UNSUPPORTED.get(self.path.suffix.lower())
+        if self._is_guessed and _EXPORTED.match(start.decode(encoding_of(start), "ignore")):
+            self.form = "jsonl" if self.form in ("yaml", "toml") else self.form
+        elif self._is_guessed and other:
+            raise failed(
+                f"{self.name}: the {other} format is not supported. Convert the file to JSON, "
+                f"YAML, TOML or NAME=value lines, or {_OTHERS}"
+            )
         for mark, program in _UNPACKING.items():
             if start.startswith(mark):
                 unpacked = format_of(self.path.stem)
@@ -426,6 +469,8 @@ LAST_KEYS = 100
 def run_import(arguments: Namespace, console: Console) -> int:
     """Import keys. Exit with code 1 if any entry failed."""
     if arguments.etcd:
+        if arguments.flatten:
+            raise usage_error("--flatten requires a FILE")
         return load(".migration:run_from_etcd")(arguments, console)
     if not arguments.file:
         raise usage_error("give a FILE, - for standard input, or --from-etcd HOST:PORT")
@@ -438,10 +483,9 @@ class _Import:
     def __init__(self, arguments: Namespace, console: Console) -> None:
         self._arguments = arguments
         self._console = console
-        self._source = Source(
-            arguments.file, arguments.format, arguments.prefix, stdin=console.stdin
-        )
-        self._state_file = Path(f"{self._source.path}{SUFFIX}")
+        self._source = Source(arguments, console.stdin)
+        folder, name = os.path.split(self._source.path)
+        self._state_file = Path(folder, with_ending(name, SUFFIX))
         self._failures = FailureReporter(console, as_json=arguments.output == "json")
         self._left_out = Skipped()
         self._remembered = 0
@@ -521,7 +565,7 @@ class _Import:
         job = job_of(
             self._source.path,
             prefix=self._source.prefix,
-            form=self._source.form,
+            form=self._source.conversion,
             cluster_id=client.cluster.members().cluster_id,
         )
         if self._arguments.again:
@@ -592,6 +636,10 @@ class _Import:
 
     def _conclude(self, verb: str, good: int, failed: int, failures: list[Failure]) -> int:
         self._failures.finish()
+        warnings = FailureReporter(self._console, as_json=self._arguments.output == "json")
+        for line, text in self._source.warnings.items():
+            warnings.add({"line": line, "warning": text}, f"line {line}: {printable(text)}")
+        warnings.finish()
         if self._arguments.output == "json":
             payload = {"imported": good, "failed": failed, "failures": failures}
             more = {"leftOut": self._left_out.count, "dryRun": self._arguments.dry_run}

@@ -1,10 +1,11 @@
 """The `get`, `put`, `del`, `cas`, `ls`, `watch` and `compact` commands."""
 
 import shutil
+import sys
 from argparse import Namespace
 from collections.abc import Iterator
 from heapq import merge
-from itertools import islice
+from itertools import chain, islice
 from operator import itemgetter
 
 import msgspec
@@ -26,11 +27,17 @@ from kvorum.cli.output import (
 )
 from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.signals import graceful_termination
-from kvorum.cli.values import from_word, given
+from kvorum.cli.values import from_word, given, new_value, read_file, text_of, warn_of_file
 from kvorum.client import Client
 from kvorum.client.calls import read_call
-from kvorum.client.errors import ClientError, NotFound, OutcomeUnknown, ValueMismatch
-from kvorum.client.model import Event, KeyValue, Written
+from kvorum.client.errors import (
+    ClientError,
+    NotFound,
+    OutcomeUnknown,
+    PermissionDenied,
+    ValueMismatch,
+)
+from kvorum.client.model import Event, KeyValue, Me, Written
 from kvorum.client.request import Call, Response, WireKeyValue, decoded
 
 # --- put, cas and del ------------------------------------------------------------------------
@@ -70,8 +77,15 @@ def run_put(client: Client, arguments: Namespace, console: Console) -> int:
 
 @with_client
 def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
+    if (arguments.value is None) == (arguments.file is None):
+        raise usage_error("give exactly one of NEW or --file FILE")
     expected = Raw(from_word(arguments.expected, arguments))
-    value = Raw(from_word(arguments.value, arguments))
+    if not arguments.string:
+        warn_of_file(arguments.expected, "--string", console.warn)
+    if arguments.file is None:
+        value = Raw(new_value(arguments.value, arguments, console))
+    else:
+        value = Raw(from_word(text_of(read_file(arguments.file)), arguments))
     try:
         written = client.cas(arguments.key, expected, value, request_id=arguments.request_id)
     except NotFound as error:
@@ -308,6 +322,9 @@ def _level_call(prefix: str, cursor: str, *, stale: bool) -> Call[_Level]:
 #
 # Keys are printed page by page, so memory use does not depend on their number.
 
+_Range = tuple[str | None, str | None, str | None]
+"""A prefix, or a start and an end."""
+_AFTER_ALL = chr(sys.maxunicode)
 _CHUNK = 500
 _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
 
@@ -379,20 +396,60 @@ def run_ls(client: Client, arguments: Namespace, console: Console) -> int:
         arguments.prefix = arguments.same_prefix
     if arguments.prefix is not None and (arguments.start, arguments.end) != (None, None):
         raise usage_error("give either a PREFIX or --start and --end, not both")
-    if arguments.count:
-        return _count(client, arguments, console)
     if arguments.folders:
         return show_level(client, arguments, console)
-    items = client.range(
-        prefix=arguments.prefix,
-        start=arguments.start,
-        end=arguments.end,
-        limit=arguments.limit,
-        reverse=arguments.reverse,
-        keys_only=arguments.keys_only or arguments.output == "raw",
-        revision=arguments.revision or 0,
-        stale=arguments.stale,
+    chosen = (arguments.prefix, arguments.start, arguments.end)
+    try:
+        return _list(client, [chosen], arguments, console)
+    except PermissionDenied:
+        if chosen != (None, None, None) or not (own := _readable(client.users.me())):
+            raise
+    if arguments.output != "json":
+        console.warn("kvorum: listing only the keys that you may read; see `kvorum whoami`")
+    return _list(client, own, arguments, console)
+
+
+def _readable(me: Me) -> list[_Range]:
+    """Return the ranges that a user may read, sorted and without overlaps."""
+    spans = []
+    for one in me.permissions:
+        start, end = one.key or one.prefix or one.start or "", one.end or _AFTER_ALL
+        if one.key is not None or one.prefix:
+            end = start + "\0" if one.key else start[:-1] + chr(ord(start[-1]) + 1)
+        if one.access != "write":
+            spans.append((start, end))
+    found: list[_Range] = []
+    reached = ""
+    for start, end in sorted(spans):
+        if end > reached:
+            found.append((None, max(start, reached), None if end == _AFTER_ALL else end))
+            reached = end
+    return found
+
+
+def _list(client: Client, ranges: list[_Range], arguments: Namespace, console: Console) -> int:
+    revision, stale = arguments.revision or 0, arguments.stale
+    if arguments.count:
+        found = sum(
+            client.count(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
+            for prefix, start, end in ranges
+        )
+        console.say(json_line({"count": found}) if arguments.output == "json" else str(found))
+        return Exit.DONE
+    parts = (
+        client.range(
+            prefix=prefix,
+            start=start,
+            end=end,
+            limit=arguments.limit,
+            reverse=arguments.reverse,
+            keys_only=arguments.keys_only or arguments.output == "raw",
+            revision=revision,
+            stale=stale,
+        )
+        for prefix, start, end in (reversed(ranges) if arguments.reverse else ranges)
     )
+    items = islice(chain.from_iterable(parts), arguments.limit)
     if arguments.output == "json":
         for item in items:
             console.say(json_line(as_fields(item)))
@@ -401,18 +458,6 @@ def run_ls(client: Client, arguments: Namespace, console: Console) -> int:
             say_key(item.key, arguments, console)
     else:
         _show_table(items, console)
-    return Exit.DONE
-
-
-def _count(client: Client, arguments: Namespace, console: Console) -> int:
-    found = client.count(
-        prefix=arguments.prefix,
-        start=arguments.start,
-        end=arguments.end,
-        revision=arguments.revision or 0,
-        stale=arguments.stale,
-    )
-    console.say(json_line({"count": found}) if arguments.output == "json" else str(found))
     return Exit.DONE
 
 

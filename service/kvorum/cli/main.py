@@ -54,11 +54,19 @@ def _reported(argv: Sequence[str] | None) -> int:
 def _run(argv: Sequence[str] | None, console: "Console") -> int:
     """Parse and run the command, then flush its output so that a write error can be reported."""
     from kvorum.cli.arguments import parse
-    from kvorum.cli.parsers.common import load
+    from kvorum.cli.errors import failed, report_failure
+    from kvorum.cli.parsers.common import JsonParser, load, parser_class
 
     try:
         arguments = parse(argv, os.environ)
         code = load(arguments.run)(arguments, console)
+    except OSError as error:  # even `Path.exists` raises, for a name that is too long or forbidden
+        if error.filename is None:
+            raise
+        as_json = parser_class(sys.argv[1:] if argv is None else argv) is JsonParser
+        code = report_failure(
+            failed(f"{error.filename}: {error.strerror}"), console, as_json=as_json
+        )
     finally:
         with suppress(BrokenPipeError):  # the reader has exited
             console.flush()

@@ -57,7 +57,11 @@ def resolve_links(path: Path) -> Path:
 
 def unfinished_name(name: str) -> str:
     """Return a random temporary name, so that concurrent writers of one file do not collide."""
-    end = f".{secrets.token_hex(4)}{UNFINISHED}"
+    return with_ending(name, f".{secrets.token_hex(4)}{UNFINISHED}")
+
+
+def with_ending(name: str, end: str) -> str:
+    """Append ``end`` to a file name, which is shortened if the result would be too long."""
     return os.fsdecode(os.fsencode(name)[: _NAME_BYTES_MAX - len(end)]) + end
 
 

@@ -12,11 +12,12 @@ from kvorum.cli.console import Console
 
 GRPC_ENVIRONMENT = {
     # gRPC's own stderr output is not in our log format. Relevant failures arrive as exceptions.
-    "GRPC_VERBOSITY": "ERROR",
+    # This also silences the error about an experiment that the installed release has dropped.
+    "GRPC_VERBOSITY": "NONE",
     # Let the thread that passes completions to the event loop also read the sockets. gRPC's event
     # engine uses two more threads for that. For small messages, their wake-ups cause half of all
     # context switches and a third of the latency to a peer.
-    "GRPC_EXPERIMENTS": "-event_engine_client,-event_engine_listener",
+    "GRPC_EXPERIMENTS": "-event_engine_client",
 }
 """Defaults for the environment variables that gRPC reads when it is imported."""
 

@@ -6,22 +6,23 @@ from argparse import ArgumentTypeError, Namespace
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from io import StringIO
+from pathlib import Path
 from typing import Any
 
 import msgspec
 from msgspec import Raw
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import failed, usage_error
+from kvorum.cli.errors import usage_error
 from kvorum.cli.output import as_fields, json_block, printable, value_text
 from kvorum.cli.parsers.common import duration_s
 from kvorum.cli.session import warn_of_replay, with_client
-from kvorum.cli.values import STANDARD_INPUT, as_string, json_text, lenient
+from kvorum.cli.values import STANDARD_INPUT, as_string, json_text, lenient, read_file, warn_of_file
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.model import OpResult, TxnResult
 from kvorum.client.txn import Comparison, Delete, Get, Operation, Put
-from kvorum.saved_text import decoded
+from kvorum.saved_text import decoded, with_home
 
 # --- Line-based syntax -----------------------------------------------------------------------
 #
@@ -61,6 +62,7 @@ class _Line:
 
     def __init__(self, text: str) -> None:
         self.rest = text.strip()
+        self.value_text = ""
 
     def word(self, what: str) -> str:
         """Consume the next word or JSON string. ``what`` names it in the error if it is missing."""
@@ -71,7 +73,7 @@ class _Line:
         word = found[1]
         return str(json.loads(word)) if word.startswith('"') else word
 
-    def options(self, **known: Callable[[str], object]) -> Fields:
+    def options(self, **known: Callable[[str], Any]) -> Fields:
         """Consume the line's leading ``--name value`` options, and return their parsed values.
 
         ``known`` maps option names to parsers. An option whose parser is ``bool`` takes no value.
@@ -102,8 +104,8 @@ class _Line:
             raise ValueError(
                 "unexpected text after the value; quote a value with spaces as a JSON string"
             )
-        rest, self.rest = self.rest, ""
-        return Raw(lenient(rest))
+        self.value_text, self.rest = self.rest, ""
+        return Raw(lenient(self.value_text))
 
     def end(self) -> None:
         if self.rest:
@@ -128,7 +130,7 @@ def _starts_with_json(text: str) -> bool:
     return False
 
 
-def parse_txn(text: str) -> Fields:
+def parse_txn(text: str, warn: Callable[[str], None] = lambda _: None) -> Fields:
     """Parse the line-based syntax into a `POST /txn` body. Raises :class:`TxnSyntaxError`."""
     txn: Fields = {"compare": [], "then": [], "else": []}
     branch = "then"
@@ -141,6 +143,7 @@ def parse_txn(text: str) -> Fields:
             line.end()
         except (ValueError, ArgumentTypeError) as error:
             raise TxnSyntaxError(f"line {number}: {error}") from error
+        warn_of_file(line.value_text, "double quotes", warn)
     if not txn["compare"] and not txn["then"]:
         raise TxnSyntaxError("the transaction is empty; see `kvorum txn --help` for the syntax")
     if txn["else"] and not txn["compare"]:
@@ -223,7 +226,11 @@ def _put(line: _Line) -> Fields:
     options = line.options(**_LIVES)
     key = line.word("the key")
     options |= line.options_at_end(**_LIVES)
-    put: Fields = {"key": key, "value": line.value()}
+    put: Fields = {"key": key}
+    if line.rest.startswith("--file "):
+        put["valueBase64"] = read_file(Path(line.options(file=with_home)["file"]))
+    else:
+        put["value"] = line.value()
     if "ttl" in options:
         put["ttlSeconds"] = options["ttl"]
     return put | ({"lease": options["lease"]} if "lease" in options else {})
@@ -266,7 +273,7 @@ class _Wire(msgspec.Struct, forbid_unknown_fields=True):
 
 @with_client
 def run_txn(client: Client, arguments: Namespace, console: Console) -> int:
-    fields = _parse(_text(arguments, console))
+    fields = _parse(_text(arguments, console), console)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     done = client.txn(
         when=[Comparison(compare) for compare in fields["compare"]],
@@ -283,18 +290,16 @@ def _text(arguments: Namespace, console: Console) -> str:
     try:
         if arguments.file is None or str(arguments.file) == STANDARD_INPUT:
             return decoded(console.stdin.buffer.read())
-        return decoded(arguments.file.read_bytes())
+        return decoded(read_file(arguments.file))
     except UnicodeDecodeError as error:
         raise usage_error(f"byte {error.start} of the transaction is not UTF-8") from error
-    except OSError as error:
-        raise failed(f"{arguments.file} cannot be read: {error.strerror}") from error
 
 
-def _parse(text: str) -> Mapping[str, Any]:
+def _parse(text: str, console: Console) -> Mapping[str, Any]:
     """Parse a transaction in JSON or line-based syntax into ``compare``, ``then`` and ``else``."""
     try:
         if not text.lstrip().startswith("{"):
-            return parse_txn(text)
+            return parse_txn(text, console.warn)
         wire = msgspec.json.decode(text.encode(), type=_Wire)
     except (TxnSyntaxError, msgspec.DecodeError) as error:
         raise usage_error(f"invalid transaction: {error}") from error

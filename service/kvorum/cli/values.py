@@ -3,8 +3,9 @@
 JSON is validated but not re-encoded, so numbers keep all their digits.
 """
 
+import os
 from argparse import Namespace
-from contextlib import suppress
+from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -13,7 +14,7 @@ import msgspec
 from kvorum.cli.console import Console
 from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.client.model import JSON_TYPE
-from kvorum.saved_text import decoded
+from kvorum.saved_text import decoded, with_home
 
 BYTES_TYPE = "application/octet-stream"
 STANDARD_INPUT = "-"
@@ -82,37 +83,52 @@ def given(arguments: Namespace, console: Console) -> Value:
     if (arguments.value is None) == (arguments.file is None):
         raise usage_error("give exactly one of VALUE, - for standard input, or --file FILE")
     if arguments.file is not None:
-        try:
-            return _from_bytes(arguments.file.read_bytes(), arguments)
-        except OSError as error:
-            reason = error.strerror or error
-            raise failed(f"{arguments.file} cannot be read: {reason}") from error
+        return _from_bytes(read_file(arguments.file), arguments)
     if arguments.value == STANDARD_INPUT:
         return _from_bytes(console.stdin.buffer.read(), arguments)
     if arguments.raw or arguments.content_type not in (None, JSON_TYPE):
         return _from_bytes(arguments.value.encode(errors="surrogateescape"), arguments)
-    value = Value(from_word(arguments.value, arguments))
-    begins_like_json = arguments.value.lstrip().startswith(("{", "["))
-    if begins_like_json and value.raw.startswith(b'"') and not arguments.string:
+    return Value(new_value(arguments.value, arguments, console))
+
+
+def new_value(word: str, arguments: Namespace, console: Console) -> bytes:
+    """Convert the value argument of a write, and warn if it is probably not meant as a string."""
+    raw = from_word(word, arguments)
+    if arguments.string:
+        return raw
+    if word.lstrip().startswith(("{", "[")) and raw.startswith(b'"'):
         console.warn(
             "kvorum: the value looks like JSON but is invalid, so it is stored as a string; use "
             "--json to reject such values, or --string to silence this warning"
         )
-    if not arguments.string and (name := _name_of_file(arguments.value)):
-        console.warn(
-            f"kvorum: storing the literal string {arguments.value}; use --file {name} to store "
-            "the file's contents, or --string to silence this warning"
+    warn_of_file(word, "--string", console.warn)
+    return raw
+
+
+def warn_of_file(word: str, quoting: str, warn: Callable[[str], None]) -> None:
+    """Warn if a value is a curl-style ``@file`` that exists. ``quoting`` avoids the warning.
+
+    The file is not read: a value such as ``@alice`` must not depend on the working directory.
+    """
+    if word.startswith("@") and os.path.isfile(with_home(word[1:])):  # noqa: PTH113  # never raises
+        warn(
+            f"kvorum: using the literal string {word}; use --file {word[1:]} to store the file's "
+            f"contents, or {quoting} to silence this warning"
         )
-    return value
 
 
-def _name_of_file(word: str) -> str:
-    """Return the file name if the argument is a curl-style ``@file`` that exists, else ""."""
-    name = word.removeprefix("@")
-    with suppress(OSError):  # too long for a file name
-        if name != word and Path(name).is_file():
-            return name
-    return ""
+def read_file(path: Path) -> bytes:
+    try:
+        return path.read_bytes()
+    except OSError as error:
+        raise failed(f"{path} cannot be read: {error.strerror or error}") from error
+
+
+def text_of(raw: bytes) -> str:
+    try:
+        return decoded(raw)
+    except UnicodeDecodeError as error:
+        raise usage_error(f"byte {error.start} is not UTF-8") from error
 
 
 def _from_bytes(raw: bytes, arguments: Namespace) -> Value:
@@ -124,8 +140,5 @@ def _from_bytes(raw: bytes, arguments: Namespace) -> Value:
         raise usage_error(
             "--content-type applies to bytes and cannot be combined with --string or --json"
         )
-    try:
-        text = decoded(raw)
-    except UnicodeDecodeError as error:
-        raise usage_error(f"byte {error.start} is not UTF-8") from error
+    text = text_of(raw)
     return Value(as_string(text) if arguments.string else strict(text))

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration
 from kvorum.client.retry import parse_endpoints
+from kvorum.saved_text import with_home
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -49,12 +50,11 @@ class Environment:
 
     def __init__(self, environ: Mapping[str, str]) -> None:
         self._environ = environ
-        self.cert_file = environ.get("KVORUM_CERT") or None
-        self.key_file = environ.get("KVORUM_KEY") or None
-        self.token_file = environ.get("KVORUM_TOKEN_FILE") or None
-        self.password_file = environ.get("KVORUM_PASSWORD_FILE") or None
+        ca_file, self.cert_file, self.key_file, self.token_file, self.password_file = (
+            with_home(environ.get(f"KVORUM_{name}", "")) or None
+            for name in ("CACERT", "CERT", "KEY", "TOKEN_FILE", "PASSWORD_FILE")
+        )
         self.password_owner = environ.get("KVORUM_USER") or None
-        ca_file = environ.get("KVORUM_CACERT")
         self.ca_file = ca_file if ca_file and Path(ca_file).exists() else None
 
     @property

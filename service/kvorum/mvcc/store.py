@@ -208,6 +208,7 @@ class StoreReads:
         reverse: bool = False,
         containing: bytes = b"",
         value_bytes_max: int | None = None,
+        ignore_case: bool = False,
     ) -> RangePage:
         """Return the first ``limit`` keys of a range at ``revision``, or at the current one if 0.
 
@@ -224,10 +225,13 @@ class StoreReads:
         size_bytes = passed_over = 0
         last: bytes | None = None
         common = _common_bytes(keys) if containing else 0
+        part = _folded(containing) if ignore_case else containing
         history = self._history
         steps_max = history.steps + STEPS_MAX
         for key, record in self._items(keys, revision, reverse=reverse):
-            if record is None or (containing and key.find(containing, common) < 0):
+            if record is None or (
+                part and part not in (_folded(key[common:]) if ignore_case else key[common:])
+            ):
                 if passed_over >= PASSED_OVER_MAX:
                     return RangePage(revision, tuple(page), more=True, last=last)
                 passed_over += 1
@@ -385,6 +389,11 @@ class StoreReads:
             raise FutureRevision(
                 f"revision {revision} is in the future; the current revision is {self.revision}"
             )
+
+
+def _folded(text: bytes) -> bytes:
+    """Fold the case of UTF-8 text, for a search that ignores it."""
+    return text.lower() if text.isascii() else text.decode("utf-8", "replace").casefold().encode()
 
 
 def _common_bytes(keys: KeyRange) -> int:

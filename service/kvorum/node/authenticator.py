@@ -439,11 +439,14 @@ class Authenticator:
             self._auditor.login(user, address, "", error)
             raise
 
-    async def logout(self, caller: Caller) -> None:
+    async def logout(self, caller: Caller, *, keep_api_token: bool = False) -> None:
         """Revoke the token that the caller sent. Raise ``Conflict`` if it sent none."""
         identity = await self._verifier.identify(caller)
         if not identity.token:
             raise Conflict("cannot log out: the request was not authenticated with a token")
+        token = self._machine.users.tokens.by_id.get(identity.token)
+        if keep_api_token and token is not None and not token.is_login:
+            return
         service = self._new_service(self._permissions_of(identity, caller.address))
         await service.users.change(RevokeTokens((identity.token,)))
 

@@ -248,6 +248,7 @@ class ReadService:
                 bytes_max=RANGE_BYTES_MAX,
                 reverse=query.reverse,
                 containing=query.containing,
+                ignore_case=query.ignore_case,
                 value_bytes_max=query.value_bytes_max,
             )
         return KeyRead(query.request_id, page, staleness, count)

@@ -192,6 +192,7 @@ class RangeQuery(Query[KeyRead], frozen=True):
     offset: int | None = None  # Skip this many keys, counted at the current revision.
     containing: bytes = b""  # Return only keys that contain this.
     value_bytes_max: int | None = None  # The response will show only this much of each value.
+    ignore_case: bool = False  # Applies to ``containing``.
 
 
 class HistoryQuery(Query[KeyHistory], frozen=True):

@@ -168,6 +168,7 @@ def read_page(
         stale=query.stale,
         offset=query.offset,
         containing=query.contains,
+        ignore_case=query.ignore_case,
         value_bytes_max=query.value_bytes_max,
     )
     kv.read(page, waiter)

@@ -122,6 +122,7 @@ class ListQuery(Struct, frozen=True, gc=False, kw_only=True):
     preview: int
     revision: int
     stale: bool
+    ignore_case: bool = False
 
     @property
     def value_bytes_max(self) -> int | None:

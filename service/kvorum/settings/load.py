@@ -1,19 +1,18 @@
 """Loading of settings: env file parsing, environment overrides, and checks across variables."""
 
+import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
-from io import StringIO
 from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
-from dotenv.parser import Binding, parse_stream
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
 from kvorum.addresses import collide
 from kvorum.errors import ConfigurationError
-from kvorum.saved_text import decoded
+from kvorum.saved_text import assignments, decoded, expand_path
 from kvorum.settings.model import FIELDS, Settings
 from kvorum.settings.tracing import ENDPOINT, take_tracing
 
@@ -172,35 +171,26 @@ _SYNTAX_HINT = "Each line must be NAME=value, or a comment that starts with #."
 def read_env_file(path: Path) -> tuple[dict[str, str], list[Problem]]:
     """Return kvorum's and etcd's variables in an env file, and the problems in its lines.
 
-    Quotes and comments are supported; interpolation is not. Raises ``ConfigurationError`` if the
+    Quotes and comments are supported, but not interpolation. Raises ``ConfigurationError`` if the
     file cannot be read.
     """
     values: dict[str, str] = {}
     problems: list[Problem] = []
-    for binding in parse_stream(StringIO(_text(path))):
-        if binding.error or binding.key is not None:
-            problems.extend(_faults(binding, values))
-        if binding.key and binding.value is not None and _is_known(binding.key):
-            values.setdefault(binding.key, binding.value)
+    for found in assignments(_text(path)):
+        name, line = found.name, found.line
+        if found.value is None:
+            problems.append(Problem("", f"line {line} cannot be read: {found.shown}", _SYNTAX_HINT))
+        elif name in values:
+            what = f"is set a second time in line {line}"
+            problems.append(Problem(name, what, "Keep one of the two lines."))
+        elif name not in FIELDS and name not in ETCD_VARIABLES:
+            problems.append(Problem(name, f"in line {line} is unknown", _nearest(name)))
+        elif found.swallowed in FIELDS:
+            what = f"in line {line} includes {found.swallowed} in its value"
+            problems.append(Problem(name, what, "Add the missing quote or line break."))
+        else:
+            values[name] = found.value
     return values, problems
-
-
-def _is_known(name: str) -> bool:
-    return name in FIELDS or name in ETCD_VARIABLES
-
-
-def _faults(binding: Binding, seen: dict[str, str]) -> Iterator[Problem]:
-    text = binding.original.string
-    blank = text[: len(text) - len(text.lstrip())]  # The parser includes preceding blank lines.
-    line = binding.original.line + blank.count("\n")
-    name = binding.key or ""
-    if binding.error or binding.value is None:
-        shown = text.strip().partition("\n")[0]
-        yield Problem("", f"line {line} cannot be read: {shown}", _SYNTAX_HINT)
-    elif name in seen:
-        yield Problem(name, f"is set a second time in line {line}", "Keep one of the two lines.")
-    elif not _is_known(name):
-        yield Problem(name, f"in line {line} is unknown", _nearest(name))
 
 
 def _nearest(name: str) -> str:
@@ -236,11 +226,7 @@ In the first group, empty has a meaning. In the second it is an error, because f
 default would start a different node or use different data.
 """
 
-_FILES = (
-    *("tls_cert_file", "tls_key_file", "tls_client_ca_file"),
-    *("peer_tls_cert_file", "peer_tls_key_file", "peer_tls_ca_file"),
-    *("cluster_secret_file", "auth_setup_dir"),
-)
+_PATHS = tuple(name for name, field in FIELDS.items() if field.annotation in (Path, Path | None))
 
 _SET_BY_DEV = "LOG_FORMAT"
 """Overriding this causes no warning: `kvorum dev` always sets it, and it does not affect data."""
@@ -281,9 +267,11 @@ def load_settings(
     notes += _etcd_warnings({**values, **environ})
     values = {name: value for name, value in values.items() if name in FIELDS} | given
     notes += take_tracing(values, environ, _faults_in)
+    base = env_file.parent if env_file else Path()
+    notes += _expand_paths(values, base, environ, problems)
     problems += _missing(values)
     if name_in is not None and "SELF_ID" not in values:
-        values = _named(values, env_file, name_in)
+        values["SELF_ID"] = name_in(base / values.setdefault("DATA_DIR", DATA_DIR))
     settings = _validate(values, problems)
     if problems:
         raise configuration_error(str(env_file or "environment"), problems)
@@ -291,10 +279,10 @@ def load_settings(
     if env_file is None:
         return settings
     # Paths must not depend on the working directory, or the node could start without its data.
-    paths = {name: getattr(settings, name) for name in ("data_dir", *_FILES)}
-    moved = {name: env_file.parent / path for name, path in paths.items() if path is not None}
+    paths = {name: getattr(settings, name) for name in map(str.lower, _PATHS)}
+    moved = {name: base / path for name, path in paths.items() if path is not None}
     if settings.audit_log not in ("", "-"):
-        moved["audit_log"] = str(env_file.parent / settings.audit_log)
+        moved["audit_log"] = str(base / settings.audit_log)
     return settings.model_copy(update=moved)
 
 
@@ -311,13 +299,23 @@ def _missing(values: Mapping[str, str]) -> Iterator[Problem]:
             yield Problem("OTHER_NODES", f"is missing, but {present[0]} is set", hint)
 
 
-def _named(
-    values: dict[str, str], env_file: Path | None, name_in: Callable[[Path], str]
-) -> dict[str, str]:
-    """Return ``values`` with DATA_DIR defaulted, and SELF_ID derived from it by ``name_in``."""
-    data_dir = values.get("DATA_DIR", DATA_DIR)
-    directory = Path(data_dir) if env_file is None else env_file.parent / data_dir
-    return {"DATA_DIR": data_dir, **values, "SELF_ID": name_in(directory)}
+def _expand_paths(
+    values: dict[str, str], base: Path, environ: Mapping[str, str], problems: list[Problem]
+) -> Iterator[str]:
+    """Expand ``~`` and variables in the paths in ``values``, and yield any warnings.
+
+    A path that exists as written is kept, because earlier releases stored their data there.
+    """
+    for name in (*_PATHS, "AUDIT_LOG"):
+        text = values.get(name, "")
+        if text.startswith("~") or "$" in text:
+            if os.path.lexists(base / text):
+                yield f"{name} is not expanded, because {(base / text).absolute()} exists"
+                continue
+            try:
+                values[name] = expand_path(text, environ)
+            except ValueError as error:
+                problems.append(Problem(name, str(error), "Write the full path instead."))
 
 
 def _faults_in(values: Mapping[str, str]) -> dict[str, str]:
@@ -430,9 +428,9 @@ def _tls(settings: Settings) -> Conflicts:
     """Yield a problem for each TLS file variable that is unset although a related one is set."""
     for prefix, needed in (("TLS", ("CERT", "KEY")), ("PEER_TLS", ("CERT", "KEY", "CA"))):
         mode = getattr(settings, f"{prefix}_MODE".lower())
-        names = [name for name in _FILES if name.startswith(prefix.lower())]
+        names = [name for name in _PATHS if name.startswith(prefix)]
         reasons = [f"{prefix}_MODE={mode}"] if mode != "off" else []
-        reasons += [name.upper() for name in names if getattr(settings, name) is not None]
+        reasons += [name for name in names if getattr(settings, name.lower()) is not None]
         for kind in needed:
             name = f"{prefix}_{kind}_FILE"
             if reasons and getattr(settings, name.lower()) is None:

@@ -19,9 +19,12 @@ from pydantic_settings import (
 
 from kvorum.addresses import base_url, canonical_address, canonical_origin, host_name, peer_address
 from kvorum.settings.tracing import otlp_endpoint, resource_attributes
+from kvorum.sizes import parse_duration_ms, parse_size
 from kvorum.telemetry.spans import SamplerName
 
 _NODE_ID = re.compile(r"[A-Za-z0-9._-]{1,64}")
+_UNIT = re.compile(r"(?<!_per)_(bytes|ms|s)(?:_max|_min)?$")
+"""The unit in the name of a size or duration setting."""
 MIB = 1 << 20
 
 CLUSTER_VARIABLES = (
@@ -501,6 +504,24 @@ class Settings(BaseSettings):
         examples=["deployment.environment.name=production"],
     )
 
+    @field_validator("*", mode="before")
+    @classmethod
+    def _with_unit(cls, value: object, info: ValidationInfo) -> object:
+        """Convert a value such as ``2GiB`` or ``1h`` to the unit in the setting's name."""
+        unit = _UNIT.search(info.field_name or "")
+        if unit is None or not isinstance(value, str) or not any(map(str.isalpha, value)):
+            return value
+        if unit[1] == "bytes":
+            if (size := parse_size(value)) is None:
+                raise ValueError(f"{value!r} is not a whole number, or a size such as 64MiB or 2GB")
+            return size
+        if (ms := parse_duration_ms(value)) is None:
+            raise ValueError(f"{value!r} is not a whole number, or a duration such as 30s or 1h")
+        whole, rest = divmod(ms, 1 if unit[1] == "ms" else 1000)
+        if rest:
+            raise ValueError(f"{value!r} is not a multiple of 1{unit[1]}")
+        return whole
+
     @field_validator("other_nodes")
     @classmethod
     def _without_self(cls, value: tuple[str, ...], info: ValidationInfo) -> tuple[str, ...]:
@@ -559,6 +580,7 @@ def describe_variables() -> str:
             *_lines(CLUSTER_VARIABLES),
             "",
             "# All other variables are optional. Each shows its default, or else an example.",
+            "# Sizes and durations may have a unit, as in 2GiB or 1h.",
             *_lines(others, mark="# "),
         ]
     )

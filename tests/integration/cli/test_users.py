@@ -94,6 +94,46 @@ def test_from_the_first_user_to_the_owners_door(
     anybody("get", "jobs/1")
 
 
+def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -> None:
+    node.start()
+    run = command_line(node)
+    assert "anonymous" in run("whoami").out
+    run("user", "get", code=2)
+    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    run("role", "add", "shop")
+    run("role", "grant", "shop", "both", "a", "--with-locks", code=2)
+    run("role", "grant", "shop", "both", "--prefix", "shop/", "--with-locks")
+    run("role", "grant", "shop", "read", "shop/a")
+    run("role", "grant", "shop", "read", "the motd")
+    run("user", "add", "shop", "--role", "shop", "--no-password")
+    for key in ("secret", "shop/a", "the motd", "the motd 2"):
+        run("put", key, "1")
+    run("token", "create", "other", "--for", "root")
+    token = secret(tmp_path, "token", run("token", "create", "t", "--for", "shop").out.strip())
+    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=secret(tmp_path, "r", ROOT))
+    shop = command_line(node, KVORUM_TOKEN_FILE=token)
+
+    assert shop("whoami").lines[:2] == ["user         shop", "roles        shop"]
+    shop("lock", "shop/checkout", "--show", code=3)
+    shop("elect", "shop/leader", "--leader", code=3)
+    assert shop("ls", "--keys-only").lines == ["shop/a", "the motd"]
+    assert shop("ls", "--keys-only", "--reverse", "--limit", "1").lines == ["the motd"]
+    assert shop("ls", "--count").out == "2\n"
+    for words in (("user", "list"), ("role", "list"), ("user", "get")):
+        assert shop(*words, "-o", "raw").out == "shop\n"
+    eventually("the use is listed", lambda: shop("token", "list").out.endswith("s ago\n"))
+    assert len(shop("token", "list", "-o", "raw").lines) == 1
+
+    for words in (("put", "the motd", "2"), ("ls", "x/"), ("ls", "--start", "y"), ("compact", "2")):
+        root(*shlex.split(shop(*words, code=1).err.partition("root can run: kvorum ")[2]))
+        shop(*words)
+    shop("get", "the motd")
+    left = root("role", "revoke", "shop", "--prefix", "shop/", "--with-locks").out
+    assert "shop/*" not in left
+    assert "%2F" not in left
+
+
 def test_a_watch_takes_up_a_renewed_token(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)

@@ -132,6 +132,7 @@ ROWS = (
     Row("DELETE", "/auth/tokens?user=ann", ROOTS),
     Row("DELETE", "/auth/tokens/{token}", ROOTS),
     Row("POST", "/auth/tokens/{token}/rotate", ROOTS),
+    Row("POST", "/auth/cookie"),
     Row("POST", "/auth/logout"),  # Last, because it revokes the token that the other rows use.
 )
 

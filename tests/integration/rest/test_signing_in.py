@@ -101,7 +101,7 @@ async def test_from_open_to_closed_and_back() -> None:
         ann = bearer(token)
         await ask("PUT", "/key/jobs/1", {"value": 1}, ann)
         refused = await ask("PUT", "/key/other", {"value": 1}, ann, status=403)
-        assert refused.json["detail"] == "user 'ann' may not write the key 'other'"
+        assert refused.json["detail"].startswith("user 'ann' may not write the key 'other'. ")
         me = (await ask("GET", "/auth/me", None, ann)).json
         assert (me["user"], me["roles"]) == ("ann", ["jobs"])
         assert me["permissions"] == [{"access": "both", "prefix": "jobs/"}]
@@ -264,6 +264,23 @@ async def test_a_revocation_tells_how_many_tokens_ended(monkeypatch: pytest.Monk
         ).json
         await ask("PUT", "/auth/mode", {"mode": "off"}, root)
         assert await ended(made["id"], ann) == 1, "everybody may do everything"
+
+
+@in_virtual_time
+async def test_a_browser_signs_in_and_out_with_an_api_token() -> None:
+    async with cluster_of(1) as cluster:
+        ask = await client_of(cluster)
+        await ask("POST", "/auth/cookie", None, bearer("kvt_unchecked"), status=401)
+        root = await close(ask)
+        made = await ask("POST", "/auth/tokens", {"name": "t", "user": "ann"}, root, status=201)
+        token = bearer(made.json["token"])
+        await ask("POST", "/auth/cookie", None, root, status=401)
+        reply = await ask("POST", "/auth/cookie", None, token)
+        cookie = (b"cookie", reply.headers[b"set-cookie"].partition(b"; ")[0])
+        assert (await ask("GET", "/auth/me", None, cookie)).json["user"] == "ann"
+        assert b"=; " in (await ask("POST", "/auth/logout", None, cookie)).headers[b"set-cookie"]
+        await ask("POST", "/auth/logout", None, token)
+        await ask("GET", "/auth/me", None, token, status=401)
 
 
 @in_virtual_time

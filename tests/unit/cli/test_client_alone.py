@@ -59,6 +59,7 @@ ITS_COMMANDS = (
     "lease list",
     "login",
     "logout",
+    "whoami",
     "auth status",
     "user list",
     "role list",

@@ -3,6 +3,7 @@
 import io
 import json
 import subprocess
+import sys
 
 import msgspec
 import pytest
@@ -311,6 +312,99 @@ class TestEnv:
         assert isinstance(bare, InvalidEntry)
         assert (wrong.line, entry, bare.line) == (1, Entry(2, "B", b'"2"'), 3)
 
+    @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
+    @pytest.mark.parametrize("bad", ['B="open', "B='open", 'B="C:\\"', "'B=1", 'B="a"b'])
+    def test_an_unclosed_quote_costs_only_its_line(self, bad: str, end: str) -> None:
+        text = end.join(["A=1", "", bad, "C=3", 'D="4"', "E='5'", "F=6"])
+        found = list(read_entries(io.StringIO(text, newline=""), "env"))
+        assert [(one.line, one.key if isinstance(one, Entry) else "") for one in found] == [
+            *((1, "A"), (3, ""), (4, "C"), (5, "D"), (6, "E"), (7, "F"))
+        ]
+
+    @pytest.mark.parametrize(
+        ("text", "warning"),
+        [
+            ('A="open\nSIZE=5"', "1: SIZE=… is part of the value of A"),
+            ('A="open\nCOLOUR="#fff"', "1: COLOUR=… is part of the value of A"),
+            ("export A=1 B=2", "1: B=… is part of the value of A"),
+            ("A=1\n\ufeffA=2", "2: A replaces the value in line 1"),
+            ('A="-----BEGIN\nYWI=\nYQ==\n-----END"\nB="x C=1"\nD=1 # E=2', ""),
+        ],
+    )
+    def test_an_assignment_without_effect_causes_a_warning(self, text: str, warning: str) -> None:
+        said: list[str] = []
+        list(read_entries(io.StringIO(text), "env", lambda at, what: said.append(f"{at}: {what}")))
+        assert "".join(said).partition(";")[0] == warning
+
+
+def texts(text: str, form: str) -> dict[str, str]:
+    return {entry.key: entry.raw.decode() for entry in entries(read(text, form))}
+
+
+class TestYaml:
+    @pytest.mark.parametrize("word", ["no", "on", "1:30", "010", "1_000", "2026-01-31", ".inf"])
+    def test_the_surprises_of_version_1_1_are_strings(self, word: str) -> None:
+        assert texts(f"{word}: {word}", "yaml") == {word: f'"{word}"'}
+
+    def test_values(self) -> None:
+        text = "a: [1.10, .5, 0x1F, True, ~, '1', !!str 2]\nb:\nc: |\n  x\n  y\n80: {d: []}\n---\n"
+        assert read(text, "yaml") == [
+            Entry(1, "a", b'[1.10,0.5,31,true,null,"1","2"]'),
+            Entry(2, "b", b"null"),
+            Entry(3, "c", b'"x\\ny\\n"'),
+            Entry(6, "80", b'{"d":[]}'),
+        ]
+
+    def test_aliases_and_merges(self) -> None:
+        text = "a: &a {x: 1, y: 1}\nb: &b {x: 2, z: 2}\nc: {y: 3, <<: [*a, *b]}\n"
+        assert json.loads(texts(text, "yaml")["c"]) == {"x": 1, "y": 3, "z": 2}
+
+    @pytest.mark.parametrize(
+        ("text", "words"),
+        [
+            ("a: 1\na: 2", "line 2: a is already set in line 1"),
+            ("a: 1\n---\nb: 2", "line 3: expected one document"),
+            ("- a", "line 1: expected one document with a mapping"),
+            ("a: 1\nb: [", "line 3: "),
+            ("a: \x00", "line 1: "),
+            ("a: {{ x }}", "a key must be text"),
+            ("a: {<<: 1}", "line 1: Expected `object | array`"),
+            ("a: &a [*a]", "undefined or recursive"),
+            ("a: !!python/name:os.getcwd", "the tag python/name:os.getcwd is not supported"),
+            ("a: " + "[" * 5000 + "]" * 5000, "line 1: "),
+            (
+                "a0: &a0 x\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}, *a{n}]\n" for n in range(99)),
+                "aliases expand to over 16 MiB",
+            ),
+        ],
+        ids=lambda text: repr(text[:20]),
+    )
+    def test_errors(self, text: str, words: str) -> None:
+        with pytest.raises(Unreadable) as caught:
+            read(text, "yaml")
+        assert words in str(caught.value)
+
+    def test_without_pyyaml(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        monkeypatch.setitem(sys.modules, "yaml", None)
+        with pytest.raises(CommandFailed, match="pip install pyyaml"):
+            read("a: 1", "yaml")
+
+
+class TestToml:
+    def test_values(self) -> None:
+        text = 'a = 1.10\n"b c" = 2026-01-31\nbad = [nan]\n\n[db.main]\nport = 5432\n'
+        found = read(text, "toml")
+        assert found.pop(2) == InvalidEntry(3, "bad contains inf or nan, which JSON lacks")
+        assert found == [
+            Entry(1, "a", b"1.10"),
+            Entry(2, "b c", b'"2026-01-31"'),
+            Entry(5, "db", b'{"main":{"port":5432}}'),
+        ]
+
+    def test_a_syntax_error_has_its_line(self) -> None:
+        with pytest.raises(Unreadable, match="line 2: "):
+            read("a = 1\na = 2\nb = 3\n", "toml")
+
 
 JSON_VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.text(),
@@ -331,6 +425,15 @@ def there_and_back(items: list[KeyValue], form: str) -> list[tuple[str, bytes, s
 
 
 class TestThereAndBack:
+    @pytest.mark.parametrize("form", ["json", "jsonl"])
+    def test_multi_line_json_keeps_its_bytes(self, form: str) -> None:
+        raw = b'{\r\n\t"a": 1.50,\n\n  "b": "\\u00e9"\n}'
+        assert there_and_back([item("a", raw)], form) == [("a", raw, "application/json")]
+
+    def test_an_edit_of_an_exported_value_wins_over_its_layout(self) -> None:
+        [line] = lines_of([item("a", b"[\n1]")], "jsonl")
+        assert read(line.replace("[1]", "[2]"), "jsonl") == [Entry(1, "a", b"[2]")]
+
     @given(st.lists(st.tuples(st.text(min_size=1), JSON_VALUES)))
     def test_json(self, pairs: list[tuple[str, object]]) -> None:
         items = [item(key, json.dumps(value).encode()) for key, value in pairs]

@@ -17,13 +17,16 @@ asyncio.run(start())
 """
 
 
-def complaints(experiments: str) -> str:
-    environ = {**os.environ, **GRPC_ENVIRONMENT, "GRPC_EXPERIMENTS": experiments}
+def complaints(**changes: str) -> str:
+    environ = {**os.environ, **GRPC_ENVIRONMENT, **changes}
     command = [sys.executable, "-c", START_A_SERVER]
     return subprocess.run(command, env=environ, check=True, capture_output=True, text=True).stderr
 
 
-def test_grpc_knows_what_it_is_told_not_to_try() -> None:
-    """A gRPC release that has dropped these switches would log an error on every start."""
-    assert "no_such_thing" in complaints("no_such_thing")
-    assert complaints(GRPC_ENVIRONMENT["GRPC_EXPERIMENTS"]) == ""
+def test_the_installed_release_has_the_experiments() -> None:
+    assert "no_such_thing" in complaints(GRPC_VERBOSITY="ERROR", GRPC_EXPERIMENTS="no_such_thing")
+    assert complaints(GRPC_VERBOSITY="ERROR") == ""
+
+
+def test_a_release_without_them_logs_nothing() -> None:
+    assert complaints(GRPC_EXPERIMENTS="-no_such_thing") == ""

@@ -648,6 +648,14 @@ async def test_names_are_searched_behind_the_prefix(app: ASGIApp) -> None:
     assert await names(app, b"?prefix=config/&contains=none") == []
 
 
+async def test_a_search_can_ignore_case(app: ASGIApp) -> None:
+    await fill(app, "db/URL", "db/url", "db/Été")
+    assert await names(app, b"?contains=Url") == []
+    assert await names(app, b"?contains=Url&ignoreCase=true") == ["db/URL", "db/url"]
+    assert await names(app, b"?contains=%C3%A9T&ignoreCase=true") == ["db/Été"]
+    assert await names(app, b"?prefix=db/&contains=DB&ignoreCase=true") == []
+
+
 async def test_a_search_looks_at_so_many_keys(
     app: ASGIApp, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,9 +1,10 @@
 """Arguments and help of the commands for authentication, membership, rollouts and health."""
 
-from argparse import ArgumentParser
+from argparse import ArgumentParser, ArgumentTypeError
 from pathlib import Path
 
 from kvorum.cli.parsers.common import Commands, add_client_command, add_group, duration_s, non_empty
+from kvorum.sizes import parse_size
 
 
 def add_commands(commands: Commands) -> None:
@@ -32,6 +33,14 @@ examples:
   kvorum logout
 """
 
+WHOAMI = """\
+Show the user that commands run as, with its roles and permissions.
+
+examples:
+  kvorum whoami
+  kvorum whoami --token-file shop.token -o raw    # only the name
+"""
+
 AUTH = """\
 Enable or disable authentication. While it is disabled, every client has full access.
 
@@ -58,7 +67,7 @@ Manage roles. A role grants read or write permission on keys, prefixes or ranges
 
 examples:
   kvorum role add jobs
-  kvorum role grant jobs both --prefix jobs/
+  kvorum role grant jobs both --prefix jobs/ --with-locks
   kvorum role grant jobs read config/limits
   kvorum role grant jobs read --start a --end m
   kvorum role get jobs
@@ -84,7 +93,7 @@ _EXAMPLES = {
     "role add": "jobs",
     "role delete": "jobs",
     "role get": "jobs",
-    "role grant": "jobs both --prefix jobs/",
+    "role grant": "jobs both --prefix jobs/ --with-locks",
     "role revoke": "jobs --prefix jobs/",
     "token create": "nightly --for ann --lasts 30d",
     "token list": "--for ann",
@@ -104,6 +113,9 @@ def _add_auth_commands(commands: Commands) -> None:
     login.add_argument("name", nargs="?", metavar="NAME", help=_USER_NAME)
     add_client_command(
         commands, "logout", "log out and delete the saved token", LOGOUT, ".auth:run_logout"
+    )
+    add_client_command(
+        commands, "whoami", "show your user, roles and permissions", WHOAMI, ".auth:run_whoami"
     )
     _add_auth(commands)
     _add_user(commands)
@@ -147,9 +159,10 @@ def _add_user(commands: Commands) -> None:
         help="add a user that authenticates only by token or certificate",
     )
     _command(of, "user delete", "delete a user and the user's tokens", "delete_user", _USER_NAME)
-    _command(of, "user passwd", "change a user's password", "set_password", _USER_NAME)
-    _command(of, "user list", "list users", "list_users")
-    _command(of, "user get", "show a user", "show_user", _USER_NAME)
+    passwd = _command(of, "user passwd", "change a user's password", "set_password")
+    _command(of, "user list", "list users (all for root, otherwise yourself)", "list_users")
+    for own in (passwd, _command(of, "user get", "show a user", "show_user")):
+        own.add_argument("name", nargs="?", metavar="NAME", help="user name (default: you)")
     for name, summary in (
         ("grant", "grant a role to a user"),
         ("revoke", "revoke a role from a user"),
@@ -164,7 +177,7 @@ def _add_role(commands: Commands) -> None:
     _command(
         of, "role delete", "delete a role and revoke it from all users", "delete_role", _ROLE_NAME
     )
-    _command(of, "role list", "list roles", "list_roles")
+    _command(of, "role list", "list roles (all for root, otherwise your own)", "list_roles")
     _command(of, "role get", "show a role", "show_role", _ROLE_NAME)
     grant = _command(
         of, "role grant", "grant a permission to a role", "grant_permission", _ROLE_NAME
@@ -198,7 +211,11 @@ def _add_token(commands: Commands) -> None:
     )
     listing = _command(of, "token list", "list tokens, without their secrets", "list_tokens")
     listing.add_argument(
-        "--for", dest="owner", type=non_empty, metavar="USER", help="list only this user's tokens"
+        "--for",
+        dest="owner",
+        type=non_empty,
+        metavar="USER",
+        help="list only this user's tokens (default: all for root, otherwise your own)",
     )
     revoke = _command(of, "token revoke", "revoke tokens", "revoke_token")
     revoke.add_argument("id", nargs="?", metavar="ID", help="token ID, from `kvorum token list`")
@@ -250,6 +267,11 @@ def _add_keys(parser: ArgumentParser) -> None:
     keys.add_argument("--start", metavar="KEY", help="first key of a range")
     parser.add_argument(
         "--end", type=non_empty, metavar="KEY", help="with --start: end of the range (exclusive)"
+    )
+    parser.add_argument(
+        "--with-locks",
+        action="store_true",
+        help="with --prefix: include the locks and elections whose names start with it",
     )
 
 
@@ -537,11 +559,17 @@ def _add_health_commands(commands: Commands) -> None:
     )
     check.add_argument(
         "--value-bytes",
-        type=int,
+        type=_size,
         default=100,
-        metavar="N",
-        help="size of each value (default: 100)",
+        metavar="SIZE",
+        help="size of each value, such as 4KiB (default: 100)",
     )
+
+
+def _size(text: str) -> int:
+    if (size := parse_size(text)) is None:
+        raise ArgumentTypeError(f"{text!r} is not a size, such as 100 or 4KiB")
+    return size
 
 
 SELFTEST = """\

@@ -26,6 +26,8 @@ from kvorum.cli.console import EXIT_CODES, Console
 from kvorum.cli.errors import report_failure, usage_error
 from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
+from kvorum.saved_text import with_home
+from kvorum.sizes import parse_duration_ms
 
 # --- Connection options ----------------------------------------------------------------------
 #
@@ -35,7 +37,8 @@ from kvorum.client.errors import InvalidRequest
 OUTPUTS = ("json", "table", "raw")
 
 
-_UNITS_S = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
+_PATHS = frozenset({"FILE", "DIR", "DATA_DIR", "DEST"})
+"""The metavars of arguments that are paths."""
 
 
 def add_connection_options(
@@ -126,12 +129,11 @@ def endpoints(text: str) -> tuple[str, ...]:
 
 
 def duration_s(text: str) -> float:
-    """Parse a duration such as ``500ms``, ``30s``, ``5m``, ``2h``, ``1d`` or ``30`` to seconds."""
-    number = text.rstrip("smhd")
-    unit = text[len(number) :] or "s"
+    """Parse a duration such as ``500ms``, ``30s``, ``1h30m``, ``1d`` or ``30`` to seconds."""
+    ms = parse_duration_ms(text)
     try:
-        value = float(number) * _UNITS_S[unit]
-    except (KeyError, ValueError):
+        value = float(text.removesuffix("s") if ms is None else ms / 1000)
+    except ValueError:
         value = 0.0
     if not 0 < value < float("inf"):
         raise ArgumentTypeError(
@@ -199,6 +201,11 @@ class CommandParser(ArgumentParser):
             Console(sys.stdin, sys.stdout, sys.stderr).say(message.removesuffix("\n"))
         else:
             super()._print_message(message, file)
+
+    def _get_value(self, action: Action, arg_string: str) -> Any:
+        """Convert an argument to its type, after expanding ``~`` if it is a path."""
+        is_path = action.metavar in _PATHS
+        return super()._get_value(action, with_home(arg_string) if is_path else arg_string)
 
     def _check_value(self, action: Action, value: Any) -> None:
         """Validate an argument against its choices, suggesting a match for a mistyped command."""

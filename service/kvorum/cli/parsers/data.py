@@ -70,11 +70,12 @@ examples:
 
 CAS = """\
 Compare and set: set KEY to NEW if its current value is EXPECTED. Both values are parsed like the
-VALUE of `kvorum put`.
+VALUE of `kvorum put`, and so is the text in --file.
 
 examples:
   kvorum cas state '"open"' '"closed"'
   kvorum cas counter 7 8 || echo 'the counter has changed'
+  kvorum cas limits "$(cat old.json)" --file new.json
 """
 
 INCREMENT = """\
@@ -108,6 +109,7 @@ input, either as the JSON body of `POST /txn` or with one statement per line:
   if version KEY = 3    also create-revision, mod-revision, lease, with =, !=, <, >
   then                  (optional)
     put KEY VALUE       also: put KEY VALUE --ttl 30s, put KEY VALUE --lease ID
+    put KEY --file FILE stores the file's bytes
     delete KEY          also: delete --prefix KEY
     get KEY             also: get --prefix KEY --limit 10
   else
@@ -271,7 +273,8 @@ def _add_cas(commands: Commands) -> None:
     )
     cas.add_argument("key", metavar="KEY")
     cas.add_argument("expected", metavar="EXPECTED", help="the value that the key must have")
-    cas.add_argument("value", metavar="NEW", help="the value to set")
+    cas.add_argument("value", nargs="?", metavar="NEW", help="the value to set")
+    cas.add_argument("--file", type=named_path, metavar="FILE", help="read NEW from a text file")
     add_text_options(cas)
     add_request_id(cas)
 
@@ -290,7 +293,10 @@ def _add_increment(commands: Commands) -> None:
 def _add_ls(commands: Commands) -> None:
     listing = add_client_command(commands, "ls", "list keys", LS, ".keys:run_ls")
     listing.add_argument(
-        "prefix", nargs="?", metavar="PREFIX", help="key prefix (default: all keys)"
+        "prefix",
+        nargs="?",
+        metavar="PREFIX",
+        help="key prefix (default: all keys that you may read)",
     )
     listing.add_argument(
         "--prefix", dest="same_prefix", metavar="PREFIX", help="same as the PREFIX argument"
@@ -525,7 +531,8 @@ def _add_ttl(parser: ArgumentParser) -> None:
 
 # --- Import, export and shell completion -----------------------------------------------------
 
-FORMATS = ("json", "jsonl", "env")
+EXPORT_FORMATS = ("json", "jsonl", "env")
+IMPORT_FORMATS = (*EXPORT_FORMATS, "yaml", "toml")
 
 
 class Everything(str):
@@ -546,6 +553,8 @@ Import keys from a file, in batches. The format is detected from the file name, 
   jsonl   one object per key: {"key": ..., "value": ...}, or for bytes
           {"key": ..., "valueBase64": ..., "contentType": ...}
   env     KEY=value lines; values are strings
+  yaml    one mapping, read as YAML 1.2: `no`, `1:30` and `010` are strings
+  toml    one table; dates and times become strings
 
 Invalid lines and rejected keys are reported with their line numbers, and the rest is imported.
 To resume an interrupted import, run the same command again: its position is saved in
@@ -557,6 +566,8 @@ so that applications can migrate without downtime.
 examples:
   kvorum import config.json
   kvorum import settings.env --prefix app/
+  kvorum import app.yaml --flatten          # db: {port: 5432} becomes db/port
+  consul kv export | kvorum import - --raw  # for programs that use the etcd API
   kvorum import users.jsonl --dry-run       # only check the file
   zcat users.jsonl.gz | kvorum import -
   kvorum import --from-etcd localhost:2379          # copy, then mirror changes
@@ -564,8 +575,8 @@ examples:
 """
 
 EXPORT = """\
-Export keys and values at one revision, in one of the formats of `kvorum import`. FILE is replaced
-only when the export is complete.
+Export keys and values at one revision, as json, jsonl or env (see `kvorum import`). FILE is
+replaced only when the export is complete.
 
 Keys with a lease are skipped unless you pass --leased, because they would never expire after an
 import. Lock and election keys are always skipped. Internal keys (`_backups/`, `_moves/`) are
@@ -619,7 +630,7 @@ def _add_import(commands: Commands) -> None:
         metavar="FILE",
         help="file to import, or `-` for standard input",
     )
-    _add_shared(load)
+    _add_format(load, IMPORT_FORMATS)
     _add_move(load, "--from-etcd", "copy the keys of this etcd cluster, then mirror its changes")
     load.add_argument(
         "--only",
@@ -628,6 +639,14 @@ def _add_import(commands: Commands) -> None:
         help="with --from-etcd: copy only keys that start with PREFIX",
     )
     load.add_argument("--prefix", default="", metavar="PREFIX", help="prepend PREFIX to each key")
+    load.add_argument(
+        "--flatten", action="store_true", help="store each nested member as a key, such as db/port"
+    )
+    load.add_argument(
+        "--raw",
+        action="store_true",
+        help="store strings as raw bytes, so that etcd clients read them without JSON quotes",
+    )
     load.add_argument(
         "--dry-run", action="store_true", help="validate the file without importing it"
     )
@@ -662,7 +681,7 @@ def _add_export(commands: Commands) -> None:
         metavar="FILE",
         help="output file (default or `-`: standard output)",
     )
-    _add_shared(save)
+    _add_format(save, EXPORT_FORMATS)
     _add_move(save, "--to-etcd", "copy the keys to this etcd cluster, then mirror changes")
     save.add_argument(
         "--prefix",
@@ -747,9 +766,9 @@ def _target(text: str) -> str:
     return _named(text)
 
 
-def _add_shared(parser: ArgumentParser) -> None:
+def _add_format(parser: ArgumentParser, formats: tuple[str, ...]) -> None:
     parser.add_argument(
         "--format",
-        choices=FORMATS,
+        choices=formats,
         help="file format (default: detected from the file name, or jsonl)",
     )

@@ -104,7 +104,10 @@ def _add_node_commands(commands: Commands) -> None:
         help="create N nodes, 1 to 9",
     )
     every.add_argument(
-        "--dir", type=Path, help="directory for the created nodes (default: kvorum-dev)"
+        "--dir",
+        type=Path,
+        metavar="DIR",
+        help="directory for the created nodes (default: kvorum-dev)",
     )
     every.add_argument("--tls", action="store_true", help="create certificates and enable TLS")
     every.add_argument(

@@ -511,8 +511,12 @@ class TokenUsage:
 
     def record(self, permissions: UserPermissions) -> None:
         """Mark the caller's token as used, if it authenticated with one."""
-        if permissions.identity.token:
-            self._used[permissions.identity.token] = None
+        token_id = permissions.identity.token
+        if token_id and token_id not in self._used:
+            self._used[token_id] = None
+            token = self._machine.users.tokens.by_id.get(token_id)
+            if token is not None and not token.used_ms:  # it is listed as never used until then
+                self._due_s = min(self._due_s, self._clock.monotonic_s() + USAGE_PAUSE_S)
 
     def tick(self) -> None:
         """Propose a log entry that updates the last-use time of recently used tokens, if due."""

@@ -7,10 +7,11 @@ Checks read this node's copy of the users table. They raise ``PermissionDenied``
 
 from collections.abc import Callable, Iterable, Sequence
 from math import inf
+from shlex import quote
 from typing import Final, NoReturn
 
 from kvorum.errors import Forbidden, PermissionDenied, Rejected, Unauthenticated, UsersCountNow
-from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT, Counters, User, UsersTable
+from kvorum.mvcc.auth import BACKUP, FIXED_ROLES, OPERATOR, ROOT, Counters, User, UsersTable
 from kvorum.mvcc.commands import (
     Access,
     AddToken,
@@ -140,7 +141,8 @@ class UserPermissions(Permissions):
     def check_role(self, role: str, action: Action) -> None:
         self.refresh()
         if not self._is_unrestricted and role not in self._roles:
-            self._deny(f"user {self.user!r} lacks the role {role}, which is required", action)
+            message = f"user {self.user!r} lacks the role {role}, which is required"
+            self._deny(message, action, grant=f"user grant {quote(self.user)} {role}")
 
     def check_age(self, behind_ms: int | None) -> None:
         if not self._stale_ms_max or self._machine.users.mode is not _ON:
@@ -287,20 +289,30 @@ class UserPermissions(Permissions):
     def _deny_keys(self, access: Access, keys: KeyRange) -> None:
         verb = _VERBS[access]
         message = f"user {self.user!r} may not {verb} {_describe(keys)}"
-        self._deny(message, Action(verb, keys=keys))
+        roles = self._roles - FIXED_ROLES
+        role = quote(min(roles)) if len(roles) == 1 else "ROLE"
+        # A grant replaces the role's permission on the same keys, so it must include that one.
+        is_both = self._grants.to(_WRITE if access is _READ else _READ).covers(keys)
+        is_both |= keys.start.startswith((b"_locks/", b"_elections/"))  # waiters need both
+        grant = f"role grant {role} {'both' if is_both else verb} {_selector(keys)}"
+        self._deny(message, Action(verb, keys=keys), grant=grant)
 
-    def _deny_always(self, message: str, action: Action, detail: str = "") -> NoReturn:
+    def _deny_always(
+        self, message: str, action: Action, detail: str = "", grant: str = ""
+    ) -> NoReturn:
         """Raise ``PermissionDenied``, even if authentication is optional.
 
-        ``action`` and ``detail`` go only to the audit log.
+        ``action`` and ``detail`` go only to the audit log. ``grant`` is the command that would
+        allow the request, and goes only to the caller.
         """
         self._on_denied(self, f"{message}: {detail}" if detail else message, action)
-        raise PermissionDenied(message)
+        advice = f". To allow it, root can run: kvorum {grant}" if grant else ""
+        raise PermissionDenied(message + advice)
 
-    def _deny(self, message: str, action: Action, detail: str = "") -> None:
+    def _deny(self, message: str, action: Action, detail: str = "", grant: str = "") -> None:
         """Raise ``PermissionDenied``, or only record the denial if authentication is optional."""
         if self._machine.users.counters.mode is _ON:
-            self._deny_always(message, action, detail)
+            self._deny_always(message, action, detail, grant)
         self._on_tolerated(self.user, message)
 
 
@@ -463,3 +475,13 @@ def _describe(keys: KeyRange) -> str:
     if keys == prefix_range(keys.start):
         return f"all keys that begin with {start!r}"
     return f"all keys from {start!r} to {keys.end.decode('utf-8', 'backslashreplace')!r}"
+
+
+def _selector(keys: KeyRange) -> str:
+    """Return the arguments of `kvorum role grant` that select a key range."""
+    start, end = (quote((key or b"").decode(errors="replace")) for key in (keys.start, keys.end))
+    if keys == single_key(keys.start):
+        return start
+    if keys == prefix_range(keys.start):
+        return f"--prefix {start}"
+    return f"--start {start}" + ("" if keys.end is None else f" --end {end}")

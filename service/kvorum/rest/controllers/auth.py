@@ -1,5 +1,6 @@
 """Controllers for ``/auth``: logins, the authentication mode, users, roles and tokens."""
 
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Annotated, ClassVar, Literal
@@ -212,6 +213,7 @@ class ModeResponse(NodeResponse, frozen=True, kw_only=True):
     ]
 
 
+_BEARER = re.compile(rb"(?i)bearer (\w+)")
 _COOKIE = header(
     "Set-Cookie",
     "With `cookie: true`: the token, under a name that ends with the cluster id. Logging out "
@@ -248,6 +250,26 @@ class SessionController(Controller):
         return Response(LoginResponse(data.user, token.id), ((b"set-cookie", cookie),))
 
     @post(
+        "/cookie",
+        operation_id="setLoginCookie",
+        status_code=200,
+        responses=_READ,
+        response_headers=[_COOKIE],
+    )
+    async def set_cookie(
+        self, request: Request, kv: Kv, request_id: RequestId
+    ) -> Response[DoneResponse]:
+        """Sign in a browser with a token.
+
+        Returns the request's bearer token as an HttpOnly cookie.
+        """
+        sent = _BEARER.fullmatch(caller_of(request.scope).authorization)
+        if sent is None or await kv.users.current_user() is None:
+            raise Unauthenticated("send a valid token in the Authorization header")
+        cookie = login_cookie(request.scope, request.backend.auth.cluster_id, sent[1].decode())
+        return Response(_done(kv, request_id), ((b"set-cookie", cookie),))
+
+    @post(
         "/logout",
         operation_id="logout",
         status_code=200,
@@ -259,10 +281,11 @@ class SessionController(Controller):
     ) -> Response[DoneResponse]:
         """Log out.
 
-        Revokes the token that this request was sent with. Returns 409 if there is none.
+        Revokes the token that this request was sent with. Returns 409 if there is none. An API
+        token in a cookie stays valid, because applications may use it too.
         """
-        auth = request.backend.auth
-        await auth.logout(caller_of(request.scope))
+        auth, by_cookie = request.backend.auth, b"authorization" not in request.raw_headers
+        await auth.logout(caller_of(request.scope), keep_api_token=by_cookie)
         cookie = login_cookie(request.scope, auth.cluster_id, "")
         return Response(_done(kv, request_id), ((b"set-cookie", cookie),))
 

@@ -526,6 +526,7 @@ Contains = Annotated[
         "so it may be empty and still have a `cursor`. Repeat this parameter with the cursor."
     ),
 ]
+IgnoreCase = Annotated[bool, in_query("Ignore case when matching `contains`.", "ignoreCase")]
 DeleteLimit = Annotated[
     int | None,
     in_query(
@@ -567,6 +568,7 @@ class RangeController(Controller):
         offset: Offset = None,
         delimiter: Delimiter = None,
         contains: Contains = None,
+        ignore_case: IgnoreCase = False,
         preview: PreviewLength = None,
         revision: AtRevision = None,
         consistency: Consistency = "linearizable",
@@ -586,6 +588,7 @@ class RangeController(Controller):
             offset=offset,
             delimiter=(delimiter or "").encode(),
             contains=(contains or "").encode(),
+            ignore_case=ignore_case,
             preview=preview or 0,
             revision=revision or 0,
             stale=consistency == "stale",

@@ -30,12 +30,17 @@ def keys(kvorum: CommandLine, prefix: str) -> dict[str, object]:
 FILES: dict[str, tuple[str, dict[str, object]]] = {
     "a.json": ('{"a": 1, "b": {"c": "d"}}', {"a": 1, "b": {"c": "d"}}),
     "a.jsonl": ('{"key": "a", "value": 1}\n{"key": "b", "value": null}\n', {"a": 1, "b": None}),
+    "a.yml": ("a: 1\nb:\n  c: no\n", {"a": 1, "b": {"c": "no"}}),
+    "a.toml": ('a = 1\n[b]\nc = "d"\n', {"a": 1, "b": {"c": "d"}}),
     ".env": ("A=1\nexport B='x y'\n", {"A": "1", "B": "x y"}),
 }
 UNREADABLE = {
     "a.json": (b'{"a": 1,\n', "line 2: expected a key in quotes"),
     "a.jsonl": (b'{"key": "a", "value": 1}\n\xff\n', "it is not UTF-8"),
-    "a.yaml": (
+    "a.csv": (b"key,value\na,1\n", "the CSV format is not supported"),
+    "a.XLSX": (b"PK\x03\x04", "the Excel format is not supported"),
+    "dump": (b'<?xml version="1.0"?>', "the XML format is not supported"),
+    "a.txt": (
         b"a: 1\nb: 2\n",
         "The file extension is not recognized; set the format with --format",
     ),
@@ -56,6 +61,25 @@ class TestImport:
         assert (ran.out, ran.err) == (f"imported 2 keys from {path}\n", "")
         assert keys(kvorum, own) == expected
         assert [one.name for one in tmp_path.iterdir()] == [file]
+
+    def test_flatten(self, kvorum: CommandLine, own: str) -> None:
+        text = b"db: {port: 1, tls: {on: true}, none: {}}\nhosts: [{a: 1}]\n"
+        kvorum("import", "-", "--format", "yaml", "--flatten", "--prefix", own, stdin=text)
+        expected = {"db/port": 1, "db/tls/on": True, "db/none": {}, "hosts": [{"a": 1}]}
+        assert keys(kvorum, own) == expected
+
+    def test_raw_keeps_the_bytes_of_consul_and_etcd(self, kvorum: CommandLine, own: str) -> None:
+        consul = {"key": "c", "flags": 0, "value": b64encode(b"a: 1\n").decode()}
+        etcd = {"key": "ZQ==", "mod_revision": 1, "value": b64encode(b'"quoted"').decode()}
+        kvorum("import", "-", "--raw", "--prefix", own, stdin=json.dumps([consul, etcd]).encode())
+        assert kvorum("get", own + "c", "-o", "raw").raw == b"a: 1\n"
+        assert kvorum("get", own + "e", "-o", "raw").raw == b'"quoted"'
+
+    def test_warnings_do_not_fail_it(self, kvorum: CommandLine, own: str, tmp_path: Path) -> None:
+        path = tmp_path / f"{'a' * 250}.env"  # too long to append a suffix
+        path.write_text("A=1\nA=2\n")
+        ran = kvorum("import", str(path), "--prefix", own)
+        assert ran.err == "kvorum: line 2: A replaces the value in line 1\n"
 
     def test_the_format_can_be_named(self, kvorum: CommandLine, own: str) -> None:
         kvorum("import", "-", "--format", "env", "--prefix", own, stdin=b"A=1\n")
@@ -110,7 +134,8 @@ class TestImport:
     def test_what_was_assumed_is_told(self, kvorum: CommandLine, own: str) -> None:
         ran = kvorum("import", "-", "--prefix", own, stdin=b"A=1\n", code=1)
         assert (
-            "kvorum: - was read as jsonl; set the format with --format json, jsonl or env\n"
+            "kvorum: - was read as jsonl; set the format with --format "
+            "json, jsonl, env, yaml or toml\n"
         ) in ran.err
 
     @pytest.mark.parametrize(
@@ -372,13 +397,24 @@ class TestExport:
         assert kvorum(*words, "-o", "json").json["leftOut"] == 1
         assert keys(kvorum, f"again/{filled}").keys() == {"A", "B"}
 
-    @pytest.mark.parametrize("ending", ["yaml", "json.gz"])
+    @pytest.mark.parametrize("ending", ["yaml", "csv", "json.gz"])
     def test_a_name_that_promises_something_else(
         self, kvorum: CommandLine, filled: str, tmp_path: Path, ending: str
     ) -> None:
         path = tmp_path / f"a.{ending}"
         ran = kvorum("export", str(path), "--prefix", filled)
         assert f"{path} despite its extension" in ran.err
+        assert "would import 2 keys" in kvorum("import", str(path), "--dry-run").out
+
+    @pytest.mark.parametrize("file", ["a.json", "a.jsonl"])
+    def test_multi_line_json_keeps_its_bytes(
+        self, kvorum: CommandLine, own: str, tmp_path: Path, file: str
+    ) -> None:
+        raw = b'{\r\n  "a": 1.50,\n\n\t"b": []\n}'
+        kvorum("put", own + "a", "-", "--json", stdin=raw)
+        kvorum("export", str(tmp_path / file), "--prefix", own)
+        kvorum("import", str(tmp_path / file), "--prefix", "again/")
+        assert kvorum("get", f"again/{own}a", "-o", "raw").raw == raw
 
     def test_to_standard_output(self, kvorum: CommandLine, filled: str) -> None:
         ran = kvorum("export", "--prefix", filled, "--leased")

@@ -78,6 +78,48 @@ def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path
         assert kvorum("put", own, *words).err == ""
 
 
+def test_cas_and_txn_treat_files_like_put(kvorum: CommandLine, own: str, tmp_path: Path) -> None:
+    file = tmp_path / "value"
+    file.write_text("[1]\n")
+    hint = f"--file {file} to store the file"
+    assert hint in kvorum("txn", stdin=f"put {own} @{file}".encode()).err
+    assert kvorum("txn", stdin=f'put {own} "@{file}"'.encode()).err == ""
+    assert kvorum("cas", own, f"@{file}", f"@{file}").err.count(hint) == 2
+    kvorum("cas", own, f"@{file}", "--file", str(file))
+    assert kvorum("get", own, "-o", "json").json["value"] == [1]
+    kvorum("cas", own, "[1]", code=2)
+    kvorum("txn", stdin=f"put {own} --file {file} --ttl 1h".encode())
+    assert kvorum("get", own, "-o", "raw").raw == b"[1]\n"
+
+
+@pytest.mark.parametrize("home", ["~", "$HOME"])
+def test_paths_that_the_shell_did_not_expand(
+    kvorum: CommandLine, own: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, home: str
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (tmp_path / "value").write_text("1")
+    kvorum.environ["KVORUM_TOKEN_FILE"] = f"{home}/value"
+    kvorum("put", own, f"--file={home}/value")
+    kvorum("export", f"{home}/a.jsonl", "--prefix", own)
+    assert (tmp_path / "a.jsonl").exists()
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        *("import {}", "export {}", "txn {}", "put a --file {}", "cas a 1 --file {}"),
+        *("get a --token-file {}", "snapshot save {}", "snapshot status {}", "backup {}"),
+        *("wal-dump {}", "recover --data-dir {}", "certs {}", "check --disk {}"),
+    ],
+)
+def test_a_file_name_that_is_too_long(kvorum: CommandLine, tmp_path: Path, words: str) -> None:
+    with kvorum.started(*words.format(tmp_path / ("x" * 300)).split()) as process:
+        code, _, err = ended(process)
+    assert code in (1, 2)
+    assert err.startswith("kvorum: ")
+    assert "Traceback" not in err
+
+
 def test_a_cluster_behind_tls(kvorum: CommandLine, node: NodeProcess, tmp_path: Path) -> None:
     certificate, key = make_certificate(tmp_path)
     port = int(node.environ["REST_ADDRESS"].rpartition(":")[2])
