@@ -75,14 +75,13 @@ class CallStep(Struct, frozen=True):
     """A step of a flow: make ``call`` and reply with its result.
 
     ``timeout_s`` defaults to the client's timeout. ``timeout_cap_s`` is an upper bound on either.
-    With ``until``, the call opens a stream, which is read until it ends or ``until(event, data)``
-    is true.
+    With ``feed``, the call opens a watch, and the reply is whether it delivered a change.
     """
 
     call: Call[Any]
     timeout_s: float | None = None
     timeout_cap_s: float = math.inf
-    until: Callable[[str, str], bool] | None = None
+    feed: WatchFeed | None = None
 
 
 Flow = Generator[CallStep | Pause, Any, T]
@@ -252,9 +251,8 @@ class ClaimPlan:
             timeout_s = max(self.ttl_s / 3, _CALL_S_MIN, min(2 * self._write_s, self.ttl_s / 2))
         if give_up_s is not None:
             wait_s = min(wait_s, max(0.0, give_up_s - self._clock()))
-        asked_s = self._clock()
         try:
-            claim = yield from self._poll(value, wait_s, timeout_s, queue=queue)
+            claim = yield from self._poll(value, wait_s, timeout_s, queue)
         except Taken:
             if queue and self.owns_lease:
                 # Either the lease expired, and the keep-alive raises, or the entry was released.
@@ -267,24 +265,25 @@ class ClaimPlan:
         if claim.held and self._is_late():
             yield CallStep(calls.revoke_lease(self.lease), timeout_cap_s=self._left_s() - _SPARE_S)
             raise LeaseNotFound(f"the lease {self.lease} has expired")
-        if not claim.held and self._clock() - asked_s < wait_s / 4:
-            yield Pause(min(_TOO_SOON_S, wait_s / 2))
         return claim
 
     def _poll(
-        self, value: Json, wait_s: float, timeout_s: float | None, *, queue: bool
+        self, value: Json, wait_s: float, timeout_s: float | None, queue: bool, /
     ) -> Flow[Claim]:
         """Join the queue, wait up to ``wait_s`` to be the holder, and return the entry."""
         call = calls.acquire(
             self.kind, self.name, self.lease, value=value, wait_s=wait_s, queue=queue
         )
         self._unsettled.append(call.request_id)
+        asked_s = self._clock()
         try:
             claim: Claim = yield CallStep(call, timeout_s, self._left_s() - wait_s - _SPARE_S)
         except (Refused, Unavailable):
             self._unsettled.pop()
             raise
         self._unsettled.pop()
+        if not claim.held and self._clock() - asked_s < wait_s / 2:
+            yield Pause(min(_TOO_SOON_S, wait_s / 2))
         return claim
 
     def _is_late(self) -> bool:
@@ -302,7 +301,9 @@ class SemaphorePlan(ClaimPlan):
     """The steps for acquiring a permit, with a lease of its own.
 
     The client runs this queue itself. An entry holds a permit once fewer than ``limit`` older
-    entries exist. Their number can only fall, so it is enough to read them and count deletions.
+    entries exist, and their number can only fall. So that a release does not wake every waiter,
+    only the first one watches for deletions. Each other one watches its predecessor, which rewrites
+    its entry when it gets a permit. If that process is paused, the next poll finds a free permit.
     """
 
     def __init__(self, name: str, limit: int, *, ttl_s: float, clock: Callable[[], float]) -> None:
@@ -311,47 +312,37 @@ class SemaphorePlan(ClaimPlan):
         self._queued_lease = ""
 
     def _poll(
-        self,
-        value: Json,
-        wait_s: float,
-        timeout_s: float | None,
-        *,
-        queue: bool,  # noqa: ARG002  # an attempt that does not wait is withdrawn afterwards
+        self, value: Json, wait_s: float, timeout_s: float | None, _queue: bool, /
     ) -> Flow[Claim]:
         until_s, prefix = self._clock() + wait_s, self.key.removesuffix(self.lease)
+        entry = put(self.key, value, lease=self.lease)
 
-        def step(call: Call[Any], until: Callable[[str, str], bool] | None = None) -> CallStep:
-            return CallStep(call, timeout_s, self._left_s() - _SPARE_S, until)
+        def step(call: Call[Any], feed: WatchFeed | None = None) -> CallStep:
+            return CallStep(call, timeout_s, self._left_s() - _SPARE_S, feed)
 
         if self._queued_lease != self.lease:
-            entry = put(self.key, value, lease=self.lease)
             yield step(calls.txn(key(self.key).is_missing, entry, ()))
             self._queued_lease = self.lease
         pager = Pager(calls.Range(prefix=prefix, keys_only=True).page)
         while call := pager.next_call():
             pager.accept((yield step(call)))
         tokens = {item.key: item.create_revision for item in pager.items if item.lease}
-        token = tokens.get(self.key, 0)
-        entries = {name for name, other in tokens.items() if other <= token}  # up to its own
-        feed = WatchFeed(
-            WatchOptions(prefix=prefix, from_revision=(pager.revision or 0) + 1, puts=False)
-        )
-        # A stream has only an idle timeout, so it is left early enough for one more to fit.
-        idle_s = (until_s - self._clock()) * 2 / 3
-
-        def is_over(event: str, data: str) -> bool:
-            if change := feed.accept(event, data):
-                entries.difference_update(deleted.key for deleted in change.events)
-            is_late = self._clock() + idle_s > until_s and event != "opened"
-            return is_late or len(entries) <= self._limit or self.key not in entries
-
-        if len(entries) > self._limit and idle_s > 0:
-            with suppress(Compacted, FutureRevision):  # The next poll reads the entries again.
-                yield step(replace(feed.call(), read_timeout_s=idle_s), is_over)
-        if self.key not in entries:
+        if self.key not in tokens:
             raise Taken(f"this client was removed from the queue of the semaphore {self.name!r}")
-        position = len(entries) - 1
-        return Claim(self.lease, token, position=position, held=position < self._limit)
+        order = sorted(tokens, key=tokens.__getitem__)
+        position, first = order.index(self.key), (pager.revision or 0) + 1
+        if position < min(self._limit, len(order) - 1):  # It has a permit, and a successor.
+            yield step(calls.txn(key(self.key).exists, entry, ()))
+        elif position >= self._limit and (left_s := until_s - self._clock()) > 0:
+            feed = WatchFeed(
+                WatchOptions(prefix=prefix, from_revision=first, puts=False)
+                if position == self._limit
+                else WatchOptions(key=order[position - 1], from_revision=first)
+            )
+            with suppress(Compacted, FutureRevision):  # The next poll reads the entries again.
+                if not (yield step(replace(feed.call(), read_timeout_s=left_s), feed)):
+                    yield Pause(max(0.0, min(_TOO_SOON_S, until_s - self._clock())))
+        return Claim(self.lease, tokens[self.key], position=position, held=position < self._limit)
 
     def _taken(self, claim: Claim) -> ClientError:
         return Taken(

@@ -89,10 +89,11 @@ class Update:
         self._deadline_s = lease_clock() + to_seconds(timeout_s)
         self._found: KeyValue | None = None
         self._conflicts = 0
+        self._read_s = 0.0
 
     def read(self) -> Call[Any]:
         """Build the read of the current value, whose result is the default if there is none."""
-        get = calls.get(self._key)
+        get, self._read_s = calls.get(self._key), lease_clock()
 
         def found(item: KeyValue) -> Any:
             self._found = item
@@ -120,14 +121,17 @@ class Update:
         return replace(put, takes_request_id=False, on_error=_none_if_outdated)
 
     def backoff_s(self) -> float:
-        """Return a random delay before the next attempt, or raise ``Conflict`` if time is up."""
+        """Return a random delay before the next attempt, or raise ``Conflict`` if time is up.
+
+        It grows from the duration of an attempt, which is how long writers can collide.
+        """
         self._conflicts += 1
         if lease_clock() >= self._deadline_s:
             raise Conflict(
                 f"{self._key!r} was not updated, because other writers changed it first "
                 f"{self._conflicts} times: raise timeout_s, or use increment() for a counter"
             )
-        return _jitter_s(self._conflicts, 0.002, 0.1)
+        return _jitter_s(self._conflicts, lease_clock() - self._read_s, 1.0)
 
 
 def _none_if_outdated(error: ClientError) -> Any:

@@ -335,6 +335,21 @@ async def test_a_semaphore_admits_its_limit_in_order(client: Any, other: Client,
     assert other.count(prefix=entries) == 0
 
 
+async def test_all_waiters_notice_permits_that_are_released_together(
+    client: Any, other: Client, name: str
+) -> None:
+    """With this TTL, a waiter that is not woken would poll only after ten seconds."""
+    entries = f"_locks/{name.replace('/', '%2F')}:semaphore/"
+    other.batch([put(f"{entries}{number}", None, ttl_s=60) for number in range(3)])
+    permits = [client.semaphore(name, limit=3, ttl_s=60) for _ in range(3)]
+    waiting = asyncio.gather(*(call(permit.acquire) for permit in permits))
+    await soon(lambda: other.count(prefix=entries) == 6)
+    other.batch([delete(f"{entries}{number}") for number in range(3)])
+    await asyncio.wait_for(waiting, 7)
+    for permit in permits:
+        await call(permit.release)
+
+
 @pytest.mark.parametrize("limit", [0, -1, 1.5, True])
 def test_a_semaphore_needs_a_positive_limit(limit: Any) -> None:
     with pytest.raises(InvalidRequest, match="limit"):

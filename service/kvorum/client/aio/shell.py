@@ -138,7 +138,7 @@ class Shell(Connections, HidesInternals):
         timeout_s = self.limits.timeout_s if step.timeout_s is None else step.timeout_s
         timeout_s = min(timeout_s, step.timeout_cap_s)
         try:
-            if step.until is None:
+            if step.feed is None:
                 return await self.run(step.call, timeout_s)
             stream = await self.open(step.call, timeout_s)
         except Refused as error:
@@ -148,11 +148,11 @@ class Shell(Connections, HidesInternals):
         try:
             with suppress(StreamInterrupted):
                 while (event := await stream.next_event()) is not None:
-                    if step.until(event.event, event.data):
-                        break
+                    if step.feed.accept(event.event, event.data):
+                        return True
         finally:
             await self.finish(stream.close)
-        return None
+        return False
 
     async def follow_last(self, flow: Flow[None]) -> None:
         """Send the cleanup calls from ``flow`` while the client closes, with a short timeout."""

@@ -139,7 +139,7 @@ class Shell(Connections, HidesInternals):
         timeout_s = self.limits.timeout_s if step.timeout_s is None else step.timeout_s
         timeout_s = min(timeout_s, step.timeout_cap_s)
         try:
-            if step.until is None:
+            if step.feed is None:
                 return self.run(step.call, timeout_s)
             stream = self.open(step.call, timeout_s)
         except Refused as error:
@@ -149,11 +149,11 @@ class Shell(Connections, HidesInternals):
         try:
             with suppress(StreamInterrupted):
                 while (event := stream.next_event()) is not None:
-                    if step.until(event.event, event.data):
-                        break
+                    if step.feed.accept(event.event, event.data):
+                        return True
         finally:
             self.finish(stream.close)
-        return None
+        return False
 
     def follow_last(self, flow: Flow[None]) -> None:
         """Send the cleanup calls from ``flow`` while the client closes, with a short timeout."""
