@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from types import TracebackType
@@ -78,7 +78,6 @@ class Processes:
         """Start the given nodes, by default the initial members."""
         for node in self.places.nodes if nodes is None else nodes:
             assert node not in self._running, f"node {node} runs already"
-            serve = (sys.executable, "-m", "kvorum.cli.main", "serve")
             launch: tuple[str, ...] = (sys.executable, str(LAUNCH))
             channel: tuple[int, ...] = ()
             if self._slow_disks:
@@ -88,7 +87,7 @@ class Processes:
             with self.log_file(node).open("ab") as log:
                 self._log_began[node] = log.tell()
                 self._running[node] = subprocess.Popen(
-                    [*self.places.inside(node), *launch, *serve],
+                    [*self.places.inside(node), *launch, *self._command(node)],
                     env=self._environment(node),
                     cwd=self.directory,
                     stdout=log,
@@ -97,6 +96,9 @@ class Processes:
                 )
             if self._slow_disks:
                 self.disks[node].start()
+
+    def _command(self, node: int) -> Sequence[str]:
+        return (sys.executable, "-m", "kvorum.cli.main", "serve")
 
     def _environment(self, node: int) -> dict[str, str]:
         addresses = {each: self.address(each) for each in sorted({*self.places.nodes, node})}
