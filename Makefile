@@ -50,7 +50,7 @@ coverage: setup programs ## run all tests and report line coverage
 
 etcd: setup ## compare etcd and kvorum, then test programs written for etcd (ARGS="watches" selects cases)
 	@$(BIN)/python -m tests.etcd $(ARGS)
-	$(if $(ARGS),,@$(BIN)/pytest tests/etcd/programs/try_*.py)
+	$(if $(ARGS),,@$(BIN)/pytest tests/etcd/programs/try_*.py tests/etcd/programs/test_*.py)
 
 BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED SECONDS
 explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3 …)
@@ -58,6 +58,7 @@ explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3
 
 chaos: setup ## inject faults into five real nodes for TIME=300 seconds (partitions need root)
 	@$(BIN)/python -m tests.chaos --time $(or $(TIME),300) $(CHAOS)
+	$(if $(CHAOS),,@$(BIN)/python -m tests.chaos.etcd_scenario)
 
 upgrade: setup ## upgrade a released cluster to this version under load, for TIME=300 seconds
 	@$(BIN)/python -m tests.released --time $(or $(TIME),300) $(UPGRADE)

@@ -16,6 +16,8 @@ from tests.support.wait import eventually
 SHOP = "/api/v1/namespaces/shop"
 COUNT = 300
 
+pytestmark = [pytest.mark.deploy, pytest.mark.timeout(600)]
+
 
 @pytest.fixture(scope="module")
 def kubernetes(
@@ -30,6 +32,7 @@ def kubernetes(
         running.close()
 
 
+@pytest.mark.long
 def test_certificate_authentication(
     cluster: EtcdCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -121,6 +124,7 @@ def test_concurrent_updates_conflict(kubernetes: Kubernetes) -> None:
     assert api.get(f"{path}/s").json()["data"] == first.json()["data"]
 
 
+@pytest.mark.long
 def test_controllers_survive_the_loss_of_any_node(
     cluster: EtcdCluster, kubernetes: Kubernetes
 ) -> None:
