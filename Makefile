@@ -119,7 +119,7 @@ check: setup ## check lint, types, import layers and generated files
 	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target types rules
 
 types:
-	$(BIN)/mypy service tools bench
+	$(BIN)/mypy service tools bench examples/shop.py
 
 rules:
 	$(BIN)/ruff check .

@@ -113,8 +113,7 @@ async def test_fixtures_share_one_empty_store(
     assert os.environ["KVORUM_ENDPOINT"] == kvorum_url
 
 
-def run_pytest(directory: Path, tests: str, *options: str) -> str:
-    (directory / "test_app.py").write_text(dedent(tests))
+def run_pytest(directory: Path, *options: str) -> str:
     command = [sys.executable, "-m", "pytest", "-q", "-Werror", *UNRELATED_PLUGINS, *options]
     environ = {**os.environ, "KVORUM_ENDPOINT": "http://production.invalid", "KVORUM_USER": "me"}
     done = subprocess.run(
@@ -132,7 +131,8 @@ def test_the_plugin_imports_nothing_until_a_fixture_is_used(tmp_path: Path) -> N
             loaded = {name for name in sys.modules if name.startswith("kvorum")}
             assert loaded == {"kvorum", "kvorum.testing", "kvorum.testing.pytest_plugin"}
     """
-    assert "1 passed" in run_pytest(tmp_path, tests)
+    (tmp_path / "test_app.py").write_text(dedent(tests))
+    assert "1 passed" in run_pytest(tmp_path)
 
 
 def test_xdist_workers_get_separate_stores(tmp_path: Path) -> None:
@@ -145,4 +145,10 @@ def test_xdist_workers_get_separate_stores(tmp_path: Path) -> None:
             with Client.from_env() as client:
                 assert [client.increment("counter") for _ in range(3)] == [1, 2, 3]
     """
-    assert "20 passed" in run_pytest(tmp_path, tests, "-n2")
+    (tmp_path / "test_app.py").write_text(dedent(tests))
+    assert "20 passed" in run_pytest(tmp_path, "-n2")
+
+
+def test_the_example_application() -> None:
+    options = "-pno:cacheprovider", "-Wignore:Using `httpx` with `starlette.testclient`"
+    assert "5 passed" in run_pytest(Path(__file__).parents[3] / "examples", *options)
