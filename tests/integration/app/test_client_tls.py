@@ -77,6 +77,13 @@ def test_with_a_certificate_it_is_required(node: NodeProcess, authority: Authori
     assert client_urls(address, authority) == [f"https://{address}"]
     version = httpx.get(f"https://{address}/version", verify=node.tls or False)
     assert version.status_code == 200
+    proxy = ssl.create_default_context(cafile=authority.ca)
+    proxy.set_alpn_protocols(["http/1.1", "h2"])
+    with (
+        socket.create_connection(("localhost", int(address.split(":")[1])), timeout=10) as raw,
+        proxy.wrap_socket(raw, server_hostname="localhost") as secured,
+    ):
+        assert secured.selected_alpn_protocol() == "h2"
     for plain in (node.environ["REST_ADDRESS"], address):
         refused = httpx.get(f"http://{plain}/readyz")
         assert refused.status_code == 400

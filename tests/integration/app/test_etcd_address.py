@@ -66,7 +66,7 @@ def test_members_know_where_the_others_serve_it(tmp_path: Path) -> None:
 
 
 def test_a_snapshot_outlasts_the_loss_of_the_leader(tmp_path: Path) -> None:
-    """A snapshot is meant to come from one member, whereas watches are moved elsewhere."""
+    """A snapshot is meant to come from one member, whereas a watch can require a leader."""
     with PodCluster(tmp_path, founders=2) as nodes:
         port = free_port()
         for number in (0, 1):
@@ -85,7 +85,9 @@ def test_a_snapshot_outlasts_the_loss_of_the_leader(tmp_path: Path) -> None:
             watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k"))
             converse: grpc.StreamStreamMultiCallable[bytes, bytes]
             converse = channel.stream_stream(METHODS["Watch"].path)
-            watching = converse(iter([watch.SerializeToString()]), timeout=60)
+            watching = converse(
+                iter([watch.SerializeToString()]), timeout=60, metadata=(("hasleader", "true"),)
+            )
             nodes[1].stop(signal.SIGKILL)
             with pytest.raises(grpc.RpcError, match="UNAVAILABLE"):
                 list(watching)

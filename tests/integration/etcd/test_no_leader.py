@@ -97,6 +97,8 @@ async def test_calls_that_need_no_quorum_are_served() -> None:
         local = pb.RangeRequest(key=b"k", serializable=True)
         assert (await node.call("Range", local)).count == 1
         assert (await node.call("RangeStream", local)).range_response.count == 1
+        txn = pb.TxnRequest(success=[pb.RequestOp(request_range=local)])
+        assert (await node.call("Txn", txn)).succeeded
         assert len((await node.call("MemberList", pb.MemberListRequest())).members) == 3
         assert len((await node.call("LeaseLeases", pb.EmptyRequest())).leases) == 1
 
