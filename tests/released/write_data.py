@@ -14,11 +14,13 @@ from pathlib import Path
 from signal import SIGKILL
 from tempfile import TemporaryDirectory
 
+import bcrypt
 import httpx
 
 from kvorum.client import Client
 from kvorum.client.errors import PreconditionFailed
 from kvorum.client.txn import delete, key, put
+from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.released.answers import answers, level
 from tests.released.kept import compress
@@ -67,6 +69,12 @@ def move(node: NodeProcess, *addresses: str) -> None:
         httpx.post(f"{url}/update", json=update, timeout=10).raise_for_status()
 
 
+def rehash(node: NodeProcess) -> None:
+    """Log in as a user with a bcrypt hash, which the node then replaces through the log."""
+    node.request("GET", "/key/first", auth=("rehashed", "secret"))
+    eventually("it is rehashed", lambda: "RehashPassword" in node.request("GET", "/cluster/log").text)
+
+
 def is_advertised(node: NodeProcess) -> bool:
     return '"advertise"' in node.request("GET", "/cluster/log").text
 
@@ -81,7 +89,8 @@ def write(node: NodeProcess, directory: Path) -> None:
     eventually("the client address is in the log", lambda: is_advertised(node))
     move(node, "localhost:8002")  # The snapshots record this.
     node.stop(SIGKILL)
-    change_users(data_dir, FIRST)
+    from_etcd = bcrypt.hashpw(b"secret", bcrypt.gensalt(4, b"2a")).decode()
+    change_users(data_dir, (*FIRST, AddUser("bcrypt", from_etcd), AddUser("rehashed", from_etcd)))
     node.start(**SMALL)
     endpoint = f"http://{node.environ['REST_ADDRESS']}"
     with Client(endpoint) as client:
@@ -95,6 +104,7 @@ def write(node: NodeProcess, directory: Path) -> None:
     with Client(endpoint) as client:
         for number in range(5):
             client.put(f"after/{number}", number)
+    rehash(node)
     raise_alarm(node.environ["ETCD_ADDRESS"])
     move(node, "localhost:8003", ADDRESS)
     for words in (("snapshot", "save", "backup.snapshot"), ("export", "export.jsonl")):

@@ -309,6 +309,8 @@ def _only_member(file: BinaryIO) -> IO[bytes]:
     # zipfile does not limit the output of a single read with any other method.
     if members[0].compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
         raise ValueError("only the deflate method is supported; extract the snapshot first")
+    if not 0 <= members[0].header_offset < file.seek(0, 2):
+        raise ValueError("its directory is damaged")
     return archive.open(members[0])
 
 

@@ -127,6 +127,7 @@ def test_damaged_and_unsuitable_archives(ours: bytes, tmp_path: Path) -> None:
         for packed in (gzip.compress(content), zipped(content)):
             assert "cannot be decompressed" in rejection(packed[:-5], tmp_path)
         assert "CRC check failed" in rejection(flipped(gzip.compress(content), -6), tmp_path)
+    assert "its directory is damaged" in rejection(flipped(zipped(ours), -4), tmp_path)
     assert "contains 2 files" in rejection(zipped(ours, ours), tmp_path)
     assert "only the deflate" in rejection(zipped(ours, method=zipfile.ZIP_BZIP2), tmp_path)
 
