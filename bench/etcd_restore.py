@@ -46,8 +46,10 @@ def main() -> None:
         with servers.etcd(etcd_program(), directory, *FLAGS) as address:
             database = directory / "etcd/member/snap/db"
             asyncio.run(fill(address, database, arguments.mib * MIB, arguments.value_bytes))
-            save = [etcd_program("etcdctl"), f"--endpoints={address}", "snapshot", "save", file]
-            subprocess.run(save, check=True, capture_output=True)
+            etcdctl = [str(etcd_program("etcdctl")), f"--endpoints={address}"]
+            subprocess.run(
+                [*etcdctl, "snapshot", "save", str(file)], check=True, capture_output=True
+            )
         words = ["snapshot", "restore", str(file), "--data-dir", str(directory / "data")]
         started_s = time.monotonic()
         command = [sys.executable, "-m", "kvorum.cli.main", *words]

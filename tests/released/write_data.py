@@ -72,7 +72,9 @@ def move(node: NodeProcess, *addresses: str) -> None:
 def rehash(node: NodeProcess) -> None:
     """Log in as a user with a bcrypt hash, which the node then replaces through the log."""
     node.request("GET", "/key/first", auth=("rehashed", "secret"))
-    eventually("it is rehashed", lambda: "RehashPassword" in node.request("GET", "/cluster/log").text)
+    eventually(
+        "it is rehashed", lambda: "RehashPassword" in node.request("GET", "/cluster/log").text
+    )
 
 
 def is_advertised(node: NodeProcess) -> bool:

@@ -60,7 +60,7 @@ class _Meta(NamedTuple):
 
 
 def is_etcd_snapshot(start: bytes) -> bool:
-    """Return whether a file that begins with these ``META_BYTES`` is a bbolt database."""
+    """Return whether a file that starts with these ``META_BYTES`` is a bbolt database."""
     return len(start) >= META_BYTES and start[16:20] == _MAGIC
 
 
