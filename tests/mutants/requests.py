@@ -287,7 +287,7 @@ REQUESTS = (
                 StateMachine,
                 "adopt",
                 "self._take_over(other._contents())",
-                "self._applied_index = other._applied_index",
+                "self.applied_index = other.applied_index",
             ),
         ),
     ),

@@ -427,13 +427,15 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
         """Write all pending frames with a single call to the transport."""
         outgoing = self.outgoing
         outgoing.awake = False
+        if not (outgoing.frames or outgoing.waiting_bytes):
+            return
         data = outgoing.take()
         if data and not self.transport.is_closing():
             if isinstance(data, bytes):
                 self.transport.write(data)
             else:
                 self.transport.writelines(data)
-        if outgoing.has_more:
+        if outgoing.waiting_bytes and outgoing.has_more:
             outgoing.flush_soon()
 
 

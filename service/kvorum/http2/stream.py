@@ -13,6 +13,7 @@ import asyncio
 import zlib
 from collections import deque
 from collections.abc import Callable
+from struct import Struct
 from typing import Any, Final, Generic, Protocol, TypeVar
 
 from kvorum.http2.calls import CallFailed, Limits, Status
@@ -175,6 +176,9 @@ FLUSH_BYTES_MAX: Final = 256 << 10
 COPIED_BYTES: Final = 32 << 10
 """Up to this many message bytes are joined into one buffer, which is cheaper to write."""
 
+_DATA_HEAD: Final = Struct(">xHBBLxL")
+"""The header of a frame of up to ``FRAME_BYTES``, and the prefix of an uncompressed message."""
+
 Part = bytes | memoryview
 
 
@@ -245,8 +249,10 @@ class Outgoing:
             self.window_bytes -= size
             sender.credit_bytes -= size
             flags = END_STREAM if end_stream else 0
-            self.frames.append(frame(DATA, flags, sender.stream_id, framed(message)))
-            self.flush_soon()
+            head = _DATA_HEAD.pack(size, DATA, flags, sender.stream_id, size - PREFIX_BYTES)
+            self.frames.append(head + message)
+            if not self.awake:
+                self.flush_soon()
             return True
         self.enqueue(sender, prefix(message))
         self.enqueue(sender, message)

@@ -11,6 +11,7 @@ so a change in one factor changes the product. The hash detects faults, not tamp
 """
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import lru_cache
 from typing import Final
 from zlib import crc32
 
@@ -44,7 +45,7 @@ def record_digest(key_crc: int, record: Record) -> int:
     """
     contents = _checksum(key_crc ^ _BOUNDARY, record.value)
     if record.lease or record.content_type:  # skipped in the common case
-        contents = _with_attributes(contents, record)
+        contents = crc32(_attributes(record.lease, record.content_type), contents ^ _BOUNDARY)
     return (contents + 1) * (
         record.create_revision * _CREATED + record.version * _VERSION + record.mod_revision
     )
@@ -56,7 +57,7 @@ def records_digest(key_crcs: Sequence[int], records: Sequence[Record]) -> int:
     for key_crc, record in zip(key_crcs, records, strict=True):
         contents = _checksum(key_crc ^ _BOUNDARY, record.value)
         if record.lease or record.content_type:
-            contents = _with_attributes(contents, record)
+            contents = crc32(_attributes(record.lease, record.content_type), contents ^ _BOUNDARY)
         digest += (contents + 1) * (
             record.create_revision * _CREATED + record.version * _VERSION + record.mod_revision
         )
@@ -71,18 +72,18 @@ def overwrite_digest(key_crc: int, old: Record, new: Record) -> int:
     start = key_crc ^ _BOUNDARY
     before, after = _checksum(start, old.value), _checksum(start, new.value)
     if old.lease or old.content_type:
-        before = _with_attributes(before, old)
+        before = crc32(_attributes(old.lease, old.content_type), before ^ _BOUNDARY)
     if new.lease or new.content_type:
-        after = _with_attributes(after, new)
+        after = crc32(_attributes(new.lease, new.content_type), after ^ _BOUNDARY)
     counters = old.create_revision * _CREATED + old.version * _VERSION
     return (after + 1) * (counters + _VERSION + new.mod_revision) - (before + 1) * (
         counters + old.mod_revision
     )
 
 
-def _with_attributes(contents: int, record: Record) -> int:
-    attributes = f"{record.lease}\0{record.content_type}"  # Neither can contain a NUL.
-    return crc32(attributes.encode(), contents ^ _BOUNDARY)
+@lru_cache(maxsize=256)  # Most values written through etcd's API have the same content type.
+def _attributes(lease: str, content_type: str) -> bytes:
+    return f"{lease}\0{content_type}".encode()  # Neither can contain a NUL.
 
 
 def event_factor(revision: int, place: int, time_ms: int) -> int:

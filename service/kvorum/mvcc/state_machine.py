@@ -179,9 +179,12 @@ class StateMachine(StateReads):
     """
 
     __slots__ = (
-        *("_applied_index", "_execution", "_puts", "_steps", "_writes"),
+        *("applied_index", "_execution", "_puts", "_steps", "_writes"),
         *("count", "events", "get", "get_at", "range"),
     )
+
+    applied_index: int
+    """The index of the last applied entry, or 0."""
 
     def __init__(
         self,
@@ -211,11 +214,6 @@ class StateMachine(StateReads):
         )
 
     @property
-    def applied_index(self) -> int:
-        """The index of the last applied entry, or 0."""
-        return self._applied_index
-
-    @property
     def is_applying(self) -> bool:
         """Whether an entry is partly applied. Its state can be read, but not hashed or frozen."""
         return self._steps is not None
@@ -236,7 +234,7 @@ class StateMachine(StateReads):
     ) -> int:
         leases = self._leases
         return combine(
-            self._applied_index,
+            self.applied_index,
             self._store.revision,
             store_digest,
             len(leases),
@@ -255,19 +253,19 @@ class StateMachine(StateReads):
     def apply_noop(self, index: int) -> None:
         """Apply an entry that has no commands."""
         self._check_next(index)
-        self._applied_index = index
+        self.applied_index = index
 
     def apply_membership(self, index: int, members: Collection[str]) -> None:
         """Apply a membership entry, dropping the metadata of removed members."""
         self._check_next(index)
         self._members.retain(members)
-        self._applied_index = index
+        self.applied_index = index
 
     def apply_level(self, index: int, level: int) -> None:
         """Apply an entry that raises the format level, which all members support by then."""
         self._check_next(index)
         self._level = max(self._level, level)
-        self._applied_index = index
+        self.applied_index = index
 
     def apply(self, index: int, data: bytes) -> list[Outcome]:
         """Apply the batch in entry ``index`` and return one outcome per command, in order.
@@ -336,7 +334,7 @@ class StateMachine(StateReads):
             expire_tokens(self.users, index, time_ms)
         self._quota.settle(self._store.size_bytes)
         self._evict(stamp, time_ms)
-        self._applied_index = index
+        self.applied_index = index
         return results
 
     def due_ms(self, stamp: Stamp) -> int | None:
@@ -378,7 +376,7 @@ class StateMachine(StateReads):
 
     def _empty_outcomes(self) -> OutcomeTable:
         """Return an empty outcome table that treats all earlier outcomes as evicted."""
-        return OutcomeTable(now_ms=self.time_ms, forgotten_index=self._applied_index)
+        return OutcomeTable(now_ms=self.time_ms, forgotten_index=self.applied_index)
 
     def freeze(self, *, with_past: bool = True) -> FrozenState:
         """Return a point-in-time view of the state for a snapshot. Only one may be open.
@@ -393,7 +391,7 @@ class StateMachine(StateReads):
         alarms = sorted(self._quota.alarms) if with_past else ()
         members = self._members if with_past else Introductions(self._members.introductions)
         head = Head(
-            applied_index=self._applied_index,
+            applied_index=self.applied_index,
             revision=store.revision,
             compacted_revision=store.compacted_revision if with_past else store.revision,
             time_ms=outcomes.now_ms,
@@ -488,7 +486,7 @@ class StateMachine(StateReads):
 
     def _contents(self) -> _Contents:
         return _Contents(
-            self._applied_index,
+            self.applied_index,
             self._level,
             self._store,
             self._leases,
@@ -500,7 +498,7 @@ class StateMachine(StateReads):
 
     def _take_over(self, contents: _Contents) -> None:
         index, level, store, leases, quota, outcomes, members, users = contents
-        self._applied_index = index
+        self.applied_index = index
         self._level = level
         self._store = store
         self._steps: Generator[None, None, list[Outcome]] | None = None
@@ -522,7 +520,7 @@ class StateMachine(StateReads):
         self.range, self.count, self.events = store.range, store.count, store.events
 
     def _check_next(self, index: int) -> None:
-        expected = self._applied_index + 1
+        expected = self.applied_index + 1
         assert index == expected, f"entry {index} applied where {expected} was next"
 
 

@@ -378,8 +378,7 @@ class Driver:
         scheduler.is_batch_in_flight = False  # Recomputed at the end of the step.
         has_ticked = self._feed_core()
         self._process(self._core.ready(committed_max=0))
-        has_unapplied = state.log.applied < state.log.commit
-        if self._applier.paused or (has_unapplied and not self._defers_apply()):
+        if self._applier.paused or state.log.applied < state.log.commit:
             self._apply()
         if self._reads.pending:
             self._reads.serve(self._applier.applied)
@@ -393,9 +392,9 @@ class Driver:
         scheduler.is_batch_in_flight = self._is_batch_in_flight()
         if self._proposals.writes.by_id or self._reads.pending:
             scheduler.idle_ticks = 1  # Requests time out on ticks.
-        elif has_ticked or scheduler.idle_ticks > 1:
+        elif has_ticked or (scheduler.idle_ticks > 1 and state.leader in (None, state.node)):
             # Sleeping saves CPU when idle. One heartbeat is what the ticker can catch up on, and
-            # bounds how late a lease can expire.
+            # bounds how late a lease can expire. Only a tick brings a follower's timeout closer.
             scheduler.idle_ticks = min(quiet_ticks(state), self._options.heartbeat_ticks)
 
     def _feed_core(self) -> bool:
@@ -538,6 +537,7 @@ class Driver:
                 self._periodic.monitor.sent(ready.messages)
         if state.role is Role.LEADER:
             self._timing.update(ready.messages)
+            self._schedule_notice()
         self._saving = ready.save or self._saving
         for event in ready.events:
             self._observer.event(event)
@@ -554,31 +554,33 @@ class Driver:
             self._reads.on_read_state(read)
             self._leadership.freshness.on_read_state(state.log, read, state.term)
 
-    def _apply(self) -> None:
-        """Apply committed entries for one time slice, and have the followers told of them soon."""
-        self._applier.apply_committed()
-        if self._applier.paused or self._state.log.applied < self._state.log.commit:
-            self._scheduler.wake()
-        if self._state.progress:
+    def _schedule_notice(self) -> None:
+        """Keep a timer running for as long as a follower has not been sent the commit index."""
+        if not self._core.has_unannounced_commit():
             if self._notice_timer is not None:
                 self._notice_timer.cancel()
+                self._notice_timer, self._notice_s = None, inf
+        elif self._notice_s == inf:
             delay_s = _NOTICE_DELAY_TICKS * self._options.tick_s
             self._notice_s = self._clock.monotonic_s() + delay_s
             wake_s = delay_s + _TIMER_RESOLUTION_S  # A timer can fire early.
             self._notice_timer = self._scheduler.call_later(wake_s, self._scheduler.wake)
 
-    def _defers_apply(self) -> bool:
-        """Return whether to postpone applying a committed entry until the log write has started.
+    def _apply(self) -> None:
+        """Apply committed entries for one time slice.
 
-        A follower then acknowledges an entry before it applies the previous one, unless local
-        requests are waiting. Its watches see that entry one sync later.
+        A single entry is left until after the log write that is about to start, unless local
+        requests are waiting. A follower thus acknowledges an entry before it applies the previous
+        one, which its watches see one sync later.
         """
-        return (
-            self._saving is not None
-            and self._written is None
-            and self._state.log.applied + 1 == self._state.log.commit
-            and not (self._proposals.writes.by_id or self._reads.pending)
-        )
+        log, applier = self._state.log, self._applier
+        is_awaited = applier.paused or self._proposals.writes.by_id or self._reads.pending
+        starts_save = self._saving is not None and self._written is None
+        if starts_save and log.applied + 1 == log.commit and not is_awaited:
+            return
+        applier.apply_committed()
+        if applier.paused or log.applied < log.commit:
+            self._scheduler.wake()
 
     # --- Log and snapshots -------------------------------------------------------------
 

@@ -163,8 +163,9 @@ class KnownLeader:
     def heard(self, term: Term | None = None) -> None:
         """Record that a message from the leader of ``term`` has just arrived."""
         now_s = self._boot_clock.monotonic_s()
-        if term is not None and term == self._heard_term and self._heard_s is not None:
-            self.latency.heartbeat_gap(now_s - self._heard_s)
+        gap_s = 0.0 if self._heard_s is None else now_s - self._heard_s
+        if gap_s > self.latency.normal_s_max and term is not None and term == self._heard_term:
+            self.latency.heartbeat_gap(gap_s)
         self._heard_s, self._heard_term = now_s, term
 
     def last_contact_s(self) -> float | None:

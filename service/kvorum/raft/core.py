@@ -171,6 +171,14 @@ class Core:
                 ReadIndex(to=state.leader, sender=state.node, term=state.term, ticket=ticket)
             )
 
+    def has_unannounced_commit(self) -> bool:
+        """Return whether :meth:`announce_commit` would send anything."""
+        commit = self.state.log.commit
+        for progress in self.state.progress.values():
+            if progress.commit_sent < commit and progress.state is ProgressState.REPLICATE:
+                return True
+        return False
+
     def announce_commit(self) -> None:
         """Send the commit index to the followers that lack it, without waiting for a tick."""
         replication.broadcast_commit(self.state)
