@@ -54,6 +54,7 @@ class Processes:
         self.directory = Path(tempfile.mkdtemp(prefix=f"{DIRECTORY_PREFIX}{os.getpid()}-"))
         self.settings = {**SETTINGS, **(settings or {})}
         self.rest = RestClient(places.clients)
+        self.etcd_ports: dict[int, int] = {}  # Set this to make nodes serve etcd's API.
         self.disks: dict[int, SlowDisk] = {}
         self._services = dict.fromkeys(MACHINES, service)
         self._slow_disks = slow_disks
@@ -102,8 +103,10 @@ class Processes:
 
     def _environment(self, node: int) -> dict[str, str]:
         addresses = {each: self.address(each) for each in sorted({*self.places.nodes, node})}
+        etcd_port = self.etcd_ports.get(node)
         return {
             **os.environ,
+            **({"ETCD_ADDRESS": f"127.0.0.1:{etcd_port}"} if etcd_port else {}),
             **self.settings,
             "PYTHONPATH": str(self._services[node]),
             "SELF_ID": f"Node-{node}",

@@ -1,11 +1,15 @@
-"""Clients that run beside the workload: a watch on all keys, and two contenders for a lock.
+"""Clients that run beside the workload: a watch, lock contenders and etcd transactions.
 
-They use ``kvorum.client``, so they see what an application would see.
+The first two use ``kvorum.client``, so they see what an application would see.
 """
 
 import asyncio
-from collections.abc import AsyncIterator
+from base64 import b64decode, b64encode
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
+from itertools import cycle
+
+import httpx
 
 from kvorum.client import AsyncClient
 from tests.chaos.arena import Arena
@@ -13,6 +17,7 @@ from tests.chaos.waiting import eventually
 
 LOCK = "upgrade"
 LOCK_KEYS = f"_locks/{LOCK}/"
+COUNTER = "_upgrade/counter"
 
 
 class Watcher:
@@ -28,7 +33,7 @@ class Watcher:
             async for change in changes:
                 assert change.revision == self.seen + 1, f"a gap: {self.seen}, then {change}"
                 self.seen = change.revision
-                if all(event.key.startswith(LOCK_KEYS) for event in change.events):
+                if all(event.key.startswith((LOCK_KEYS, COUNTER)) for event in change.events):
                     self._beside.add(change.revision)
 
 
@@ -65,6 +70,64 @@ class Contenders:
         self._is_over.set()
 
 
+class EtcdCounter:
+    """Clients that raise one counter through etcd's API, with nested comparisons of its value."""
+
+    def __init__(self, ports: Sequence[int]) -> None:
+        self.is_over = False
+        self.stored: list[int] = []
+        self._urls = cycle(f"http://127.0.0.1:{port}/v3/kv/txn" for port in ports)
+        self._unknown = 0
+
+    async def run(self) -> None:
+        value = 0
+        async with httpx.AsyncClient(timeout=30) as http:
+            while not self.is_over:
+                value = await self._raise(http, value)
+                await asyncio.sleep(0.05)  # This limits the load.
+
+    async def _raise(self, http: httpx.AsyncClient, value: int) -> int:
+        """Try to replace ``value`` with the next number, and return the counter's value."""
+        key, old, new = (
+            b64encode(str(one).encode()).decode() for one in (COUNTER, value, value + 1)
+        )
+        nested = {
+            "compare": [{"key": key, **({"target": "VALUE", "value": old} if value else {})}],
+            "success": [{"request_put": {"key": key, "value": new, "ignore_lease": bool(value)}}],
+        }
+        body = {"success": [{"request_txn": nested}, {"request_range": {"key": key}}]}
+        try:
+            response = await http.post(next(self._urls), json=body)
+        except httpx.TransportError as error:
+            self._unknown += not isinstance(error, httpx.ConnectError)
+            return value
+        if response.status_code == 503:
+            self._unknown += 1
+            return value
+        assert response.status_code == 200, response.text
+        txn, read = response.json()["responses"]
+        found = int(b64decode(read["response_range"]["kvs"][0]["value"]))
+        if txn["response_txn"].get("succeeded"):
+            assert found == value + 1, f"wrote {value + 1}, but read {found}"
+            assert found not in self.stored, f"{found} was stored twice"
+            self.stored.append(found)
+        else:
+            assert found > value, f"the counter was {value}, and the comparison failed at {found}"
+        return found
+
+    async def finish(self) -> None:
+        """Wait for some more transactions, check the total, and make the clients stop."""
+        count = len(self.stored)
+        assert count > 5, "transactions succeeded during the upgrade"
+
+        async def has_advanced() -> bool:
+            return len(self.stored) > count + 5
+
+        await eventually("transactions succeed after the upgrade", has_advanced)
+        self.is_over = True
+        assert max(self.stored) <= len(self.stored) + self._unknown + 1, "1 may be in flight"
+
+
 @asynccontextmanager
 async def bystanders(arena: Arena) -> AsyncIterator[None]:
     """Run the clients during the block, and combine all failures into one AssertionError."""
@@ -85,7 +148,12 @@ async def _bystanders(arena: Arena) -> AsyncIterator[None]:
         async with asyncio.TaskGroup() as tasks:
             watching = tasks.create_task(watcher.run())
             holders = [tasks.create_task(contenders.run(name)) for name in ("ann", "ben")]
+            counter = EtcdCounter(list(arena.processes.etcd_ports.values()))
+            if arena.processes.etcd_ports:
+                holders += (tasks.create_task(counter.run()) for _ in range(2))
             yield
+            if arena.processes.etcd_ports:
+                await counter.finish()
             contenders.stop()
             await asyncio.wait(holders)
             last = await _revision(client)

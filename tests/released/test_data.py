@@ -23,7 +23,15 @@ from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.ports import shipped_ports
 from tests.support.wait import eventually
 
-MEMBERS = {"b8f27a7": 4, "level-4": 1, "ca64036": 1, "6bec421e": 1, "c0d5370": 1, "level-7": 1}
+MEMBERS = {
+    "b8f27a7": 4,
+    "level-4": 1,
+    "ca64036": 1,
+    "6bec421e": 1,
+    "c0d5370": 1,
+    "level-7": 1,
+    "level-8": 1,
+}
 """The number of data directories in each data set."""
 
 

@@ -14,6 +14,7 @@ from tests.chaos.places import Loopback
 from tests.chaos.processes import Processes
 from tests.released.kept import COMMITS, Released, unpack_program
 from tests.released.upgrade import NODES, go_back, upgrade
+from tests.support.ports import free_port
 
 
 @pytest.fixture(scope="module")
@@ -40,6 +41,7 @@ def cluster(released: Released, request: pytest.FixtureRequest) -> Iterator[Proc
     """Start a cluster of the released program. Keep its logs and data if a test fails."""
     failed = request.session.testsfailed
     with Processes(Loopback(NODES), service=released.path) as processes:
+        processes.etcd_ports = {node: free_port() for node in NODES}
         processes.start()
         yield processes
     if request.session.testsfailed == failed:

@@ -9,6 +9,8 @@ from asyncio.subprocess import DEVNULL, PIPE
 from functools import partial
 from pathlib import Path
 
+import httpx
+
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
 from tests.chaos.arena import Arena, Scenario, Step
 from tests.chaos.member_faults import hand_over
@@ -84,6 +86,15 @@ async def can_be_backed_up(arena: Arena, node: int, released: Released) -> None:
         assert command.returncode == 0, f"{words[0]} by the released command: {told.decode()}"
 
 
+async def cannot_increment(arena: Arena, node: int) -> None:
+    """Check that a command of format 8 is rejected, and that the error names the obstacle."""
+    async with httpx.AsyncClient(timeout=30) as http:
+        url = "http://{}:{}/increment/n".format(*arena.processes.places.clients[node])
+        response = await http.post(url)
+    assert response.status_code == 409, response.text
+    assert f"Node-{LAST} runs a release without support for increment" in response.text
+
+
 async def reaches_todays_level(arena: Arena) -> None:
     async def all_tell_it() -> bool:
         return await levels(arena) == {NEWEST_LEVEL}
@@ -144,6 +155,7 @@ def one_by_one(released: Released) -> Step:
                 await change_program(arena, second, program)
                 await can_go_back(arena, released)
             await can_be_backed_up(arena, first, released)
+            await cannot_increment(arena, first)
             await stop(arena, last)
             shutil.copytree(arena.processes.data(last), former_data(arena.processes))
             await can_go_back(arena, released)

@@ -9,6 +9,7 @@ import json
 import subprocess
 import sys
 import tarfile
+from base64 import b64encode
 from contextlib import suppress
 from pathlib import Path
 from signal import SIGKILL
@@ -50,6 +51,31 @@ def use(client: Client) -> None:
     client.put("idem", 1, request_id="release-1")
     with suppress(PreconditionFailed):  # Only the stored outcome matters.
         client.put("idem", 2, if_absent=True, request_id="refused-1")
+
+
+def use_format_8(node: NodeProcess, name: str) -> None:
+    """Store an increment and an etcd transaction with every kind of operation."""
+    for key_, status in ((f"{name}/counter", 200), ("raw/logo", 409)):
+        headers = {"Idempotency-Key": f"{name}-{status}"}
+        response = node.request("POST", f"/increment/{key_}?by=-7", headers=headers)
+        assert response.status_code == status, response.text
+    counter, twice, value = (
+        b64encode(text.encode()).decode() for text in (f"{name}/counter", f"{name}/twice", "-7")
+    )
+    nested = {
+        "compare": [{"key": counter, "target": "VALUE", "value": value}],
+        "success": [{"request_put": {"key": counter, "ignore_value": True, "ignore_lease": True}}],
+    }
+    operations = [
+        {"request_txn": {"success": [{"request_put": {"key": twice, "value": value}}]}},
+        {"request_txn": nested},
+        {"request_range": {"key": counter, "revision": "3"}},
+        {"request_txn": {"success": [{"request_delete_range": {"key": twice}}]}},
+    ]
+    txn = {"compare": [{"key": counter, "target": "LEASE", "lease": "0"}], "success": operations}
+    url = f"http://{node.environ['ETCD_ADDRESS']}/v3/kv/txn"
+    response = httpx.post(url, json=txn, timeout=10)
+    assert response.json().get("succeeded"), response.text
 
 
 def raise_alarm(address: str) -> None:
@@ -97,6 +123,9 @@ def write(node: NodeProcess, directory: Path) -> None:
     endpoint = f"http://{node.environ['REST_ADDRESS']}"
     with Client(endpoint) as client:
         use(client)
+        use_format_8(node, "snapshot")
+        for number in range(30):  # Make a snapshot follow.
+            client.put("filler", number)
         locked = node.request("POST", "/locks/job", json={"ttlSeconds": DAY_S})
         assert locked.json()["held"], locked.text
     node.stop(SIGKILL)
@@ -107,6 +136,7 @@ def write(node: NodeProcess, directory: Path) -> None:
         for number in range(5):
             client.put(f"after/{number}", number)
     rehash(node)
+    use_format_8(node, "log")
     raise_alarm(node.environ["ETCD_ADDRESS"])
     move(node, "localhost:8003", ADDRESS)
     for words in (("snapshot", "save", "backup.snapshot"), ("export", "export.jsonl")):

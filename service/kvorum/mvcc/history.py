@@ -28,6 +28,7 @@ FEW_EVENTS: Final = 16
 Entry = Event | list[Event]
 """The events of one revision: a single event, or a list if there are several or none."""
 _key_of: Final = attrgetter("key")
+_replaced_value_of: Final = attrgetter("previous.value")
 
 
 class Segment:
@@ -347,11 +348,12 @@ class History:
         cast("list[Event]", segment.entries[-1]).extend(rest[1:])
         factors = event_places(self.newest, place + len(rest), time_ms)[place:]
         self._digest += sum(map(mul, changes[1:], factors))
-        for event in rest:
-            assert event.previous is not None, "a deleted key had a record"
-            self._size += EVENT_BYTES + len(event.key) + len(event.previous.value)
+        keys = list(map(_key_of, rest))
+        self._size += sum(
+            map(len, chain(keys, map(_replaced_value_of, rest))), EVENT_BYTES * len(rest)
+        )
         segment.deleted += rest
-        self._deletions.add_all(list(map(_key_of, rest)), self.newest)
+        self._deletions.add_all(keys, self.newest)
 
     def copy(self) -> Generator[None, None, "History"]:
         """Return a read-only copy, made in steps. The append-only segments are shared."""

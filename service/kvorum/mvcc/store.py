@@ -12,6 +12,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import chain, islice, repeat
+from operator import neg
 from typing import Final
 from zlib import crc32
 
@@ -446,9 +447,9 @@ def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
     for record in records:
         size_bytes += len(record.value)
         if record.lease or record.content_type:
-            size_bytes += len(record.content_type) + IMPLICIT_LEASE_BYTES * is_implicit(
-                record.lease
-            )
+            size_bytes += len(record.content_type)
+            if record.lease and is_implicit(record.lease):
+                size_bytes += IMPLICIT_LEASE_BYTES
     return size_bytes
 
 
@@ -610,18 +611,17 @@ class Store(StoreReads):
 
         Returns the keys that had a lease, with its ID, for the caller to detach.
         """
-        shards, events, changes = self._shards, [], []
-        for key in keys:
-            crc = crc32(key)
-            shard = shards[crc & MASK]
-            old = shard.pop(key)
-            if not shard:
+        shards, crcs = self._shards, list(map(crc32, keys))
+        olds = [shards[crc & MASK].pop(key) for crc, key in zip(crcs, keys, strict=True)]
+        for crc in crcs:
+            if not shards[crc & MASK]:
                 shards[crc & MASK] = {}  # An emptied dict does not shrink.
-            if self._view is not None:
+        if self._view is not None:
+            for key, old in zip(keys, olds, strict=True):
                 self._view.records.lose(key, old)
-            self.size_bytes -= charge(key, old.value, old.lease, old.content_type)
-            changes.append(-record_digest(crc, old))
-            events.append(Event(revision, key, None, old))
+        events = list(map(Event, repeat(revision), keys, repeat(None), olds))
+        changes = list(map(neg, map(record_digest, crcs, olds)))
+        self.size_bytes -= charge_of_all(keys, olds)
         self._sum += sum(changes)
         self._keys.remove_all(keys)
         self._history.add_deletions(events, changes, self.time_ms)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.mvcc.commands import encode_batch
+from kvorum.mvcc.commands import DeleteOp, EtcdTxn, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import Applier
 from kvorum.node.log_time import LogTime
@@ -66,3 +66,28 @@ async def test_a_gap_is_a_bug_that_is_not_papered_over() -> None:
     applier = applier_of(StateMachine(), Bench())
     with pytest.raises(AssertionError, match="entry 2 applied where 1 was next"):
         applier.apply([entry(1, 2)])
+
+
+async def test_a_large_delete_takes_many_calls_and_does_not_time_out(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("kvorum.node.applier.LONG_SLICE_S", 0)
+    monkeypatch.setattr("kvorum.mvcc.apply.DELETE_KEYS_MAX", 1)
+    bench = Bench()
+    applier = applier_of(bench.context.machine, bench)
+    delete = encode_command(EtcdTxn("d", (), (DeleteOp(b"", b""),)))
+    future = bench.submit("d", delete)
+    applier.apply([entry(1, 1, batch("a", "b")), entry(1, 2, encode_batch([delete], STAMP))])
+    calls = 0
+    while applier.is_paused:
+        assert (applier.applied, future.done()) == (1, False)
+        bench.clock.advance(1)
+        bench.proposals.expire()
+        applier.apply_committed()
+        calls += 1
+    assert calls > bench.options.request_timeout_s
+    assert (applier.applied, future.result().changed) == (
+        2,
+        len(bench.context.machine.events(2, 1)),
+    )
+    assert bench.context.machine.key_count == 0

@@ -8,10 +8,11 @@
 
 import asyncio
 from asyncio import Handle
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import accumulate
 from operator import attrgetter
 from typing import Final, Generic, Protocol, TypeVar
 
@@ -266,13 +267,13 @@ class HistoryReader:
             return Slice(after, self._machine.revision, ())
         size_bytes, upto = 0, events[0].revision
         for event in events:
-            if event.revision != upto and size_bytes > SLICE_BYTES:
+            if size_bytes > SLICE_BYTES:
                 break
             upto = event.revision
             size_bytes += event_bytes(event)
         if position < len(self._slices):
             upto = min(upto, self._slices[position].after)
-        return Slice(after, upto, [event for event in events if event.revision <= upto])
+        return Slice(after, upto, events[: bisect_right(events, upto, key=attrgetter("revision"))])
 
 
 # --- Encoded changes --------------------------------------------------------------------------
@@ -347,8 +348,8 @@ def is_cacheable(changes: Changes) -> bool:
     A range delete can carry the values of a whole prefix, which take seconds to encode. The caller
     should encode such changes event by event, and yield to the event loop in between.
     """
-    size_bytes = sum(event_bytes(event) for change in changes for event in change.events)
-    return size_bytes <= _FRAMES_BYTES_MAX
+    sizes = (event_bytes(event) for change in changes for event in change.events)
+    return all(total <= _FRAMES_BYTES_MAX for total in accumulate(sizes))
 
 
 def _replaced_bytes(events: Iterable[Event]) -> int:

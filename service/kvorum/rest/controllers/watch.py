@@ -305,9 +305,12 @@ class EventFormat(Struct, frozen=True):
         return joined(self._pieces(change))
 
     def estimate_bytes(self, changes: Changes) -> int:
+        """Estimate the encoded size of changes, but stop counting above ``LARGE_BYTES``."""
         size = 0
         for change in changes:
             for event in change.events:
+                if size > LARGE_BYTES:
+                    return size
                 size += len(event.key) + _EVENT_OVERHEAD_BYTES
                 if event.record is not None and not self.preview:
                     size += len(event.record.value)

@@ -295,3 +295,17 @@ class TestRanges:
             found = [feed.selector for feed in index.matching(key)]
             assert len(found) == len(set(found))
             assert set(found) == {each for each in there if key in each.keys}
+
+
+async def test_a_huge_revision_is_sized_in_parts_and_delivered_whole(
+    kit: HubKit, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(fanout, "SIZED_EVENTS", 7)
+    watch = kit.hub.open(ALL)
+    first = write_many(kit, 100)
+    assert len(kit.hub._fanout._pending) == 7
+    second = write_many(kit, 3)
+    changes = list(await watch.next(LONG_S))
+    if len(changes) < 2:
+        changes += await watch.next(LONG_S)
+    assert [(one.revision, len(one.events)) for one in changes] == [(first, 100), (second, 3)]
