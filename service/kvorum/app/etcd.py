@@ -82,19 +82,21 @@ class EtcdServer:
             registry.register(self._calls)
         handlers = self._calls.counted(handlers)
         pages = listener_rules(settings, settings.etcd_address or settings.rest_address)
+        body_bytes_max = max(BODY_BYTES_MAX, 2 * settings.etcd_max_request_bytes)  # for Base64
         http = EtcdHttp(
             auth,
             handlers,
             registry,
             check=pages.check,
             allows=pages.allows,
+            body_bytes_max=body_bytes_max,
         )
         self._is_draining = node.service.drain.is_on
         self._web = WebServer(
             cast("ASGIApp", http),
             connections_max=connections_max,
             is_draining=self._is_draining,
-            websocket_bytes_max=BODY_BYTES_MAX,
+            websocket_bytes_max=body_bytes_max,
         )
         streams = {**handlers.stream, **node.transport.for_clients}
         streams_max = max(_STREAMS_MAX, 2 * settings.watchers_max)

@@ -58,6 +58,7 @@ from kvorum.tls.peer_certificate import certificate_in
 # --- HTTP requests and responses ------------------------------------------------------------------
 
 BODY_BYTES_MAX = 4 << 20
+"""The limit of a JSON body, unless ETCD_MAX_REQUEST_BYTES calls for more."""
 _ALL_BYTES_MAX = 64 << 20
 
 _STATUSES = {
@@ -471,8 +472,9 @@ async def _deadline(call: JsonCall) -> AsyncIterator[None]:
 class Gateway:
     """Serves JSON requests with the gRPC handlers."""
 
-    def __init__(self, handlers: Handlers) -> None:
+    def __init__(self, handlers: Handlers, body_bytes_max: int = BODY_BYTES_MAX) -> None:
         self._handlers = handlers
+        self._body_bytes_max = body_bytes_max
         self._bodies = BodyReader(_ALL_BYTES_MAX)
         self._memory = GatewayMemory()
 
@@ -519,7 +521,7 @@ class Gateway:
     async def _read_body(self, receive: Receive) -> bytes:
         """Return the body. Raise ``CallFailed`` if it exceeds a limit or the client disconnects."""
         try:
-            return await self._bodies.read(receive, None, BODY_BYTES_MAX)
+            return await self._bodies.read(receive, None, self._body_bytes_max)
         except TooLarge as error:
             raise EtcdError.TOO_LARGE.error() from error
         except Overloaded as error:
@@ -635,12 +637,13 @@ class EtcdHttp:
         *,
         check: Callable[[HTTPScope], None],
         allows: Callable[[bytes], bool] = lambda _: False,
+        body_bytes_max: int = BODY_BYTES_MAX,
     ) -> None:
         self._node = auth.internal
         self._auth = auth
         self._callers = Callers(auth)
         self._registry = registry
-        self._gateway = Gateway(handlers)
+        self._gateway = Gateway(handlers, body_bytes_max)
         self._check = check
         self._allows = allows
 
