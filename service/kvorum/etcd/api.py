@@ -129,14 +129,11 @@ class CallWaiter(ABC, Generic[_Result]):
 
 
 class Reply(CallWaiter[_Result]):
-    """A future-like object that responds to a unary call with ``encode(result)``.
-
-    ``encode`` returns None if it has arranged for the call to be completed elsewhere.
-    """
+    """A future-like object that responds to a unary call with ``encode(result)``."""
 
     __slots__ = ("_encode",)
 
-    def __init__(self, call: UnaryCall, encode: Callable[[_Result], bytes | None]) -> None:
+    def __init__(self, call: UnaryCall, encode: Callable[[_Result], bytes]) -> None:
         super().__init__(call)
         self._encode = encode
 
@@ -147,8 +144,7 @@ class Reply(CallWaiter[_Result]):
         except Exception as error:  # noqa: BLE001 - reported to the client
             self.set_exception(error)
         else:
-            if response is not None:
-                self._call.respond(response)
+            self._call.respond(response)
 
 
 def unary(

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import Compacted, KvorumError, LeaseNotFound, TooLarge
 from kvorum.etcd.api import CachedResponses, Headers, Reply, async_unary, service, unary
-from kvorum.etcd.convert import key_range, pair, size_of_pairs, split, union
+from kvorum.etcd.convert import fill_pair, key_range, pair, size_of_pairs, split, union
 from kvorum.etcd.errors import EtcdError, check, failure_of
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -349,16 +349,20 @@ class KeyRequests:
         self, call: UnaryCall, request: pb.TxnRequest, compare: Compare, put: PutOp
     ) -> None:
         """Submit a transaction of one comparison and one put, as kube-apiserver sends it."""
-        reply = Reply(call, partial(self._conditional_put_response, call, request))
+        reply = Reply(call, partial(self._conditional_put_response, request))
         self._node.submit(Transaction(self._node.new_request_id(), (compare,), (put,)), reply)
 
-    def _conditional_put_response(
-        self, call: UnaryCall, request: pb.TxnRequest, outcome: Outcome
-    ) -> bytes | None:
+    def _conditional_put_response(self, request: pb.TxnRequest, outcome: Outcome) -> bytes:
         if outcome.success:
             return self._responses.put_by_txn(outcome.revision)
-        self._scheduler.start(call, applied(self._txn_response(request, check(outcome))))
-        return None
+        response = pb.TxnResponse(header=self._headers.at(check(outcome).revision))
+        for op in request.failure:
+            key, found = op.request_range.key, response.responses.add().response_range
+            found.header.revision = outcome.revision
+            if (record := self._previous(outcome, key)) is not None:
+                found.count = 1
+                fill_pair(found.kvs.add(), key, record)
+        return response.SerializeToString()
 
     def _txn_response(self, request: pb.TxnRequest, outcome: Outcome) -> Steps:
         response = pb.TxnResponse(header=self._headers.at(outcome.revision))
@@ -505,7 +509,7 @@ class KeyValues:
     # --- transactions --------------------------------------------------------------------
 
     def _txn(self, call: UnaryCall, request: pb.TxnRequest) -> None:
-        put = None if self._node.is_bounded else conditional_put(request)
+        put = None if self._node.is_bounded else conditional_put(request, self._leases)
         if put is None:
             self._shared.limits.check_txn(request)
         self._shared.limits.check_size(request)

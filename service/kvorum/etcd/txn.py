@@ -26,7 +26,16 @@ from kvorum.etcd.convert import (
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.ranges import SLICE_KEYS, CountCache, Item, LocalState, Part, Ranges, check_range
+from kvorum.etcd.ranges import (
+    SLICE_KEYS,
+    CountCache,
+    Item,
+    LocalState,
+    Part,
+    Ranges,
+    check_range,
+    is_simple_get,
+)
 from kvorum.etcd.slicing import Building, Reservation, Steps
 from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import (
@@ -44,6 +53,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.etcd_txn import branches_of, holds
 from kvorum.mvcc.types import Event, KeyRange, Outcome, Record, single_key
+from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 from kvorum.node.txn_results import RESULTS_BYTES_MAX, revision_before
 
@@ -235,8 +245,8 @@ def is_native(compare: Compare) -> bool:
     return compare.field in _COUNTERS and (compare.end is None or holds(compare, None))
 
 
-def conditional_put(request: pb.TxnRequest) -> tuple[Compare, PutOp] | None:
-    """Recognize kube-apiserver's write: one comparison, one put, and at most a read on failure.
+def conditional_put(request: pb.TxnRequest, leases: LeaseIndex) -> tuple[Compare, PutOp] | None:
+    """Recognize kube-apiserver's write: one comparison, one put, and at most a get on failure.
 
     Return None for any other request, including one that might be invalid.
     """
@@ -244,19 +254,21 @@ def conditional_put(request: pb.TxnRequest) -> tuple[Compare, PutOp] | None:
     if len(compares) != 1 or len(success) != 1 or len(failure) > 1:
         return None
     put = success[0].request_put  # empty if the operation is not a put
-    if not put.key or put.lease or put.prev_kv or put.ignore_value or put.ignore_lease:
+    if not put.key or put.prev_kv or put.ignore_value or put.ignore_lease:
+        return None
+    if put.lease and leases.get(put.lease) is None:
         return None
     if failure and not _is_plain_read(failure[0].request_range):
         return None
     compare = _compare(compares[0])
     if not compare.key or compare.end is not None or compare.field not in _COUNTERS:
         return None
-    value = put.value
-    return compare, PutOp(put.key, value, "", 0, content_type_of(value))
+    return compare, put_op(put, leases)
 
 
 def _is_plain_read(request: pb.RangeRequest) -> bool:
-    return bool(request.key) and not (request.revision or request.sort_order or request.sort_target)
+    is_sorted = request.sort_order or request.sort_target
+    return bool(request.key) and not is_sorted and is_simple_get(request)
 
 
 def lease_numbers_in(request: pb.TxnRequest) -> Iterator[int]:
@@ -314,13 +326,19 @@ class _TxnState(LocalState):
         return len(parts) - len(stored) + (yield from super().count(stored))
 
     def pages(
-        self, parts: Sequence[Part], *, reverse: bool = False, limit: int = SLICE_KEYS
+        self,
+        parts: Sequence[Part],
+        *,
+        reverse: bool = False,
+        limit: int = SLICE_KEYS,
+        bytes_max: int = RANGE_BYTES_MAX,
     ) -> Iterator[tuple[Sequence[Item], bool]]:
         for keys, revision in reversed(parts) if reverse else parts:
             if revision == _PUT:
                 yield ((keys.start, self.put[keys.start]),), False
             else:
-                yield from super().pages(((keys, revision),), reverse=reverse, limit=limit)
+                part = ((keys, revision),)
+                yield from super().pages(part, reverse=reverse, limit=limit, bytes_max=bytes_max)
 
 
 class TxnResponseBuilder:

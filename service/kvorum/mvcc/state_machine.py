@@ -185,6 +185,7 @@ class StateMachine(StateReads):
 
     applied_index: int
     """The index of the last applied entry, or 0."""
+    _steps: Generator[None, None, list[Outcome]] | None  # the rest of a partly applied entry
 
     def __init__(
         self,
@@ -296,7 +297,21 @@ class StateMachine(StateReads):
         """
         self._check_next(index)
         stamp, commands = decode_batch(data)
-        self._steps = self._apply(index, stamp, [] if _is_outdated(data, self.users) else commands)
+        time_ms = self._outcomes.advance_time(stamp)
+        self._store.begin(time_ms)
+        self._quota.begin(stamp)
+        if _is_outdated(data, self.users):
+            commands = []
+        results: list[Outcome] = []
+        for kind, run in groupby(commands, type):
+            if kind is EtcdTxn or kind is LeaseRevoke:
+                break
+            results += self._execute(kind, list(run), index)
+        else:  # Most entries cannot take long, and need no generator.
+            deadline_ms = self._leases.first_deadline_ms
+            if deadline_ms is None or deadline_ms > time_ms:
+                return self._finish(index, stamp, results)
+        self._steps = self._apply_rest(index, stamp, commands[len(results) :], results)
         return self.resume()
 
     def resume(self) -> list[Outcome] | None:
@@ -311,14 +326,10 @@ class StateMachine(StateReads):
         self._show(self._store if shadow is None else shadow)
         return None
 
-    def _apply(
-        self, index: int, stamp: Stamp, commands: list[Command]
+    def _apply_rest(
+        self, index: int, stamp: Stamp, commands: list[Command], results: list[Outcome]
     ) -> Generator[None, None, list[Outcome]]:
-        time_ms = self._outcomes.advance_time(stamp)
-        self._store.begin(time_ms)
-        self._quota.begin(stamp)
-        results: list[Outcome] = []
-        whole = self._level >= WHOLE_LEASES_LEVEL
+        time_ms, whole = self._outcomes.now_ms, self._level >= WHOLE_LEASES_LEVEL
         for kind, run in groupby(commands, type):
             if kind is EtcdTxn or (kind is LeaseRevoke and whole):
                 for command in cast("list[EtcdTxn | LeaseRevoke]", list(run)):
@@ -330,6 +341,10 @@ class StateMachine(StateReads):
             else:
                 results += self._execute(kind, list(run), index)
         yield from expire_leases(self._leases, self._writes, time_ms, whole=whole)
+        return self._finish(index, stamp, results)
+
+    def _finish(self, index: int, stamp: Stamp, results: list[Outcome]) -> list[Outcome]:
+        time_ms = self._outcomes.now_ms
         if self.users.tokens:
             expire_tokens(self.users, index, time_ms)
         self._quota.settle(self._store.size_bytes)
@@ -501,7 +516,7 @@ class StateMachine(StateReads):
         self.applied_index = index
         self._level = level
         self._store = store
-        self._steps: Generator[None, None, list[Outcome]] | None = None
+        self._steps = None
         self._show(store)
         self._leases = leases
         self._quota = quota

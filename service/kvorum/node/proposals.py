@@ -246,9 +246,7 @@ class PendingWrites:
         self._expire_doubts(now_s)
         is_leaderless = self._leadership.is_leaderless()
         late_s = now_s - self._leadership.latency.extra_request_s()
-        if (
-            self._machine.is_applying
-        ):  # A large delete takes seconds. The timeouts restart after it.
+        if self._machine.is_applying:  # A large delete takes seconds. Timeouts restart after it.
             self._applying_s = now_s
         if now_s - self._applying_s < self._options.request_timeout_s:
             late_s = NEVER_S

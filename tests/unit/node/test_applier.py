@@ -79,7 +79,7 @@ async def test_a_large_delete_takes_many_calls_and_does_not_time_out(
     future = bench.submit("d", delete)
     applier.apply([entry(1, 1, batch("a", "b")), entry(1, 2, encode_batch([delete], STAMP))])
     calls = 0
-    while applier.is_paused:
+    while applier.paused:
         assert (applier.applied, future.done()) == (1, False)
         bench.clock.advance(1)
         bench.proposals.expire()
