@@ -23,6 +23,7 @@ from kvorum.client.calls import Range
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Json
 from kvorum.client.sync.backup import Backup
+from kvorum.client.sync.shell import shell_of
 from kvorum.errors import SnapshotDamaged
 from kvorum.sizes import size_text
 from kvorum.storage.fs import OsFileSystem
@@ -40,7 +41,7 @@ def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
     first (thesis §6.4), and reject older backups. Raises ClientError, or CommandFailed if every
     node tried is lagging.
     """
-    present = client.run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
+    present = shell_of(client).run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
     revision, endpoint = 0, ""
     for _ in range(_TRIES):
         with client.cluster.snapshot(timeout_s=timeout_s) as backup:
@@ -48,7 +49,7 @@ def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
             if revision >= present:
                 yield backup
                 return
-        client.router.failed(endpoint, client.clock(), _REST_S)
+        shell_of(client).router.failed(endpoint, shell_of(client).clock(), _REST_S)
     raise CommandFailed(
         Exit.UNAVAILABLE,
         f"{endpoint} offers a backup at revision {revision}, but the cluster was at {present} "

@@ -16,6 +16,7 @@ from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.model import Member, Members, NodeStatus
 from kvorum.client.request import Call, Response
 from kvorum.client.retry import Router, single_endpoint_router
+from kvorum.client.sync.shell import shell_of
 from kvorum.member_status import MemberStatusItem
 
 # --- Metrics ---------------------------------------------------------------------------------
@@ -198,7 +199,7 @@ def take_sample(
         router = single_endpoint_router(endpoint)
         try:
             if not with_metrics:
-                status = client.run(status_call(), timeout_s, router=router)
+                status = shell_of(client).run(status_call(), timeout_s, router=router)
                 if status is not None:
                     return samples_of(status, endpoint)
             return [_sample_with_metrics(client, timeout_s, router)]
@@ -209,7 +210,7 @@ def take_sample(
         except ValueError as error:
             return [silent(endpoint, f"not a kvorum node: {error}")]
 
-    results = client.each(ask, client.router.endpoints)
+    results = shell_of(client).each(ask, shell_of(client).router.endpoints)
     sample = ClusterSample(tuple(unique_samples(node for nodes in results for node in nodes)))
     if auth_errors and not sample.reachable:
         raise auth_errors[0]
@@ -217,9 +218,9 @@ def take_sample(
 
 
 def _sample_with_metrics(client: Client, timeout_s: float, router: Router) -> NodeSample:
-    status = client.run(calls.node_status(), timeout_s, router=router)
-    members = client.run(calls.members(), timeout_s, router=router)
-    metrics = client.run(metrics_call(), timeout_s, router=router)
+    status = shell_of(client).run(calls.node_status(), timeout_s, router=router)
+    members = shell_of(client).run(calls.members(), timeout_s, router=router)
+    metrics = shell_of(client).run(metrics_call(), timeout_s, router=router)
     process = Process(
         release=metrics.version,
         uptime_s=metrics.uptime_s,

@@ -39,6 +39,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.model import Event, KeyValue, Me, Written
 from kvorum.client.request import Call, Response, WireKeyValue, decoded
+from kvorum.client.sync.shell import shell_of
 
 # --- put, cas and del ------------------------------------------------------------------------
 
@@ -298,7 +299,9 @@ def say_key(key: str, arguments: Namespace, console: Console) -> None:
 def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
     cursor = ""
     while True:
-        level = client.run(_level_call(arguments.prefix or "", cursor, stale=arguments.stale))
+        level = shell_of(client).run(
+            _level_call(arguments.prefix or "", cursor, stale=arguments.stale)
+        )
         keys = ((item.key, as_fields(item.item())) for item in level.items)
         folders = (
             (each.prefix, {"prefix": each.prefix, "keys": each.keys}) for each in level.folders

@@ -20,6 +20,7 @@ from kvorum.client.http import UNKNOWN_CA
 from kvorum.client.model import Member, Members
 from kvorum.client.request import Call, Response, decoded
 from kvorum.client.retry import single_endpoint_router
+from kvorum.client.sync.shell import shell_of
 from kvorum.health_issues import Kind
 from kvorum.member_status import MemberStatusItem
 
@@ -64,20 +65,20 @@ class Cluster:
     def ask(self, call: Call[T]) -> tuple[bytes, T]:
         """Send a request and return the first successful response, both raw and decoded."""
         with self._client(_CHANGE_S if call.is_write else _READ_S) as client:
-            return client.run(_with_body(call))
+            return shell_of(client).run(_with_body(call))
 
     def members(self) -> tuple[bytes, Members]:
         """Return the member list from the leader if it is an endpoint, else the first response."""
         call = _with_body(calls.members())
         with self._client(_READ_S) as client:
-            first = client.run(call)
+            first = shell_of(client).run(call)
             if first[1].is_leader:
                 return first
-            endpoints = client.router.endpoints
-            current = endpoints.index(client.router.current)
+            router = shell_of(client).router
+            endpoints, current = router.endpoints, router.endpoints.index(router.current)
             for endpoint in endpoints[current + 1 :]:  # the earlier ones have failed
                 with suppress(ClientError):
-                    other = client.run(call, router=single_endpoint_router(endpoint))
+                    other = shell_of(client).run(call, router=single_endpoint_router(endpoint))
                     if other[1].is_leader:
                         return other
         return first
@@ -93,7 +94,7 @@ class Cluster:
                 attempt_timeout_s=limit_s,
                 **self._access,
             ) as client:
-                client.limits = structs.replace(client.limits, one_round=True)
+                shell_of(client).limits = structs.replace(shell_of(client).limits, one_round=True)
                 yield client
         except ClientError as error:
             raise _failure(error) from error

@@ -22,6 +22,7 @@ from kvorum.client.errors import ClientError, DeadlineExceeded
 from kvorum.client.feeds import BACKUP_START_TIMEOUT_S
 from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.backup import Backup as SavedBackup
+from kvorum.client.sync.shell import shell_of
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.mvcc.snapshot import Head, decode_head
 from kvorum.sizes import size_text
@@ -110,27 +111,29 @@ def _avoid_unresponsive(client: Client, probe_s: float) -> None:
 
     def is_silent(endpoint: str) -> bool:
         try:
-            client.run(calls.node_status(), probe_s, router=single_endpoint_router(endpoint))
+            shell_of(client).run(
+                calls.node_status(), probe_s, router=single_endpoint_router(endpoint)
+            )
         except DeadlineExceeded as error:
             return not error.reasons.get(endpoint, "").startswith("503 ")
         except ClientError:
             pass  # an error response also shows that the node is alive
         return False
 
-    usual, endpoints = client.limits, client.router.endpoints
-    client.limits = structs.replace(usual, one_round=True)
-    probes = zip(endpoints, client.each(is_silent, endpoints), strict=True)
-    client.limits = usual
+    usual, endpoints = shell_of(client).limits, shell_of(client).router.endpoints
+    shell_of(client).limits = structs.replace(usual, one_round=True)
+    probes = zip(endpoints, shell_of(client).each(is_silent, endpoints), strict=True)
+    shell_of(client).limits = usual
     silent = [endpoint for endpoint, is_so in probes if is_so]
     if len(silent) == len(endpoints):
         try:
-            client.run(calls.node_status())  # retry in case they are only slow
+            shell_of(client).run(calls.node_status())  # retry in case they are only slow
         except DeadlineExceeded as error:
             if not any(reason.startswith("503 ") for reason in error.reasons.values()):
                 raise
         return
     for endpoint in silent:
-        client.router.failed(endpoint, client.clock(), BACKUP_START_TIMEOUT_S)
+        shell_of(client).router.failed(endpoint, shell_of(client).clock(), BACKUP_START_TIMEOUT_S)
 
 
 def _check_destination(path: Path, *, force: bool) -> None:

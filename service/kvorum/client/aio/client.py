@@ -14,7 +14,7 @@ from kvorum.client.aio.connections import MaybeAwaitable, leader_job, resolve
 from kvorum.client.aio.lease import Lease, OnLost
 from kvorum.client.aio.leases import Leases
 from kvorum.client.aio.recipes import LeaderJob, Mirror, Registration
-from kvorum.client.aio.shell import Shell
+from kvorum.client.aio.shell import BaseClient, Shell, shell_of
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.aio.users import Users
 from kvorum.client.calls import Range
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class AsyncClient(Shell):
+class AsyncClient(BaseClient):
     """A client for a kvorum cluster, which several asyncio event loops can share.
 
     ::
@@ -111,7 +111,9 @@ class AsyncClient(Shell):
         socket_file: str | Path | None = None,
     ) -> None:
         urls = parse_endpoints(endpoints)
-        super().__init__(
+        self._shell = shell_of(self)
+        Shell.__init__(
+            self._shell,
             urls,
             Limits(
                 to_seconds(timeout_s), to_seconds(connect_timeout_s), to_seconds(attempt_timeout_s)
@@ -122,11 +124,11 @@ class AsyncClient(Shell):
             tls=tls_context(urls, ca_file, cert_file, key_file),
             socket_file=socket_file,
         )
-        self.leases = Leases(self)
-        self.locks = Locks(self)
-        self.elections = Elections(self)
-        self.cluster = Cluster(self)
-        self.users = Users(self)
+        self.leases = Leases(self._shell)
+        self.locks = Locks(self._shell)
+        self.elections = Elections(self._shell)
+        self.cluster = Cluster(self._shell)
+        self.users = Users(self._shell)
         self._unsettled_ticks: dict[object, list[str]] = {}
 
     @classmethod
@@ -162,7 +164,7 @@ class AsyncClient(Shell):
             Compacted: ``revision`` has been compacted.
             FutureRevision: The store has not reached ``revision``.
         """
-        return await self.run(calls.get(key, revision=revision, stale=stale), timeout_s)
+        return await self._shell.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
     @overload
     async def value(
@@ -244,7 +246,7 @@ class AsyncClient(Shell):
             previous=previous,
             request_id=request_id,
         )
-        return await self.run(call, timeout_s)
+        return await self._shell.run(call, timeout_s)
 
     async def delete(
         self,
@@ -272,7 +274,7 @@ class AsyncClient(Shell):
             previous=previous,
             request_id=request_id,
         )
-        return await self.run(call, timeout_s)
+        return await self._shell.run(call, timeout_s)
 
     async def cas(
         self,
@@ -292,7 +294,7 @@ class AsyncClient(Shell):
             ValueMismatch: The key has a different value.
             NotFound: The key does not exist.
         """
-        return await self.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
+        return await self._shell.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
 
     async def increment(
         self, key: str, by: int = 1, *, request_id: str = "", timeout_s: Duration | None = None
@@ -303,7 +305,7 @@ class AsyncClient(Shell):
         applied exactly once. After ``OutcomeUnknown``, retry with its ``request_id``. Raises
         ``Conflict`` if the value is not an integer.
         """
-        return await self.run(calls.increment(key, by, request_id=request_id), timeout_s)
+        return await self._shell.run(calls.increment(key, by, request_id=request_id), timeout_s)
 
     async def update(
         self,
@@ -333,20 +335,20 @@ class AsyncClient(Shell):
             OutcomeUnknown: The last result may have been written; see :meth:`outcome`.
         """
         update = Update(
-            key, default, type, self.limits.timeout_s if timeout_s is None else timeout_s
+            key, default, type, self._shell.limits.timeout_s if timeout_s is None else timeout_s
         )
         while True:
-            value = await resolve(function(await self.run(update.read(), timeout_s)))
-            if await self.run(update.write(value), timeout_s):
+            value = await resolve(function(await self._shell.run(update.read(), timeout_s)))
+            if await self._shell.run(update.write(value), timeout_s):
                 return value
-            await self._pause(update.backoff_s())
+            await self._shell._pause(update.backoff_s())  # noqa: SLF001  # the same object
 
     async def outcome(self, request_id: str, *, timeout_s: Duration | None = None) -> Outcome:
         """Look up the result of the write with this request ID, after an ``OutcomeUnknown``.
 
         If ``found`` is false in the result, the write may still be applied later.
         """
-        return await self.run(calls.outcome(request_id), timeout_s)
+        return await self._shell.run(calls.outcome(request_id), timeout_s)
 
     def range(
         self,
@@ -392,7 +394,7 @@ class AsyncClient(Shell):
             stale=stale,
         )
         return RangeItems(
-            self, Pager(query_range.page, limit=limit, page_size=page_size), timeout_s
+            self._shell, Pager(query_range.page, limit=limit, page_size=page_size), timeout_s
         )
 
     async def count(
@@ -407,7 +409,7 @@ class AsyncClient(Shell):
     ) -> int:
         """Return the number of keys in a range. The arguments are those of :meth:`range`."""
         query_range = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
-        return await self.run(calls.count(query_range), timeout_s)
+        return await self._shell.run(calls.count(query_range), timeout_s)
 
     async def delete_range(
         self,
@@ -434,7 +436,7 @@ class AsyncClient(Shell):
             everything=everything,
             request_id=request_id,
         )
-        return await self.run(call, timeout_s)
+        return await self._shell.run(call, timeout_s)
 
     async def txn(
         self,
@@ -450,7 +452,9 @@ class AsyncClient(Shell):
         Build comparisons and operations with :mod:`kvorum.client.txn`; a transaction can have up to
         512 in total. A comparison that fails is not an error: check ``succeeded`` in the result.
         """
-        return await self.run(calls.txn(when, then, otherwise, request_id=request_id), timeout_s)
+        return await self._shell.run(
+            calls.txn(when, then, otherwise, request_id=request_id), timeout_s
+        )
 
     async def batch(
         self,
@@ -463,7 +467,7 @@ class AsyncClient(Shell):
 
         Build the operations with :mod:`kvorum.client.txn`.
         """
-        return await self.run(calls.batch(operations, request_id=request_id), timeout_s)
+        return await self._shell.run(calls.batch(operations, request_id=request_id), timeout_s)
 
     def watch(
         self,
@@ -521,7 +525,7 @@ class AsyncClient(Shell):
             deletes=deletes,
             heartbeat_s=whole_seconds(heartbeat_s),
         )
-        return Watch(self, WatchFeed(watched), timeout_s=timeout_s, outage_s=outage_s)
+        return Watch(self._shell, WatchFeed(watched), timeout_s=timeout_s, outage_s=outage_s)
 
     def lease(self, ttl_s: Duration, *, lease_id: str = "", on_lost: OnLost | None = None) -> Lease:
         """Return a lease that is granted, kept alive and revoked by ``async with``.
@@ -536,7 +540,7 @@ class AsyncClient(Shell):
             lease_id: The ID to use, generated by default.
             on_lost: Called once, without arguments, if the lease has or may have expired.
         """
-        return Lease(self, ttl_s, lease_id=lease_id, on_lost=on_lost)
+        return Lease(self._shell, ttl_s, lease_id=lease_id, on_lost=on_lost)
 
     def lock(
         self,
@@ -568,7 +572,7 @@ class AsyncClient(Shell):
             Taken: On acquiring, if the lock is still held by another lease after ``wait_s``.
         """
         return Lock(
-            self, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
+            self._shell, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
         )
 
     def campaign(
@@ -587,7 +591,7 @@ class AsyncClient(Shell):
         those of :meth:`lock`. Use ``client.elections`` to read or observe the leader.
         """
         return Leadership(
-            self, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
+            self._shell, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
         )
 
     def semaphore(
@@ -605,7 +609,7 @@ class AsyncClient(Shell):
         same ``limit``. Permits are granted in the order in which the cluster received the requests.
         The other arguments, the errors and the permissions are those of :meth:`lock`.
         """
-        return Semaphore(self, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
+        return Semaphore(self._shell, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
 
     async def run_as_leader(
         self,
@@ -629,7 +633,7 @@ class AsyncClient(Shell):
         :meth:`campaign`.
         """
         campaign = partial(self.campaign, name, value, ttl_s=ttl_s)
-        return await LeaderJob[T](self, campaign, ttl_s).run(leader_job(job))
+        return await LeaderJob[T](self._shell, campaign, ttl_s).run(leader_job(job))
 
     async def once(self, name: str, tick: Tick, *, timeout_s: Duration | None = None) -> bool:
         """Return True to exactly one of all callers that pass the same ``name`` and ``tick``.
@@ -660,7 +664,7 @@ class AsyncClient(Shell):
         checks for a lost lease or a deleted key, and then writes the key again. Give each process
         its own key, because the last one to register takes the key over.
         """
-        return Registration(self, key, value, ttl_s)
+        return Registration(self._shell, key, value, ttl_s)
 
     @overload
     def mirror(
@@ -695,7 +699,7 @@ class AsyncClient(Shell):
         Raises:
             TypeMismatch: On entry, if the keys are invalid.
         """
-        mirror = Mirror[Any](self, prefix, type, whole_seconds(heartbeat_s))
+        mirror = Mirror[Any](self._shell, prefix, type, whole_seconds(heartbeat_s))
         if on_change is not None:
             mirror.on_change(on_change)
         if on_error is not None:

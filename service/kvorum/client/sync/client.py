@@ -34,7 +34,7 @@ from kvorum.client.sync.connections import MaybeAwaitable, leader_job, resolve
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
 from kvorum.client.sync.recipes import LeaderJob, Mirror, Registration
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.shell import BaseClient, Shell, shell_of
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class Client(Shell):
+class Client(BaseClient):
     """A client for a kvorum cluster, which several threads can share.
 
     ::
@@ -112,7 +112,9 @@ class Client(Shell):
         socket_file: str | Path | None = None,
     ) -> None:
         urls = parse_endpoints(endpoints)
-        super().__init__(
+        self._shell = shell_of(self)
+        Shell.__init__(
+            self._shell,
             urls,
             Limits(
                 to_seconds(timeout_s), to_seconds(connect_timeout_s), to_seconds(attempt_timeout_s)
@@ -123,11 +125,11 @@ class Client(Shell):
             tls=tls_context(urls, ca_file, cert_file, key_file),
             socket_file=socket_file,
         )
-        self.leases = Leases(self)
-        self.locks = Locks(self)
-        self.elections = Elections(self)
-        self.cluster = Cluster(self)
-        self.users = Users(self)
+        self.leases = Leases(self._shell)
+        self.locks = Locks(self._shell)
+        self.elections = Elections(self._shell)
+        self.cluster = Cluster(self._shell)
+        self.users = Users(self._shell)
         self._unsettled_ticks: dict[object, list[str]] = {}
 
     @classmethod
@@ -163,7 +165,7 @@ class Client(Shell):
             Compacted: ``revision`` has been compacted.
             FutureRevision: The store has not reached ``revision``.
         """
-        return self.run(calls.get(key, revision=revision, stale=stale), timeout_s)
+        return self._shell.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
     @overload
     def value(
@@ -245,7 +247,7 @@ class Client(Shell):
             previous=previous,
             request_id=request_id,
         )
-        return self.run(call, timeout_s)
+        return self._shell.run(call, timeout_s)
 
     def delete(
         self,
@@ -273,7 +275,7 @@ class Client(Shell):
             previous=previous,
             request_id=request_id,
         )
-        return self.run(call, timeout_s)
+        return self._shell.run(call, timeout_s)
 
     def cas(
         self,
@@ -293,7 +295,7 @@ class Client(Shell):
             ValueMismatch: The key has a different value.
             NotFound: The key does not exist.
         """
-        return self.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
+        return self._shell.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
 
     def increment(
         self, key: str, by: int = 1, *, request_id: str = "", timeout_s: Duration | None = None
@@ -304,7 +306,7 @@ class Client(Shell):
         applied exactly once. After ``OutcomeUnknown``, retry with its ``request_id``. Raises
         ``Conflict`` if the value is not an integer.
         """
-        return self.run(calls.increment(key, by, request_id=request_id), timeout_s)
+        return self._shell.run(calls.increment(key, by, request_id=request_id), timeout_s)
 
     def update(
         self,
@@ -334,20 +336,20 @@ class Client(Shell):
             OutcomeUnknown: The last result may have been written; see :meth:`outcome`.
         """
         update = Update(
-            key, default, type, self.limits.timeout_s if timeout_s is None else timeout_s
+            key, default, type, self._shell.limits.timeout_s if timeout_s is None else timeout_s
         )
         while True:
-            value = resolve(function(self.run(update.read(), timeout_s)))
-            if self.run(update.write(value), timeout_s):
+            value = resolve(function(self._shell.run(update.read(), timeout_s)))
+            if self._shell.run(update.write(value), timeout_s):
                 return value
-            self._pause(update.backoff_s())
+            self._shell._pause(update.backoff_s())  # noqa: SLF001  # the same object
 
     def outcome(self, request_id: str, *, timeout_s: Duration | None = None) -> Outcome:
         """Look up the result of the write with this request ID, after an ``OutcomeUnknown``.
 
         If ``found`` is false in the result, the write may still be applied later.
         """
-        return self.run(calls.outcome(request_id), timeout_s)
+        return self._shell.run(calls.outcome(request_id), timeout_s)
 
     def range(
         self,
@@ -393,7 +395,7 @@ class Client(Shell):
             stale=stale,
         )
         return RangeItems(
-            self, Pager(query_range.page, limit=limit, page_size=page_size), timeout_s
+            self._shell, Pager(query_range.page, limit=limit, page_size=page_size), timeout_s
         )
 
     def count(
@@ -408,7 +410,7 @@ class Client(Shell):
     ) -> int:
         """Return the number of keys in a range. The arguments are those of :meth:`range`."""
         query_range = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
-        return self.run(calls.count(query_range), timeout_s)
+        return self._shell.run(calls.count(query_range), timeout_s)
 
     def delete_range(
         self,
@@ -435,7 +437,7 @@ class Client(Shell):
             everything=everything,
             request_id=request_id,
         )
-        return self.run(call, timeout_s)
+        return self._shell.run(call, timeout_s)
 
     def txn(
         self,
@@ -451,7 +453,7 @@ class Client(Shell):
         Build comparisons and operations with :mod:`kvorum.client.txn`; a transaction can have up to
         512 in total. A comparison that fails is not an error: check ``succeeded`` in the result.
         """
-        return self.run(calls.txn(when, then, otherwise, request_id=request_id), timeout_s)
+        return self._shell.run(calls.txn(when, then, otherwise, request_id=request_id), timeout_s)
 
     def batch(
         self,
@@ -464,7 +466,7 @@ class Client(Shell):
 
         Build the operations with :mod:`kvorum.client.txn`.
         """
-        return self.run(calls.batch(operations, request_id=request_id), timeout_s)
+        return self._shell.run(calls.batch(operations, request_id=request_id), timeout_s)
 
     def watch(
         self,
@@ -522,7 +524,7 @@ class Client(Shell):
             deletes=deletes,
             heartbeat_s=whole_seconds(heartbeat_s),
         )
-        return Watch(self, WatchFeed(watched), timeout_s=timeout_s, outage_s=outage_s)
+        return Watch(self._shell, WatchFeed(watched), timeout_s=timeout_s, outage_s=outage_s)
 
     def lease(self, ttl_s: Duration, *, lease_id: str = "", on_lost: OnLost | None = None) -> Lease:
         """Return a lease that is granted, kept alive and revoked by ``with``.
@@ -537,7 +539,7 @@ class Client(Shell):
             lease_id: The ID to use, generated by default.
             on_lost: Called once, without arguments, if the lease has or may have expired.
         """
-        return Lease(self, ttl_s, lease_id=lease_id, on_lost=on_lost)
+        return Lease(self._shell, ttl_s, lease_id=lease_id, on_lost=on_lost)
 
     def lock(
         self,
@@ -569,7 +571,7 @@ class Client(Shell):
             Taken: On acquiring, if the lock is still held by another lease after ``wait_s``.
         """
         return Lock(
-            self, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
+            self._shell, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
         )
 
     def campaign(
@@ -588,7 +590,7 @@ class Client(Shell):
         those of :meth:`lock`. Use ``client.elections`` to read or observe the leader.
         """
         return Leadership(
-            self, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
+            self._shell, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
         )
 
     def semaphore(
@@ -606,7 +608,7 @@ class Client(Shell):
         same ``limit``. Permits are granted in the order in which the cluster received the requests.
         The other arguments, the errors and the permissions are those of :meth:`lock`.
         """
-        return Semaphore(self, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
+        return Semaphore(self._shell, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
 
     def run_as_leader(
         self,
@@ -630,7 +632,7 @@ class Client(Shell):
         :meth:`campaign`.
         """
         campaign = partial(self.campaign, name, value, ttl_s=ttl_s)
-        return LeaderJob[T](self, campaign, ttl_s).run(leader_job(job))
+        return LeaderJob[T](self._shell, campaign, ttl_s).run(leader_job(job))
 
     def once(self, name: str, tick: Tick, *, timeout_s: Duration | None = None) -> bool:
         """Return True to exactly one of all callers that pass the same ``name`` and ``tick``.
@@ -661,7 +663,7 @@ class Client(Shell):
         checks for a lost lease or a deleted key, and then writes the key again. Give each process
         its own key, because the last one to register takes the key over.
         """
-        return Registration(self, key, value, ttl_s)
+        return Registration(self._shell, key, value, ttl_s)
 
     @overload
     def mirror(
@@ -696,7 +698,7 @@ class Client(Shell):
         Raises:
             TypeMismatch: On entry, if the keys are invalid.
         """
-        mirror = Mirror[Any](self, prefix, type, whole_seconds(heartbeat_s))
+        mirror = Mirror[Any](self._shell, prefix, type, whole_seconds(heartbeat_s))
         if on_change is not None:
             mirror.on_change(on_change)
         if on_error is not None:

@@ -6,7 +6,7 @@ import threading
 import time
 from contextlib import suppress
 from random import SystemRandom
-from typing import TYPE_CHECKING, Any, Self, TypeVar
+from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
 from kvorum.client.completion import HidesInternals
 from kvorum.client.errors import (
@@ -257,3 +257,27 @@ class Shell(Connections, HidesInternals):
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
         self.close()
+
+
+if TYPE_CHECKING:
+
+    class BaseClient:
+        """The public part of ``Shell``, so that editors do not complete its internal names."""
+
+        @property
+        def is_closed(self) -> bool:
+            """Whether the client has been closed."""
+
+        def close(self) -> None:
+            """Close all connections. Leases and locks that are still held are left to expire."""
+
+        def __enter__(self) -> Self: ...
+        def __exit__(self, _kind: object, _error: object, _trace: object) -> None: ...
+
+else:
+    BaseClient = globals()["Shell"]  # A lookup that editors cannot follow.
+
+
+def shell_of(client: BaseClient) -> Shell:
+    """Return the same client, typed with its internal methods."""
+    return cast("Shell", client)
