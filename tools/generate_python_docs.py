@@ -26,6 +26,7 @@ _INTRODUCTION = """\
 This page lists the signatures of `kvorum.client`. See [Python client](python.md) for examples, and
 `help()` on any class or method for its arguments and exceptions. `AsyncClient` has the same methods
 as `Client`, for use with `await`, `async with` and `async for`. Signatures omit `self`.
+A `Duration` is a number of seconds or a `timedelta`.
 
 Generated from the source by `make generate`; do not edit.
 """
@@ -147,7 +148,8 @@ def _argument(node: ast.arg, default: ast.expr | None) -> str:
 
 
 def _source(node: ast.expr) -> str:
-    return ast.unparse(node).replace("'", '"')
+    text = ast.unparse(node).replace("'", '"')
+    return text.replace("Job[Leadership, T]", "Callable[[Leadership], T]")
 
 
 def _table(module: ModuleType) -> str:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 from kvorum.client import calls
 from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.aio.cluster import Cluster
-from kvorum.client.aio.connections import MaybeAwaitable, leader_job, resolve
+from kvorum.client.aio.connections import Job, leader_job, resolve
 from kvorum.client.aio.lease import Lease, OnLost
 from kvorum.client.aio.leases import Leases
 from kvorum.client.aio.recipes import LeaderJob, Mirror, Registration
@@ -310,7 +310,7 @@ class AsyncClient(BaseClient):
     async def update(
         self,
         key: str,
-        function: Callable[[Any], MaybeAwaitable[T]],
+        function: Callable[[Any], T],
         default: Any = MISSING,
         *,
         type: Any = None,
@@ -614,7 +614,7 @@ class AsyncClient(BaseClient):
     async def run_as_leader(
         self,
         name: str,
-        job: Callable[[Leadership], MaybeAwaitable[T]] | Callable[[], MaybeAwaitable[T]],
+        job: Job[Leadership, T],
         *,
         value: Json = None,
         ttl_s: Duration = 10.0,

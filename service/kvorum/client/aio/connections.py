@@ -29,7 +29,8 @@ from kvorum.client.recipes import takes_argument
 
 T = TypeVar("T")
 Work = Callable[[], Coroutine[Any, Any, T]]
-MaybeAwaitable: TypeAlias = Awaitable[T] | T
+L = TypeVar("L")
+Job: TypeAlias = Callable[[L], Awaitable[T]] | Callable[[], Awaitable[T]]
 
 CLEANUP_TIMEOUT_S = 2.0
 """The time allowed for pending releases when the client or its event loop shuts down."""
@@ -61,7 +62,7 @@ class Lost(asyncio.Event):
         return True
 
 
-async def resolve(result: MaybeAwaitable[T]) -> T:
+async def resolve(result: Awaitable[T] | T) -> T:
     """Return the result of an application's function, which may be a coroutine function."""
     return cast("T", await result if isawaitable(result) else result)
 

@@ -30,7 +30,7 @@ from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
 from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.sync.cluster import Cluster
-from kvorum.client.sync.connections import MaybeAwaitable, leader_job, resolve
+from kvorum.client.sync.connections import Job, leader_job, resolve
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
 from kvorum.client.sync.recipes import LeaderJob, Mirror, Registration
@@ -311,7 +311,7 @@ class Client(BaseClient):
     def update(
         self,
         key: str,
-        function: Callable[[Any], MaybeAwaitable[T]],
+        function: Callable[[Any], T],
         default: Any = MISSING,
         *,
         type: Any = None,
@@ -613,7 +613,7 @@ class Client(BaseClient):
     def run_as_leader(
         self,
         name: str,
-        job: Callable[[Leadership], MaybeAwaitable[T]] | Callable[[], MaybeAwaitable[T]],
+        job: Job[Leadership, T],
         *,
         value: Json = None,
         ttl_s: Duration = 10.0,

@@ -13,7 +13,7 @@ from collections.abc import Callable, Coroutine, Hashable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from time import monotonic
-from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import WeakSet
 
 from kvorum.client.errors import ClientClosed, Refused
@@ -33,7 +33,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Work = Callable[[], T]
-MaybeAwaitable = Annotated[T, "never awaitable in the sync client"]
+L = TypeVar("L")
+Job = Callable[[L], T]
 
 _log = logging.getLogger("kvorum.client")
 
