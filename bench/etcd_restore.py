@@ -27,7 +27,8 @@ async def fill(address: str, database: Path, size_bytes: int, value_bytes: int) 
     """Put distinct keys with random values, about 1 MiB per transaction."""
     async with connect(*split_address(address)) as client:
         first, count = 0, MIB // (value_bytes + 64)
-        while database.stat().st_size < size_bytes + 16 * MIB:  # etcd allocates 16 MiB ahead.
+        limit_bytes = size_bytes + 16 * MIB  # etcd allocates that much ahead.
+        while (await asyncio.to_thread(database.stat)).st_size < limit_bytes:
             request = pb.TxnRequest()
             for number in range(first, first + count):
                 put = request.success.add().request_put
@@ -56,8 +57,9 @@ def main() -> None:
         _, status, usage = os.wait4(os.posix_spawn(sys.executable, command, os.environ), 0)
         if status:
             sys.exit("the restore failed")
+        elapsed_s = time.monotonic() - started_s
         print(
-            f"{file.stat().st_size / MIB:.0f} MiB restored in {time.monotonic() - started_s:.1f} s; "
+            f"{file.stat().st_size / MIB:.0f} MiB restored in {elapsed_s:.1f} s; "
             f"CPU {usage.ru_utime + usage.ru_stime:.1f} s; peak memory {usage.ru_maxrss >> 10} MiB"
         )
 
