@@ -445,13 +445,24 @@ auth:
 backup:
   # -- Create a CronJob that takes verified backups and deletes old ones.
   enabled: false
+  follow:
+    # -- Run `kvorum backup --follow` as a Deployment instead of the CronJob, for point-in-time
+    # restores. `keep` then counts full backups with their changes.
+    enabled: false
+    # -- Seconds within which an acknowledged write is stored.
+    maxLagSeconds: 10
+    # -- Hours between full backups. Above 24, raise `monitoring.rules.backupMaxAgeHours`.
+    fullEveryHours: 24
+  # -- Public keys (`age1…` or `ssh-ed25519 …`) to encrypt backups for. Keep the private keys outside
+  # the cluster.
+  encryptTo: []
   # -- Cron schedule. If it is less frequent than daily, raise `monitoring.rules.backupMaxAgeHours`.
   schedule: "17 3 * * *"
   # -- Time zone of the schedule. Empty uses the Kubernetes controller's, usually UTC. A run is
   # skipped if daylight saving time skips its hour, as for 3:17 in Athens, Helsinki and Kyiv. Use
   # 4:17 there.
   timeZone: ""
-  # -- Suspend the schedule.
+  # -- Suspend the schedule, or scale the Deployment to zero.
   suspend: false
   # -- Number of backups to keep.
   keep: 14
@@ -501,7 +512,7 @@ backup:
     storageClass: ""
     # -- Access modes of the PVC.
     accessModes: [ReadWriteOnce]
-    # -- Size of the PVC: (keep + 1) times the size of a snapshot.
+    # -- Size of the PVC: (keep + 1) times the size of a snapshot, plus the changes with `follow`.
     size: 50Gi
     # -- Annotations for the PVC.
     annotations: {}

@@ -233,7 +233,7 @@ def load_backup(
         if not is_packed and not is_etcd_snapshot(start):
             return _load_kvorum(fs, path, progress)
         is_local = isinstance(reader, OsReader)
-        with path.open("rb") if is_local else _spooled(_chunks(reader), scratch) as file:
+        with path.open("rb") if is_local else _spooled(chunks_of(reader), scratch) as file:
             if not is_packed:
                 return _load_etcd(file, path, size_bytes, progress, check_hash=check_hash)
             with closing(_unpacked(file, path)) as chunks:
@@ -242,7 +242,7 @@ def load_backup(
                 if not is_etcd_snapshot(start):
                     return _load_kvorum(content, path, lambda *_: progress(file.tell(), size_bytes))
                 limited = _limited(
-                    _chunks(content),
+                    chunks_of(content),
                     path,
                     database_bytes(start),
                     size_bytes,
@@ -275,7 +275,7 @@ def _load_etcd(
     return Backup(_ETCD_HEAD, machine, size_bytes, digest, warnings)
 
 
-def _chunks(reader: Reader) -> Iterator[bytes]:
+def chunks_of(reader: Reader) -> Iterator[bytes]:
     for offset in count(0, _CHUNK_BYTES):
         if not (chunk := reader.read(offset, _CHUNK_BYTES)):
             return

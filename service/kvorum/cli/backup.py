@@ -10,11 +10,12 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import asdict
 
+from kvorum.cli.backup_age import SUFFIX, recipients_of
 from kvorum.cli.backup_location import Names, S3Location
-from kvorum.cli.backup_targets import Content, Directory, Target, VerifyingStream
+from kvorum.cli.backup_targets import Content, Directory, Target, store_download
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, usage_error
-from kvorum.cli.output import json_block, opening_backup, progress
+from kvorum.cli.errors import CommandFailed, usage_error
+from kvorum.cli.output import json_block, opening_backup
 from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.snapshot import open_bucket
@@ -24,7 +25,7 @@ from kvorum.client.errors import ClientError
 from kvorum.client.model import Json
 from kvorum.client.sync.backup import Backup
 from kvorum.client.sync.shell import shell_of
-from kvorum.errors import SnapshotDamaged
+from kvorum.mvcc.snapshot import Head
 from kvorum.sizes import size_text
 from kvorum.storage.fs import OsFileSystem
 
@@ -87,15 +88,22 @@ class Report(Struct, rename="camel"):
 
 @with_client
 def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
+    if arguments.max_lag or arguments.full_every:
+        raise usage_error("--max-lag and --full-every require --follow")
     began = datetime.now(UTC).replace(microsecond=0)
-    names = Names(arguments.prefix)
-    target = _target(arguments, names, began)
+    names, recipients = Names(arguments.prefix), recipients_of(arguments.encrypt_to)
+    target = open_target(
+        arguments.destination, names.unfinished(began), reads_back=arguments.read_back
+    )
+
+    def name_of(head: Head) -> str:
+        return names.finished(began, head.revision) + (SUFFIX if recipients else "")
+
     with graceful_termination():
         target.check_usable(names, needs_names=arguments.keep is not None)
-        earlier = frozenset(() if arguments.keep is None else target.names(names))
-        download = recent_backup(client, arguments.timeout)
-        with opening_backup(console, download) as backup:
-            name, content = _keep(backup, target, names, began, console)
+        earlier = frozenset(() if arguments.keep is None else target.names(names.beginning))
+        with opening_backup(console, recent_backup(client, arguments.timeout)) as backup:
+            name, content = store_download(backup, target, name_of, recipients, console)
         report = Report(
             name=name,
             location=target.shown(name),
@@ -105,7 +113,11 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
         )
         if target.doubt:
             report.warn(target.doubt)
-        _record(client, began, report)
+        try:
+            record_backup(client, began, name, content)
+            report.recorded = True
+        except ClientError as error:
+            report.warn(f"{RECORD_KEY}, which the metrics read, could not be written: {error}")
         if arguments.keep is not None:
             _remove_surplus(target, names, arguments.keep, earlier, report)
     for warning in report.warnings:
@@ -124,60 +136,34 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
-def _target(arguments: Namespace, names: Names, began: datetime) -> Target:
-    where: Path | S3Location = arguments.destination
+def open_target(
+    where: Path | S3Location, unfinished: str = "", *, reads_back: bool = True
+) -> Target:
+    """Return the target at a location. ``unfinished`` names a directory's temporary file."""
     if isinstance(where, S3Location):
         bucket = open_bucket(where, os.environ)
         from kvorum.cli.backup_s3 import S3Target  # noqa: PLC0415  # needs the s3 extra
 
-        return S3Target(bucket, reads_back=arguments.read_back)
-    if not arguments.read_back:
+        return S3Target(bucket, reads_back=reads_back)
+    if not reads_back:
         raise usage_error(
             "--no-read-back is only for s3://: backups in a directory are always read back"
         )
-    return Directory(OsFileSystem(), where, names.unfinished(began))
+    return Directory(OsFileSystem(), where, unfinished)
 
 
-def _keep(
-    backup: Backup, target: Target, names: Names, began: datetime, console: Console
-) -> tuple[str, Content]:
-    head = backup.head
-    if head.size_bytes is None:
-        raise failed(
-            f"{head.endpoint} did not send the backup's length; connect to a node directly, not "
-            "through a proxy that removes Content-Length"
-        )
-    size_bytes = head.size_bytes
-    try:
-        with (
-            progress(console, "backing up and reading back", 2 * size_bytes) as on_progress,
-            VerifyingStream(head.name or "the backup", backup, size_bytes, on_progress) as stream,
-        ):
-            name = names.finished(began, stream.revision)
-            return name, target.keep(stream, name, lambda done: on_progress(size_bytes + done))
-    except SnapshotDamaged as damage:
-        raise failed(f"the backup from {head.endpoint} is damaged: {damage}") from damage
-
-
-# --- Follow-up steps, whose failures are only warnings ---------------------------------------
-
-
-def _record(client: Client, began: datetime, report: Report) -> None:
+def record_backup(client: Client, began: datetime, name: str, content: Content) -> None:
     """Write a finished backup's start time, revision, size and name to the key RECORD_KEY.
 
     The backup metrics read this key. Writes after the start time may be missing from the backup.
     """
     record: Json = {
         "time": int(began.timestamp()),
-        "revision": report.revision,
-        "bytes": report.size_bytes,
-        "name": report.name,
+        "revision": content.revision,
+        "bytes": content.size_bytes,
+        "name": name,
     }
-    try:
-        client.put(RECORD_KEY, record)
-        report.recorded = True
-    except ClientError as error:
-        report.warn(f"{RECORD_KEY}, which the metrics read, could not be written: {error}")
+    client.put(RECORD_KEY, record)
 
 
 def _remove_surplus(
@@ -189,7 +175,7 @@ def _remove_surplus(
     could delete each other's backups.
     """
     try:
-        found = target.names(names)
+        found = target.names(names.beginning)
     except CommandFailed as failure:
         report.warn(f"old backups were not removed: {failure}")
         return

@@ -18,8 +18,8 @@ PREFIX = "kvorum"
 _Made = tuple[datetime, int, str]
 
 _TIME = "%Y%m%dT%H%M%SZ"
-_SHAPE = re.compile(r"(\d{8}T\d{6}Z)-r(\d+)\.snapshot")
-_UNFINISHED_SHAPE = re.compile(r"(\d{8}T\d{6}Z)\.unfinished")
+_SHAPE = re.compile(r"(\d{8}T\d{6})Z-r(\d+)\.snapshot(?:\.age)?")
+_UNFINISHED_SHAPE = re.compile(r"(\d{8}T\d{6})(?:Z|\.\d{3}Z-.*)\.unfinished")
 _ABANDONED = timedelta(days=1)
 """The age at which a temporary file is assumed to be left over from a killed backup."""
 
@@ -113,7 +113,7 @@ def _last_drop(made: Sequence[_Made]) -> int:
 def _time(text: str) -> datetime | None:
     """Parse a timestamp. Return None if it is not a valid date."""
     try:
-        return datetime.strptime(text, _TIME).replace(tzinfo=UTC)
+        return datetime.fromisoformat(text).replace(tzinfo=UTC)
     except ValueError:
         return None
 

@@ -7,10 +7,12 @@ been verified. Nothing is written to the local disk.
 import hashlib
 import re
 import signal
+from collections.abc import Iterator
+from threading import current_thread, main_thread
 from types import FrameType
 
 from kvorum.cli.backup_location import Names
-from kvorum.cli.backup_targets import Content, VerifyingStream, verify_bytes
+from kvorum.cli.backup_targets import Checksum, Upload, VerifyingStream, verify_bytes
 from kvorum.cli.errors import failed
 from kvorum.cli.output import Progress
 from kvorum.cli.s3 import PART_BYTES, Bucket, ObjectStoreError
@@ -36,7 +38,7 @@ class S3Target:
             if needs_names or error.store_code != "AccessDenied":
                 raise
 
-    def keep(self, stream: VerifyingStream, name: str, on_progress: Progress) -> Content:
+    def keep(self, stream: Upload | VerifyingStream, name: str, on_progress: Progress) -> None:
         """Upload and verify a backup. On failure, delete the object if it may have been created."""
         upload = _Upload(stream, counts_etag=not self._reads_back)
         try:
@@ -49,11 +51,11 @@ class S3Target:
             if upload.may_be_stored:
                 self._discard(name, reason)
             raise
-        return stream.content
 
     def _put(self, name: str, upload: "_Upload") -> str:
+        signals = (signal.SIGINT, *ENDING) if current_thread() is main_thread() else ()
         try:
-            with handling((signal.SIGINT, *ENDING), upload.interrupt):
+            with handling(signals, upload.interrupt):
                 etag = self._bucket.put(name, upload)
         except _Stop:
             upload.check()
@@ -65,8 +67,11 @@ class S3Target:
         upload.check()
         return etag
 
-    def names(self, names: Names) -> list[str]:
-        return self._bucket.names(names.beginning)
+    def names(self, prefix: str) -> list[str]:
+        return self._bucket.names(prefix)
+
+    def read(self, name: str) -> Iterator[bytes]:
+        return self._bucket.read(name)
 
     def remove(self, name: str) -> None:
         self._bucket.remove(name)
@@ -74,7 +79,7 @@ class S3Target:
     def shown(self, name: str) -> str:
         return self._bucket.shown(name)
 
-    def _verify_metadata(self, name: str, content: Content, etag: str, expected: str) -> None:
+    def _verify_metadata(self, name: str, content: Checksum, etag: str, expected: str) -> None:
         """Verify an upload by its ETag, which needs no read permission, or else by its size."""
         if _CHECKSUM.fullmatch(etag):
             if etag != expected:
@@ -108,7 +113,7 @@ class _Upload:
     minio aborts a multipart upload on an ``Exception``, but not on KeyboardInterrupt.
     """
 
-    def __init__(self, stream: VerifyingStream, *, counts_etag: bool) -> None:
+    def __init__(self, stream: Upload | VerifyingStream, *, counts_etag: bool) -> None:
         self._stream = stream
         self._etag = _Etag() if counts_etag else None
         self._interrupted: Interrupted | None = None

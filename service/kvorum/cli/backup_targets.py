@@ -1,32 +1,39 @@
 """The backup target interface, the directory target, and streaming verification of backups."""
 
 import hashlib
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, contextmanager
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from types import TracebackType
-from typing import Protocol, Self
+from typing import Protocol
 
 from msgspec import Struct
+from msgspec.structs import asdict, replace
 
-from kvorum.app.restore_backup import BackupLoader, Download
+from kvorum.app.restore_backup import BackupLoader, Download, chunks_of
+from kvorum.cli.backup_age import Keys, encrypted
 from kvorum.cli.backup_location import Names
-from kvorum.cli.console import Exit
+from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, no_directory
-from kvorum.cli.new_file import cannot_write, written
-from kvorum.cli.output import Progress
+from kvorum.cli.new_file import cannot_write, unfinished_name, written
+from kvorum.cli.output import Progress, progress
+from kvorum.client.sync.backup import Backup
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc.snapshot import decode_head
+from kvorum.mvcc.snapshot import Head, decode_head
 from kvorum.storage.fs import FileSystem
 
+_CHUNK_BYTES = 1 << 20
 
-class Content(Struct, frozen=True):
-    """The summary of a fully verified backup. ``sha256`` is the hash of the file."""
 
+class Checksum(Struct, frozen=True):
     size_bytes: int
     sha256: str
+
+
+class Content(Checksum, frozen=True):
+    """The summary of a fully verified backup."""
+
     cluster_id: str
     index: int
     revision: int
@@ -34,18 +41,43 @@ class Content(Struct, frozen=True):
     leases: int
 
 
+class Upload:
+    """A stream to store, whose ``content`` is known once it has been read to its end."""
+
+    def __init__(self, parts: Iterable[bytes]) -> None:
+        self._parts = filter(None, parts)
+        self._waiting = bytearray()
+        self._digest = hashlib.sha256()
+        self._size_bytes = 0
+
+    @property
+    def content(self) -> Checksum:
+        return Checksum(self._size_bytes, self._digest.hexdigest())
+
+    def read(self, size_bytes: int, /) -> bytes:
+        """Read ``size_bytes`` bytes, or fewer at the end."""
+        waiting = self._waiting
+        while len(waiting) < size_bytes and (part := next(self._parts, b"")):
+            waiting += part
+            self._digest.update(part)
+            self._size_bytes += len(part)
+        part = bytes(waiting[:size_bytes])
+        del waiting[:size_bytes]
+        return part
+
+
 class VerifyingStream:
     """A stream that verifies a backup by loading it, as a node would, while it is being stored.
 
     The stream ends only if every block, their order and the hash of the whole state are correct, so
-    no scratch copy is needed. ``revision`` is available immediately, and ``content`` at the end.
+    no scratch copy is needed. ``head`` is available immediately, and ``content`` at the end.
     Raises SnapshotDamaged and any error from ``parts``.
     """
 
     def __init__(
         self, name: str, parts: Iterator[bytes], size_bytes: int, on_progress: Progress
     ) -> None:
-        """Create a stream over the downloaded backup ``parts``, and read the backup's revision.
+        """Create a stream over the downloaded backup ``parts``, and read its first block.
 
         ``name`` appears in error messages, and ``size_bytes`` is the size that the node announced.
         """
@@ -57,7 +89,7 @@ class VerifyingStream:
         first = self._loading.step()
         if first is None:
             raise SnapshotDamaged(f"{name}: it contains no state")
-        self.revision = decode_head(first).revision
+        self.head = decode_head(first)
 
     @property
     def content(self) -> Content:
@@ -94,17 +126,6 @@ class VerifyingStream:
             machine.lease_count,
         )
 
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(
-        self,
-        _kind: type[BaseException] | None,
-        _error: BaseException | None,
-        _trace: TracebackType | None,
-    ) -> None:
-        self._loading.close()
-
 
 class Target(Protocol):
     """A backup target: a directory, or a path in a bucket. Methods raise CommandFailed."""
@@ -116,16 +137,18 @@ class Target(Protocol):
         """Check that the target is usable before anything is downloaded."""
         ...
 
-    def keep(self, stream: VerifyingStream, name: str, on_progress: Progress) -> Content:
-        """Store a backup under ``name`` once it is complete, durable and verified.
+    def keep(self, stream: Upload | VerifyingStream, name: str, on_progress: Progress) -> None:
+        """Store a file under ``name`` once it is complete, durable and verified.
 
         On failure, nothing is left under that name. ``on_progress`` receives the bytes read back.
         """
         ...
 
-    def names(self, names: Names) -> list[str]:
-        """List the files in the target whose names start with the backup prefix of ``names``."""
+    def names(self, prefix: str) -> list[str]:
+        """List the files whose names start with ``prefix``."""
         ...
+
+    def read(self, name: str) -> Iterator[bytes]: ...
 
     def remove(self, name: str) -> None: ...
 
@@ -134,8 +157,34 @@ class Target(Protocol):
         ...
 
 
+def store_download(
+    backup: Backup,
+    target: Target,
+    name_of: Callable[[Head], str],
+    recipients: Keys,
+    console: Console,
+) -> tuple[str, Content]:
+    """Verify, encrypt and store a download. Return the name, and a summary of the stored file."""
+    endpoint, size_bytes = backup.head.endpoint, backup.head.size_bytes
+    if size_bytes is None:
+        raise failed(
+            f"{endpoint} did not send the backup's length; connect to a node directly, not "
+            "through a proxy that removes Content-Length"
+        )
+    try:
+        with progress(console, "backing up and reading back", 2 * size_bytes) as report:
+            stream = VerifyingStream(backup.head.name or "the backup", backup, size_bytes, report)
+            name, plain = name_of(stream.head), iter(partial(stream.read, _CHUNK_BYTES), b"")
+            with closing(encrypted(plain, recipients)) as parts:
+                upload = Upload(parts) if recipients else stream
+                target.keep(upload, name, lambda done: report(size_bytes + done))
+    except SnapshotDamaged as damage:
+        raise failed(f"the backup from {endpoint} is damaged: {damage}") from damage
+    return name, replace(stream.content, **asdict(upload.content))
+
+
 def verify_bytes(
-    where: str, content: Content, parts: Iterable[bytes], on_progress: Progress
+    where: str, content: Checksum, parts: Iterable[bytes], on_progress: Progress
 ) -> None:
     """Raise CommandFailed unless the bytes read back from ``where`` match the verified backup."""
     digest, size_bytes = hashlib.sha256(), 0
@@ -151,19 +200,16 @@ def verify_bytes(
         )
 
 
-_CHUNK_BYTES = 1 << 20
-
-
 class Directory:
     """A backup target in a directory. Only the owner can read the files, which hold all data."""
 
     doubt = ""
 
-    def __init__(self, fs: FileSystem, path: Path, unfinished: str) -> None:
-        """Create a backup target in ``path``, which writes to the temporary file ``unfinished``."""
+    def __init__(self, fs: FileSystem, path: Path, unfinished: str = "") -> None:
+        """Create a target in ``path``. Files are written as ``unfinished``, or a random name."""
         self._fs = fs
         self._path = path
-        self._unfinished = path / unfinished
+        self._unfinished = unfinished
 
     def check_usable(self, names: Names, *, needs_names: bool) -> None:
         """Check that the directory exists, and delete temporary files left by killed backups."""
@@ -177,23 +223,30 @@ class Directory:
             for name in names.abandoned(found, datetime.now(UTC)):
                 self._fs.remove(self._path / name)
 
-    def keep(self, stream: VerifyingStream, name: str, on_progress: Progress) -> Content:
-        """Write a backup to the temporary file, read it back, and rename it."""
+    def keep(self, stream: Upload | VerifyingStream, name: str, on_progress: Progress) -> None:
+        """Write a temporary file, read it back, and rename it."""
+        unfinished = self._path / (self._unfinished or unfinished_name(name))
         with self._translate_errors("written"):
-            if self._fs.exists(self._unfinished):
+            if self._fs.exists(unfinished):
                 raise CommandFailed(
-                    Exit.CONFLICT, f"{self._unfinished} exists: is another backup running?"
+                    Exit.CONFLICT, f"{unfinished} exists: is another backup running?"
                 )
             parts = iter(partial(stream.read, _CHUNK_BYTES), b"")
-            with written(self._fs, self._path / name, parts, unfinished=self._unfinished):
-                content = stream.content
-                read_back = self._read(content.size_bytes)
-                verify_bytes(self.shown(name), content, read_back, on_progress)
-        return content
+            with written(self._fs, self._path / name, parts, unfinished=unfinished):
+                verify_bytes(
+                    self.shown(name), stream.content, self.read(unfinished.name), on_progress
+                )
 
-    def names(self, names: Names) -> list[str]:
+    def names(self, prefix: str) -> list[str]:
         with self._translate_errors("listed"):
-            return [name for name in self._fs.names(self._path) if name.startswith(names.beginning)]
+            return [name for name in self._fs.names(self._path) if name.startswith(prefix)]
+
+    def read(self, name: str) -> Iterator[bytes]:
+        with (
+            self._translate_errors("read"),
+            closing(self._fs.open_to_read(self._path / name)) as file,
+        ):
+            yield from chunks_of(file)
 
     def remove(self, name: str) -> None:
         with self._translate_errors("changed"):
@@ -202,14 +255,6 @@ class Directory:
 
     def shown(self, name: str) -> str:
         return str(self._path / name)
-
-    def _read(self, size_bytes: int) -> Iterator[bytes]:
-        reader = self._fs.open_to_read(self._unfinished)
-        try:
-            for offset in range(0, size_bytes + 1, _CHUNK_BYTES):  # + 1 detects trailing data
-                yield reader.read(offset, _CHUNK_BYTES)
-        finally:
-            reader.close()
 
     @contextmanager
     def _translate_errors(self, done: str) -> Iterator[None]:

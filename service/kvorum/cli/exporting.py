@@ -121,6 +121,11 @@ _ETCDS_LEASE = re.compile("[0-9a-f]{16}")
 @with_client
 def run_export(client: Client, arguments: Namespace, console: Console) -> int:
     """Export keys. Exit with code 1 if any were skipped because they are not valid UTF-8."""
+    chosen = arguments.until, arguments.until_revision, arguments.chain, *arguments.identity
+    if arguments.source is None and any(one is not None for one in chosen):
+        raise usage_error("--until, --until-revision, --chain and --identity require --from")
+    if arguments.source is not None and (arguments.etcd or arguments.revision):
+        raise usage_error("--from takes --until-revision instead of --revision, and no --to-etcd")
     if arguments.etcd:
         if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
             raise usage_error("--prefix is empty; omit it to copy all keys")
@@ -136,10 +141,7 @@ def run_export(client: Client, arguments: Namespace, console: Console) -> int:
             f"kvorum: writing JSON Lines to {printable(arguments.file)} despite its extension; "
             "use --format json or env for another format"
         )
-    revision = arguments.revision or 0
-    total = client.count(prefix=arguments.prefix, revision=revision)
-    timeout_s = PAGE_S if arguments.timeout is None else arguments.timeout
-    items = client.range(prefix=arguments.prefix, revision=revision, timeout_s=timeout_s)
+    revision, total, items = _keys(client, arguments, console)
     with graceful_termination(), progress(console, "exporting", total) as on_progress:
         lines = lines_of(selection.chosen(items, on_progress), form)
         if arguments.file in STANDARD_OUTPUTS:
@@ -147,8 +149,22 @@ def run_export(client: Client, arguments: Namespace, console: Console) -> int:
                 console.write(part)
         else:
             _write_file(Path(arguments.file), lines)
-    _conclude(selection, items.revision or revision, arguments, console)
+    _conclude(selection, getattr(items, "revision", 0) or revision, arguments, console)
     return Exit.FAILED if selection.left_out.nameless else Exit.DONE
+
+
+def _keys(
+    client: Client, arguments: Namespace, console: Console
+) -> tuple[int, int, Iterable[KeyValue]]:
+    """Return the revision if it is known yet, the number of keys, and the keys."""
+    if arguments.source is not None:
+        from kvorum.cli.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
+
+        return keys_of(arguments, console)
+    prefix, revision = arguments.prefix, arguments.revision or 0
+    total = client.count(prefix=prefix, revision=revision)
+    timeout_s = PAGE_S if arguments.timeout is None else arguments.timeout
+    return revision, total, client.range(prefix=prefix, revision=revision, timeout_s=timeout_s)
 
 
 class _Selection:

@@ -14,8 +14,8 @@ from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block, progress
 from kvorum.cli.parsers.node import BUMP
+from kvorum.cli.point_in_time import Point, load
 from kvorum.cli.session import reports_errors
-from kvorum.cli.snapshot import Source, source_of
 from kvorum.errors import ConfigurationError, DataDirectoryError, KvorumError, StartError
 from kvorum.mvcc.commands import Mode
 from kvorum.settings import Settings
@@ -65,8 +65,9 @@ def run_restore(arguments: Namespace, console: Console) -> int:
             "first node without --restore-id; otherwise revision numbers repeat"
         )
     scratch = _check_data_dir(settings.data_dir)
-    source = source_of(arguments.file, os.environ)
-    backup = source.load(console, scratch=scratch, check_hash=not arguments.skip_hash_check)
+    backup, point = load(
+        arguments, console, with_users=not arguments.without_users, scratch=scratch
+    )
     was_secured = backup.machine.users.mode is Mode.ON
     restored = _restored(backup, settings, arguments, restore_id, console)
     _warn_of_limits(backup, settings, console)
@@ -88,9 +89,9 @@ def run_restore(arguments: Namespace, console: Console) -> int:
             "All clients have full access until you run `kvorum auth enable`"
         )
     console.say(
-        json_block(_fields(restored, settings))
+        json_block({**_fields(restored, settings), **(point.fields if point else {})})
         if arguments.output == "json"
-        else _summary(restored, settings, _command(source, arguments, restore_id))
+        else _summary(restored, settings, _command(point, arguments, restore_id))
     )
     return Exit.DONE
 
@@ -163,14 +164,15 @@ def _warn_of_limits(backup: Backup, settings: Settings, console: Console) -> Non
             )
 
 
-def _command(backup: Source, arguments: Namespace, restore_id: RestoreId) -> str:
+def _command(point: Point | None, arguments: Namespace, restore_id: RestoreId) -> str:
     """Return the `kvorum snapshot restore` command line to run on each of the other nodes."""
     bump = arguments.bump_revision
     options = [] if bump == BUMP else ["--bump-revision", str(bump)]
     options += ["--without-users"] if arguments.without_users else []
     options += ["--skip-hash-check"] if arguments.skip_hash_check else []
-    words = ["snapshot", "restore", backup.shown, *options, "--restore-id", restore_id.text]
-    return shlex.join(["kvorum", *words])
+    options += [word for file in arguments.identity for word in ("--identity", str(file))]
+    options += [*(point.options if point else ()), "--restore-id", restore_id.text]
+    return shlex.join(["kvorum", "snapshot", "restore", str(arguments.source), *options])
 
 
 def _fields(restored: Restored, settings: Settings) -> Mapping[str, object]:

@@ -248,6 +248,7 @@ def _client(access: Access) -> Minio:
         timeout=Timeout(connect=_CONNECT_S, read=_SILENCE_S),
         ca_certs=os.environ.get("SSL_CERT_FILE") or certifi.where(),
         retries=_RETRIES,
+        maxsize=8,  # connections for the threads of a continuous backup or its restore
     )
     return Minio(
         access.host,

@@ -3,19 +3,21 @@
 import os
 from argparse import Namespace
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from msgspec import Struct, structs
 
-from kvorum.app.restore_backup import Backup, Download, load_backup, reporting
+from kvorum.app.restore_backup import Backup, Download, chunks_of, load_backup, reporting
+from kvorum.cli.backup_age import MAGIC, SUFFIX, Keys, decrypted, identities_of, recipients_of
 from kvorum.cli.backup_location import S3Location, access_of
+from kvorum.cli.backup_targets import Directory, store_download
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, is_unreachable, no_directory, usage_error
 from kvorum.cli.new_file import cannot_write, resolve_links, written
 from kvorum.cli.output import Progress, columns, json_block, opening_backup, progress
-from kvorum.cli.session import reports_errors, with_client
+from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, DeadlineExceeded
@@ -53,19 +55,24 @@ class Saved(Struct, frozen=True, rename="camel"):
 
 @with_client
 def run_save(client: Client, arguments: Namespace, console: Console) -> int:
-    given = _path(arguments.file)
+    given, recipients = _path(arguments.file), recipients_of(arguments.encrypt_to)
     _check_destination(given, force=arguments.force)
     with graceful_termination(), _download(client, arguments.timeout, console) as backup:
-        path = _target(given, backup.head.name, force=arguments.force)
-        with progress(console, "downloading", backup.head.size_bytes) as on_progress:
-            try:
-                saved = save(OsFileSystem(), resolve_links(path), backup, on_progress)
-            except OSError as error:
-                raise cannot_write(path, error) from error
-            except SnapshotDamaged as damage:
-                raise failed(
-                    f"the backup from {backup.head.endpoint} is damaged: {damage}"
-                ) from damage
+        proposed = (backup.head.name or "kvorum.snapshot") + (SUFFIX if recipients else "")
+        path = _target(given, proposed, force=arguments.force)
+        try:
+            file = resolve_links(path)
+            if recipients:  # It cannot be verified afterwards, so it is loaded on its way.
+                directory = Directory(OsFileSystem(), file.parent)
+                _, got = store_download(backup, directory, lambda _: file.name, recipients, console)
+                saved = Saved(str(file), got.size_bytes, *structs.astuple(got)[2:])
+            else:
+                with progress(console, "downloading", backup.head.size_bytes) as on_progress:
+                    saved = save(OsFileSystem(), file, backup, on_progress)
+        except OSError as error:
+            raise cannot_write(path, error) from error
+        except SnapshotDamaged as damage:
+            raise failed(f"the backup from {backup.head.endpoint} is damaged: {damage}") from damage
     console.say(
         json_block(saved)
         if arguments.output == "json"
@@ -220,6 +227,7 @@ class Source(Struct, frozen=True):
     shown: str
     path: Path
     opener: Opener
+    identities: Keys = ()
 
     @contextmanager
     def reading(self) -> Iterator[None]:
@@ -237,7 +245,7 @@ class Source(Struct, frozen=True):
         """Load the backup with :func:`load_backup`, showing progress. Raises CommandFailed."""
         with self.reading(), progress(console, "loading", 100) as on_progress:
             backup = load_backup(
-                self.opener,
+                self._decrypted(),
                 self.path,
                 lambda done, total: on_progress(done * 100 // total),
                 scratch=scratch,
@@ -247,25 +255,34 @@ class Source(Struct, frozen=True):
             console.warn(f"kvorum: {warning}")
         return backup
 
+    def _decrypted(self) -> Opener:
+        def parts() -> Iterator[bytes]:
+            with closing(self.opener.open_to_read(self.path)) as file:
+                yield from chunks_of(file)
 
-def source_of(file: Path | S3Location, environ: Mapping[str, str]) -> Source:
+        with closing(self.opener.open_to_read(self.path)) as file:
+            if file.read(0, len(MAGIC)) != MAGIC:
+                return self.opener
+            return Download(decrypted(parts(), self.identities, self.shown), file.size_bytes())
+
+
+def source_of(file: Path | S3Location, environ: Mapping[str, str], identities: Keys = ()) -> Source:
     """Open a backup file or S3 object. Raise CommandFailed if the object is unavailable."""
     if isinstance(file, Path):
-        return Source(str(file), file, OsFileSystem())
+        return Source(str(file), file, OsFileSystem(), identities)
     bucket = open_bucket(S3Location(file.bucket), environ)
     size_bytes = bucket.size_bytes(file.path)
     if size_bytes is None:
         raise failed(f"object not found: {file}")
     download = Download(bucket.read(file.path), size_bytes)
-    return Source(str(file), Path(file.path.rpartition("/")[2]), download)
+    return Source(str(file), Path(file.path.rpartition("/")[2]), download, identities)
 
 
 # --- snapshot status -------------------------------------------------------------------------
 
 
-@reports_errors
-def run_status(arguments: Namespace, console: Console) -> int:
-    source = source_of(arguments.file, os.environ)
+def show_status(arguments: Namespace, console: Console) -> int:
+    source = source_of(arguments.source, os.environ, identities_of(arguments.identity))
     backup = source.load(console, check_hash=not arguments.skip_hash_check)
     fields = contents(source.shown, backup)
     if arguments.output == "json":

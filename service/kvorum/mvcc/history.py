@@ -200,6 +200,7 @@ SEGMENT_BYTES: Final = 1024 * EVENT_BYTES
 """The size at which a segment is full. A segment is freed as a whole."""
 SWEEP_EVENTS: Final = 4096
 """The number of compacted events freed per sweep, unless new ones arrive faster."""
+NOT_HELD: Final = 1 << 63
 _STRIDE: Final = 64
 """The number of backward steps that ``record_at`` takes before it searches forward for a while."""
 
@@ -209,7 +210,8 @@ _event_of: Final = itemgetter(0)
 class History:
     """The events of the revisions after ``compacted_revision``, up to ``newest``.
 
-    ``gone`` holds the deleted keys that still have tombstones.
+    ``gone`` holds the deleted keys that still have tombstones. The events after the revision
+    ``held`` stay in memory for :meth:`read` even if they are compacted. That is not replicated.
     """
 
     __slots__ = (
@@ -225,6 +227,7 @@ class History:
         "_unswept",
         "compacted_revision",
         "gone",
+        "held",
         "newest",
         "steps",
     )
@@ -241,6 +244,7 @@ class History:
         self._unswept: list[Event] = []  # the remaining deletions of the last freed segment
         self.gone: OrderedKeys[bytes] = self._deletions.keys
         self.compacted_revision = self.newest = compacted_revision
+        self.held = NOT_HELD
         self.steps = 0  # backward steps taken by all reads, to bound the work of each
 
     @property
@@ -258,7 +262,12 @@ class History:
         """Whether compacted events are waiting for :meth:`sweep` to free them."""
         if self._unswept:
             return True
-        return len(self._starts) > 1 and self._starts[1] <= self.compacted_revision + 1
+        starts = self._starts
+        return len(starts) > 1 and starts[1] <= min(self.compacted_revision, self.held) + 1
+
+    def is_held(self, after: int) -> bool:
+        """Return whether ``held`` has kept all events after this revision in memory."""
+        return after >= max(self.held, self._starts[0] - 1)
 
     def time_ms(self, revision: int) -> int | None:
         """Return a revision's log time, or None if it is compacted or in the future."""

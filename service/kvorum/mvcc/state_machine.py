@@ -98,6 +98,11 @@ class StateReads:
         return self._outcomes.now_ms
 
     @property
+    def records_digest(self) -> int:
+        """The hash of the current records and the revision."""
+        return self._store.records_only_digest
+
+    @property
     def key_count(self) -> int:
         return len(self._visible)
 
@@ -370,6 +375,10 @@ class StateMachine(StateReads):
             oldest_ms += stamp.history_age_s_max * 1000 + HISTORY_STEP_MS
         due = (self._leases.first_deadline_ms, self.users.tokens.due_ms, oldest_ms)
         return min((one for one in due if one is not None), default=None)
+
+    def hold_history(self, revision: int) -> None:
+        """Keep the events after ``revision`` in memory. This does not change the state."""
+        self._store.hold(revision)
 
     def rebase(self, bump: int, *, with_users: bool = True) -> None:
         """Turn a restored backup into the first state of a new cluster, ``bump`` revisions later.

@@ -323,6 +323,19 @@ class StoreReads:
         self._check(after_revision)
         return self._history.after(after_revision, max(1, limit))
 
+    def timed_events(self, after_revision: int) -> Iterator[tuple[Event, int]]:
+        """Iterate over all events after a revision, with their log times, despite later writes.
+
+        Raises FutureRevision, or Compacted unless :meth:`Store.hold` has kept the events.
+        """
+        if after_revision > self.revision or not self._history.is_held(after_revision):
+            self._check(after_revision)
+        return self._history.read(after_revision, self.revision)
+
+    def time_of(self, revision: int) -> int:
+        """Return a revision's log time, or 0 if it is compacted."""
+        return self._history.time_ms(revision) or 0
+
     @property
     def compacted_revision(self) -> int:
         """The oldest revision that can be read."""
@@ -691,6 +704,10 @@ class Store(StoreReads):
         limit = self.surplus(revisions_max, oldest_allowed_ms, bytes_max)
         self._history.forget(min(limit, self.compactable_revision))
         self._history.sweep()
+
+    def hold(self, revision: int) -> None:
+        """Keep the events after ``revision`` for :meth:`timed_events`, replacing any other hold."""
+        self._history.held = revision
 
     def rebase(self, bump: int) -> None:
         """Advance the revision by ``bump`` and discard the whole history."""

@@ -9,6 +9,7 @@ import logging
 from asyncio import TaskGroup
 from collections.abc import Callable, Sequence
 from itertools import count
+from typing import TypeVar
 
 import msgspec
 from msgspec import Struct
@@ -60,7 +61,7 @@ from kvorum.raft.messages import Message, Snapshot
 from kvorum.raft.types import CoreOptions, Index, NodeId, RandomTicks, Role
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.telemetry.metrics.raft import NodeSample
-from kvorum.telemetry.metrics.store import BackupSample, StoreSample
+from kvorum.telemetry.metrics.store import BackupSample, RestorableSample, StoreSample
 
 _log = logging.getLogger("kvorum.node")
 
@@ -375,10 +376,7 @@ def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
 
 # --- Metrics --------------------------------------------------------------------------
 
-BACKUP_KEY = b"_backups/last"
-"""An ordinary key in which the backup command records its latest backup."""
-
-_backup_decoder = msgspec.json.Decoder(BackupSample)
+_Record = TypeVar("_Record")
 
 
 def register_member_metrics(
@@ -438,16 +436,17 @@ def _store_sample(member: Member) -> StoreSample:
         history_revisions=machine.history_revisions,
         history_bytes=machine.history_bytes,
         format_level=machine.level,
-        backup=last_backup(machine),
+        backup=backup_record(machine, b"_backups/last", BackupSample),
+        restorable=backup_record(machine, b"_backups/continuous", RestorableSample),
     )
 
 
-def last_backup(machine: StateMachine) -> BackupSample | None:
-    """Return the record of the latest backup, or None if the key is missing or malformed."""
-    record = machine.get(BACKUP_KEY)
+def backup_record(machine: StateMachine, key: bytes, kind: type[_Record]) -> _Record | None:
+    """Return what the backup command recorded in a key, or None if it is missing or malformed."""
+    record = machine.get(key)
     if record is None or record.content_type:
         return None
     try:
-        return _backup_decoder.decode(record.value)
+        return msgspec.json.decode(record.value, type=kind)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # Any client can write it.
         return None

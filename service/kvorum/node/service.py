@@ -1,6 +1,6 @@
 """``KvService``, the interface of a node to its REST and gRPC front ends."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
@@ -257,6 +257,22 @@ class KvService:
                 backup.close()
                 raise
             return backup
+
+    async def changes(self, after: int | None, users_index: int | None) -> Iterator[bytes]:
+        """Return the encoded changes after a revision, with every acknowledged write.
+
+        None stands for the current revision. Raises ``Rejected``, ``Compacted`` or
+        ``FutureRevision``.
+        """
+        action = Action("changes")
+        self._permissions.check_role(BACKUP, action)
+        await self.catch_up()
+        frames = await self._backups.changes(after, users_index, self._components.log_time.now_ms)
+        self._permissions.check_role(BACKUP, action)  # Again, with the newer state.
+        self._fence.check()
+        if self._auditor is not None:
+            self._auditor.record_read("changes", (EVERYTHING,))
+        return frames
 
     # --- Membership --------------------------------------------------------------------
 

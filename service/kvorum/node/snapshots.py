@@ -21,6 +21,8 @@ from contextlib import aclosing
 from typing import Final
 
 from kvorum.errors import Rejected, SnapshotDamaged, Stopped
+from kvorum.mvcc.changes import encode_batch
+from kvorum.mvcc.history import NOT_HELD
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
@@ -509,6 +511,9 @@ class SnapshotReceiver:
 # --- Backups ----------------------------------------------------------------------------------
 
 _STOPPED = "this node is stopping; request the backup from another node"
+HOLD_S = 10.0
+"""How long a node keeps new events, despite compaction, for a continuous backup's next request."""
+_HOLDS_MAX = 16
 
 
 class _SharedFile:
@@ -572,6 +577,43 @@ class Backups:
         self._waiters: list[Future[_SharedFile]] = []
         self._wake = asyncio.Event()
         self._is_stopped = False
+        self._cluster_id = context.options.cluster_id
+        self._holds: list[tuple[int, asyncio.TimerHandle]] = []  # revisions, oldest first
+
+    async def changes(
+        self, after: int | None, users_index: int | None, now_ms: Callable[[], int]
+    ) -> Iterator[bytes]:
+        """Encode the changes after a revision, and hold later ones for the caller's next request.
+
+        Without the hold, one large delete could compact itself and the writes just before it,
+        which are the ones that a restore needs most.
+        """
+        machine, holds = self._machine, self._holds
+        await _between_entries(machine)
+        start = machine.revision if after is None else after
+        frames = encode_batch(machine, start, users_index, cluster_id=self._cluster_id, now_ms=now_ms())
+        self._release(holds[0][0] if len(holds) >= _HOLDS_MAX else after)
+        self._hold(machine.revision)
+        return frames
+
+    def _hold(self, revision: int) -> None:
+        def expire() -> None:
+            self._release(revision)
+            if self._machine.is_applying:  # Requests are waiting for the end of a large delete.
+                self._hold(revision)
+
+        self._holds.append((revision, asyncio.get_running_loop().call_later(HOLD_S, expire)))
+        self._machine.hold_history(min(revision for revision, _ in self._holds))
+
+    def _release(self, revision: int | None) -> None:
+        """Release the oldest hold at ``revision``, if there is one."""
+        holds = self._holds
+        for hold in holds:
+            if hold[0] == revision:
+                hold[1].cancel()
+                holds.remove(hold)
+                break
+        self._machine.hold_history(min((revision for revision, _ in holds), default=NOT_HELD))
 
     async def open(self) -> Backup:
         """Create a backup that contains at least everything applied so far.

@@ -98,7 +98,7 @@ def pod_templates(found: Sequence[Manifest]) -> Iterator[tuple[str, Manifest]]:
                 yield name, manifest
             case "CronJob":
                 yield name, spec["jobTemplate"]["spec"]["template"]
-            case "StatefulSet" | "Job":
+            case "StatefulSet" | "Deployment" | "Job":
                 yield name, spec["template"]
             case _:
                 assert "template" not in spec, f"{name} may make pods"

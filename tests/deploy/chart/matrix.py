@@ -48,6 +48,9 @@ CASES = {
             "backup.serviceAccountName": "backup",
         }
     ),
+    "continuous-backup": Case(
+        {"backup.follow.enabled": True, "backup.encryptTo": ["age1example"]}, file="full"
+    ),
     "etcd": Case({"etcd.enabled": True}),
     "tls": Case({"tls.mode": "generated", "etcd.enabled": True}, file="volume-backup"),
     "tls-optional": Case(

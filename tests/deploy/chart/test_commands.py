@@ -126,6 +126,21 @@ def test_a_backup_goes_where_the_values_say(renders: dict[str, list[Manifest]]) 
     assert backup(renders["volume-backup"]).prefix == "store"
 
 
+def test_a_continuous_backup_replaces_the_cron_job(renders: dict[str, list[Manifest]]) -> None:
+    manifests = renders["continuous-backup"]
+    deployment = one(manifests, "Deployment")["spec"]
+    pod = deployment["template"]
+    arguments, labels = understood(pod), pod["metadata"]["labels"].items()
+
+    assert not [each for each in manifests if each["kind"] == "CronJob"]
+    assert (arguments.run, arguments.encrypt_to) == (".backup_follow:run_follow", ["age1example"])
+    assert (arguments.max_lag, arguments.full_every, arguments.keep) == (10, 86_400, 14)
+    assert (deployment["replicas"], pod["spec"]["restartPolicy"]) == (1, "Always")
+    assert deployment["selector"]["matchLabels"].items() <= labels
+    to_bucket = one(manifests, "NetworkPolicy", "prod-kvorum-backup")["spec"]["podSelector"]
+    assert to_bucket["matchLabels"].items() <= labels
+
+
 def test_backups_are_never_two_at_once_and_outlive_the_release(
     renders: dict[str, list[Manifest]],
 ) -> None:

@@ -86,6 +86,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "drain_member": ("kvorum:operator", lambda s: s.drain_member(NodeId("n9"), 1)),
     "transfer_leadership": ("kvorum:operator", lambda s: s.transfer_leadership(NodeId("n9"))),
     "open_backup": ("kvorum:backup", lambda s: s.open_backup()),
+    "changes": ("kvorum:backup", lambda s: s.changes(None, None)),
     "cluster_log": ("root", lambda s: s.cluster_log(1, 1)),
     "change_users": ("root", lambda s: s.change_users("i", AddUser("eve"))),
     "grant_lease": (None, lambda s: s.grant_lease("j", "l", 5000)),

@@ -65,6 +65,7 @@ ROWS = (
     Row("GET", "/cluster/members"),
     Row("GET", "/cluster/log", ROOTS),
     Row("GET", "/snapshot", BACKUP),
+    Row("GET", "/changes", BACKUP),
     Row("POST", "/cluster/members", OPERATOR, {"address": "n9:1"}),
     Row("DELETE", "/cluster/members/{member}", OPERATOR),
     Row("POST", "/cluster/members/{member}/promote", OPERATOR),

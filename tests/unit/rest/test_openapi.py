@@ -194,7 +194,7 @@ async def test_swagger_redirects_to_the_page(app: ASGIApp) -> None:
 
 # --- Documented defaults --------------------------------------------------------------
 
-STREAMS = {"/watch", "/elections/{name}/observe", "/snapshot"}
+STREAMS = {"/watch", "/elections/{name}/observe", "/snapshot", "/changes"}
 OPERATIONS = [found for found in operations() if found[0] not in STREAMS]
 DEFAULT_TYPE = "application/octet-stream"
 

@@ -635,6 +635,19 @@ groups:
             at most 26 hours old.
           runbook_url: docs/runbooks/backup-too-old.md
 
+      - alert: KvorumContinuousBackupBehind
+        expr: |
+          time() - max by (namespace, job) (kvorum_backup_restorable_timestamp_seconds) > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }}: the newest restorable point is {{ $value | humanizeDuration }} old"
+          description: >-
+            The continuous backup of {{ $labels.job }} cannot restore the writes of the last
+            {{ $value | humanizeDuration }}.
+          runbook_url: docs/runbooks/continuous-backup-behind.md
+
   - name: kvorum-process
     rules:
       - alert: KvorumEventLoopLag

@@ -99,13 +99,13 @@ httpGet:
 {{- end -}}
 
 {{/*
-The spec of a pod that runs one kvorum command and exits. Takes a dict: root, name (of the
+The spec of a pod that runs one kvorum command. Takes a dict: root, name (of the
 container), args, resources, and optionally endpoint (default: the client Service),
-serviceAccountName, env, volumes and volumeMounts.
+restartPolicy, serviceAccountName, env, volumes and volumeMounts.
 */}}
 {{- define "kvorum.commandPod" -}}
 {{- $root := .root -}}
-restartPolicy: Never
+restartPolicy: {{ .restartPolicy | default "Never" }}
 {{- with .serviceAccountName }}
 serviceAccountName: {{ . }}
 {{- end }}

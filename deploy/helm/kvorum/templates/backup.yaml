@@ -2,6 +2,59 @@
 {{- if .enabled }}
 {{- $fullname := include "kvorum.fullname" $ }}
 {{- $toClaim := .persistence.enabled }}
+{{- $destination := "/backups" }}
+{{- $pod := dict "root" $ "name" "backup" "resources" .resources }}
+{{- $_ := set $pod "serviceAccountName" (.serviceAccountName | default (include "kvorum.serviceAccountName" $)) }}
+{{- if $toClaim }}
+{{- $claim := dict "claimName" (.persistence.existingClaim | default (printf "%s-backup" $fullname)) }}
+{{- $_ := set $pod "volumes" (concat (list (dict "name" "backups" "persistentVolumeClaim" $claim)) (.extraVolumes | default list)) }}
+{{- $_ := set $pod "volumeMounts" (concat (list (dict "name" "backups" "mountPath" $destination)) (.extraVolumeMounts | default list)) }}
+{{- $_ := set $pod "env" .extraEnv }}
+{{- else }}
+{{- $destination = printf "s3://%s" (trimSuffix "/" (printf "%s/%s" .s3.bucket (trimPrefix "/" .s3.prefix))) }}
+{{- $_ := set $pod "volumes" .extraVolumes }}
+{{- $_ := set $pod "volumeMounts" .extraVolumeMounts }}
+{{- $_ := set $pod "env" (concat (include "kvorum.s3Env" . | fromYamlArray) (.extraEnv | default list)) }}
+{{- end }}
+{{- $args := list "backup" $destination "--keep" (.keep | int | toString) "--prefix" (.prefix | default $fullname) }}
+{{- range .encryptTo }}
+{{- $args = concat $args (list "--encrypt-to" .) }}
+{{- end }}
+{{- $follow := .follow | default dict }}
+{{- if $follow.enabled }}
+{{- $lag := printf "%ds" ($follow.maxLagSeconds | default 10 | int) }}
+{{- $every := printf "%dh" ($follow.fullEveryHours | default 24 | int) }}
+{{- $args = concat $args (list "--follow" "--max-lag" $lag "--full-every" $every) }}
+{{- $_ := set $pod "restartPolicy" "Always" }}
+{{- end }}
+{{- $_ := set $pod "args" (concat $args (.extraArgs | default list)) }}
+{{- if $follow.enabled }}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $fullname }}-backup
+  {{- include "kvorum.metadata" (list $ "backup") | nindent 2 }}
+spec:
+  replicas: {{ ternary 0 1 .suspend }}
+  # Only one pod can mount the volume. With a bucket, the old pod follows until the new one runs.
+  strategy:
+    type: {{ ternary "Recreate" "RollingUpdate" $toClaim }}
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      {{- include "kvorum.releaseLabels" $ | nindent 6 }}
+      app.kubernetes.io/component: backup
+  template:
+    metadata:
+      labels:
+        {{- include "kvorum.jobPodLabels" (list $ "backup") | nindent 8 }}
+      {{- with merge (dict) (.podAnnotations | default dict) ($.Values.jobPodAnnotations | default dict) }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      {{- include "kvorum.commandPod" $pod | nindent 6 }}
+{{- else }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -37,23 +90,8 @@ spec:
             {{- toYaml . | nindent 12 }}
           {{- end }}
         spec:
-          {{- $destination := "/backups" }}
-          {{- $pod := dict "root" $ "name" "backup" "resources" .resources }}
-          {{- $_ := set $pod "serviceAccountName" (.serviceAccountName | default (include "kvorum.serviceAccountName" $)) }}
-          {{- if $toClaim }}
-          {{- $claim := dict "claimName" (.persistence.existingClaim | default (printf "%s-backup" $fullname)) }}
-          {{- $_ := set $pod "volumes" (concat (list (dict "name" "backups" "persistentVolumeClaim" $claim)) (.extraVolumes | default list)) }}
-          {{- $_ := set $pod "volumeMounts" (concat (list (dict "name" "backups" "mountPath" $destination)) (.extraVolumeMounts | default list)) }}
-          {{- $_ := set $pod "env" .extraEnv }}
-          {{- else }}
-          {{- $destination = printf "s3://%s" (trimSuffix "/" (printf "%s/%s" .s3.bucket (trimPrefix "/" .s3.prefix))) }}
-          {{- $_ := set $pod "volumes" .extraVolumes }}
-          {{- $_ := set $pod "volumeMounts" .extraVolumeMounts }}
-          {{- $_ := set $pod "env" (concat (include "kvorum.s3Env" . | fromYamlArray) (.extraEnv | default list)) }}
-          {{- end }}
-          {{- $args := list "backup" $destination "--keep" (.keep | int | toString) "--prefix" (.prefix | default $fullname) }}
-          {{- $_ := set $pod "args" (concat $args (.extraArgs | default list)) }}
           {{- include "kvorum.commandPod" $pod | nindent 10 }}
+{{- end }}
 {{- if and $toClaim (not .persistence.existingClaim) }}
 ---
 # Kept after uninstall, so that a cluster that was deleted by mistake can be restored.

@@ -16,6 +16,7 @@ from kvorum.cli.parsers.common import (
     non_empty,
     number,
 )
+from kvorum.cli.parsers.node import add_point_options, backup_source
 
 
 def add_commands(commands: Commands) -> None:
@@ -594,6 +595,7 @@ examples:
   kvorum export config.json --prefix config/
   kvorum export app.env --prefix app/ --strip
   kvorum export --revision 120 | wc -l
+  kvorum export acct.jsonl --prefix acct/ --from /var/backups/kvorum --until '15m ago'
   kvorum export --to-etcd localhost:2379            # copy, then mirror changes
 """
 
@@ -694,6 +696,15 @@ def _add_export(commands: Commands) -> None:
     save.add_argument(
         "--revision", type=REVISION, metavar="N", help="export the data at revision N"
     )
+    save.add_argument(
+        "--from",
+        dest="source",
+        type=backup_source,
+        metavar="BACKUP",
+        help="read a backup file, or the DEST of `kvorum backup --follow`, instead of the cluster",
+    )
+    add_point_options(save)
+    save.set_defaults(latest_users=False, skip_hash_check=False)
 
 
 def _add_move(parser: ArgumentParser, name: str, summary: str) -> None:

@@ -2,6 +2,7 @@
 
 import re
 from argparse import ArgumentParser, ArgumentTypeError, BooleanOptionalAction
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,6 +13,7 @@ from kvorum.cli.parsers.common import (
     add_command,
     add_group,
     add_output,
+    duration_s,
     named_path,
     number,
 )
@@ -187,8 +189,12 @@ STATUS = """\
 Verify a backup by loading it as a node would, and show a summary. The exit code is 1 if the backup
 is damaged.
 
+For a continuous backup, list the periods that can be restored and the gaps between them, then
+verify every file. The exit code is 1 if one is damaged or missing.
+
 examples:
   kvorum snapshot status kvorum.snapshot
+  kvorum snapshot status /var/backups/kvorum --no-verify
   kvorum snapshot status kvorum.snapshot -o json
   kvorum snapshot status s3://backups/kvorum-20261123T030000Z-r1234.snapshot
 """
@@ -207,6 +213,7 @@ examples:
   kvorum snapshot restore kvorum.snapshot --env-file 1.env
   kvorum snapshot restore kvorum.snapshot --env-file 2.env --restore-id ID
   kvorum snapshot restore etcd.db.gz                 (a snapshot of etcd, with its users)
+  kvorum snapshot restore s3://backups/kvorum --until '15m ago' --identity key.txt --env-file 1.env
   kvorum snapshot restore kvorum.snapshot            (a single node, for `kvorum serve`)
   kvorum snapshot restore kvorum.snapshot --self-id Node-1 --self-address a:8001 \\
       --other-nodes b:8001,c:8001 --data-dir /var/lib/kvorum
@@ -214,7 +221,7 @@ examples:
 
 _FILE = (
     "kvorum backup or etcd snapshot (plain, .gz or .zip): a file, or s3://bucket/path/NAME (see "
-    "`kvorum backup --help` for S3 settings)"
+    "`kvorum backup --help` for S3 settings); or the DEST of `kvorum backup --follow`"
 )
 
 BUMP = 1_000_000_000
@@ -229,14 +236,22 @@ def _add_snapshot_commands(commands: Commands) -> None:
     )
     save.add_argument("file", type=_target, metavar="FILE", help="destination file or directory")
     save.add_argument("--force", action="store_true", help="replace FILE if it exists")
+    _add_recipients(save)
     status = add_command(
         ones,
         "status",
         "verify a backup and show a summary",
         STATUS,
-        run=".snapshot:run_status",
+        run=".point_in_time:run_status",
     )
-    status.add_argument("file", type=_backup, metavar="FILE", help=_FILE)
+    status.add_argument("source", type=backup_source, metavar="FILE", help=_FILE)
+    status.add_argument(
+        "--verify",
+        action=BooleanOptionalAction,
+        default=True,
+        help="read and replay all of a continuous backup (default); otherwise only list it",
+    )
+    add_point_options(status, has_until=False)
     _add_hash_option(status)
     add_output(status)
     _add_restore(ones)
@@ -272,7 +287,7 @@ def _add_restore(ones: Commands) -> None:
         RESTORE,
         run=".recovery:run_restore",
     )
-    restore.add_argument("file", type=_backup, metavar="FILE", help=_FILE)
+    restore.add_argument("source", type=backup_source, metavar="FILE", help=_FILE)
     restore.add_argument(
         "--env-file", type=named_path, metavar="FILE", help="file with the node's settings"
     )
@@ -297,7 +312,14 @@ def _add_restore(ones: Commands) -> None:
         metavar="ID",
         help="ID printed by the first node's restore; without it, a separate cluster is created",
     )
-    restore.add_argument(
+    add_point_options(restore)
+    users = restore.add_mutually_exclusive_group()
+    users.add_argument(
+        "--latest-users",
+        action="store_true",
+        help="take users, roles and tokens from the end of a continuous backup, not from --until",
+    )
+    users.add_argument(
         "--without-users",
         action="store_true",
         help="omit users, roles and tokens, which disables authentication",
@@ -306,13 +328,77 @@ def _add_restore(ones: Commands) -> None:
     add_output(restore)
 
 
-def _backup(text: str) -> Path | S3Location:
-    if not is_s3(text):
-        return Path(text)
-    location = parse_location(text)
-    if not location.path:
-        raise ArgumentTypeError(f"{text!r} has no object name; expected s3://bucket/path/NAME")
-    return location
+def backup_source(text: str) -> Path | S3Location:
+    return parse_location(text) if is_s3(text) else Path(text)
+
+
+def add_point_options(parser: ArgumentParser, *, has_until: bool = True) -> None:
+    """Add the options for reading an encrypted or continuous backup."""
+    if has_until:
+        until = parser.add_mutually_exclusive_group()
+        until.add_argument(
+            "--until",
+            type=time_ms,
+            metavar="TIME",
+            help="use a continuous backup's state at TIME, such as '15m ago', 14:30 or "
+            "2026-11-23T14:30:00Z; local time unless a zone is given (default: the newest state)",
+        )
+        until.add_argument(
+            "--until-revision",
+            type=number("revision", 0),
+            metavar="N",
+            help="use a continuous backup's state at revision N",
+        )
+    parser.add_argument(
+        "--chain",
+        metavar="NAME",
+        help="use only the full backups whose file names start with NAME",
+    )
+    parser.add_argument(
+        "--identity",
+        type=named_path,
+        action="append",
+        default=[],
+        metavar="FILE",
+        help="decrypt with the age or SSH private key in FILE (repeatable)",
+    )
+
+
+_AGO_PART = re.compile(r"(\d+(?:\.\d+)?) ?([smhd])(?:ec(?:ond)?s?|in(?:ute)?s?|(?:ou)?rs?|ays?)? ?")
+_CLOCK_TIME = re.compile(r"(?:(today|yesterday) )?(\d\d?)(:.*)")
+
+
+def time_ms(text: str) -> int:
+    """Parse ISO 8601, ``1h 30m ago`` or ``[yesterday] 14:30`` to a Unix time in milliseconds."""
+    words, now = " ".join(text.lower().split()), datetime.now(UTC)
+    amounts = words.removesuffix("ago")
+    words = re.sub(r" ?(utc|z)$", "+00:00", words)
+    try:
+        if amounts != words and amounts and not _AGO_PART.sub("", amounts):
+            parts = _AGO_PART.findall(amounts)
+            time = now - timedelta(seconds=sum(duration_s(count + unit) for count, unit in parts))
+        elif found := _CLOCK_TIME.fullmatch(words):
+            clock = datetime.fromisoformat(f"2000-01-01 {found[2]:0>2}{found[3]}").timetz()
+            day = now.astimezone(clock.tzinfo).date() - timedelta(found[1] == "yesterday")
+            time = datetime.combine(day, clock)
+        else:
+            time = datetime.fromisoformat("" if words.isdigit() else words.upper())
+        return (time.astimezone(UTC) - datetime.fromtimestamp(0, UTC)) // timedelta(milliseconds=1)
+    except (ValueError, OverflowError):
+        raise ArgumentTypeError(
+            f"{text!r} is not a time such as '15m ago', 14:30, 'yesterday 14:30' or "
+            "2026-11-23T14:30:00Z; for a revision, use --until-revision"
+        ) from None
+
+
+def _add_recipients(parser: ArgumentParser) -> None:
+    parser.add_argument(
+        "--encrypt-to",
+        action="append",
+        default=[],
+        metavar="RECIPIENT",
+        help="encrypt with age for this public key, age1… or 'ssh-ed25519 …' (repeatable)",
+    )
 
 
 def _bump(text: str) -> int:
@@ -344,7 +430,11 @@ The backup contains every write acknowledged before it started; lagging nodes ar
 recorded in the key _backups/last, which the nodes export as metrics. If that key cannot be written
 or an old backup cannot be deleted, the command prints a warning and still exits with 0.
 
+With --follow, the command keeps running, and stores every change after the full backup. Any
+revision or time can then be restored; see docs/how-to/point-in-time-restore.md.
+
 examples:
+  kvorum backup s3://backups/kvorum --follow --keep 7 --encrypt-to "$(age-keygen -y key.txt)"
   kvorum backup /var/backups/kvorum --keep 14
   kvorum backup s3://backups/kvorum/production --keep 30
   kvorum backup s3://backups --prefix staging -o json
@@ -360,6 +450,8 @@ See docs/how-to/backup-and-restore.md for permissions, sizing and restores.
 """
 
 KEEP_MAX = 100_000
+MAX_LAG_S = 10.0
+FULL_EVERY_S = 86_400.0
 _PREFIX = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 
@@ -395,6 +487,27 @@ def _add_backup(commands: Commands) -> None:
         default=True,
         help="verify an S3 upload by downloading it again (default); otherwise compare only its "
         "ETag or size",
+    )
+    _add_recipients(backup)
+    backup.add_argument(
+        "--follow",
+        action="store_const",
+        dest="run",
+        const=".backup_follow:run_follow",
+        default=".backup:run_backup",
+        help="keep running, and store all changes for point-in-time restores",
+    )
+    backup.add_argument(
+        "--max-lag",
+        type=duration_s,
+        metavar="DURATION",
+        help=f"with --follow, store each write within this time (default: {MAX_LAG_S:.0f}s)",
+    )
+    backup.add_argument(
+        "--full-every",
+        type=duration_s,
+        metavar="DURATION",
+        help="with --follow, take a full backup at this interval (default: 1d)",
     )
 
 

@@ -1,6 +1,7 @@
 """The controller for inspecting the Raft log, compacting history and taking backups."""
 
-from collections.abc import AsyncGenerator
+import asyncio
+from collections.abc import AsyncGenerator, Iterator
 from typing import Annotated, Any, ClassVar, assert_never
 
 from litestar import Controller, get, post
@@ -136,6 +137,13 @@ LogFrom = Annotated[
     int, in_query("Index of the first entry. A lower value starts at `firstIndex`.", "from", ge=1)
 ]
 LogLimit = Annotated[int, in_query("Maximum number of log entries to return.", ge=1, le=1000)]
+ChangesAfter = Annotated[
+    int | None, in_query("The last revision that the caller has. Default: the current one.", ge=0)
+]
+UsersIndex = Annotated[
+    int | None,
+    in_query("Omit the users if their last change is at this log index.", "usersIndex", ge=0),
+]
 
 
 async def _may_compact(connection: ASGIConnection[Any, Any, Any, Any], _handler: object) -> None:
@@ -249,11 +257,38 @@ class MaintenanceController(Controller):
         )
         return Stream(_chunks(backup), backup.close, headers)
 
+    @get(
+        "/changes",
+        operation_id="changes",
+        tags=["operations"],
+        media_type=BYTES_TYPE,
+        responses=errors(COMPACTED, *READ_ERRORS),
+        response_description="A batch of changes.",
+    )
+    async def changes(
+        self, kv: Kv, after: ChangesAfter = None, users_index: UsersIndex = None
+    ) -> Stream[bytes]:
+        """Download the changes after a revision.
+
+        This is the feed of `kvorum backup --follow`, in the binary format that
+        docs/internals/backup-format.md specifies. It includes every write acknowledged before the
+        request. Applications should use `GET /watch`.
+        """
+        frames = await kv.changes(after, users_index)
+        headers = ((b"content-type", BYTES_TYPE.encode()), (b"cache-control", NO_STORE))
+        return Stream(_paced(frames), lambda: None, headers)
+
 
 def _in_range(number: int, name: str, low: int) -> int:
     if not low <= number <= REVISION_MAX:
         raise InvalidRequest(f"{name} must be {low} to {REVISION_MAX}, not {str(number)[:40]}")
     return number
+
+
+async def _paced(frames: Iterator[bytes]) -> AsyncGenerator[bytes, None]:
+    for frame in frames:
+        yield frame
+        await asyncio.sleep(0)  # A long batch must not stall the event loop.
 
 
 async def _chunks(backup: Backup) -> AsyncGenerator[bytes, None]:

@@ -21,6 +21,12 @@ class BackupSample(Struct, frozen=True):
     bytes: _Count
 
 
+class RestorableSample(Struct, frozen=True):
+    """The record that ``kvorum backup --follow`` writes periodically."""
+
+    time: _Time
+
+
 class StoreSample(Struct, frozen=True, kw_only=True):
     keys: int
     store_bytes: int
@@ -34,6 +40,7 @@ class StoreSample(Struct, frozen=True, kw_only=True):
     history_bytes: int
     format_level: int
     backup: BackupSample | None = None
+    restorable: RestorableSample | None = None
 
 
 _STORE_GAUGES: dict[str, str] = {
@@ -77,6 +84,13 @@ class StoreMetrics(SampledTopic[StoreSample]):
             "kvorum_backup_last_size_bytes",
             "Size of the last backup. Investigate if it is much smaller than earlier ones.",
             "bytes",
+        )
+        self.gauge(
+            "kvorum_backup_restorable_timestamp_seconds",
+            "Unix time of the newest point that the continuous backup can restore, updated every "
+            "30 s. If it is minutes old, check the log of `kvorum backup --follow`. Read from the "
+            "key _backups/continuous; absent without it.",
+            lambda sample: None if sample.restorable is None else sample.restorable.time,
         )
 
     def _backup_gauge(self, name: str, text: str, field: str) -> None:

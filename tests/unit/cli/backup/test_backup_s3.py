@@ -51,8 +51,8 @@ class FakeBucket:
 
 def keep(bucket: FakeBucket, content: bytes, *, reads_back: bool = True) -> S3Target:
     place = S3Target(cast("Bucket", bucket), reads_back=reads_back)
-    with VerifyingStream("b", iter([content]), len(content), lambda done: None) as stream:
-        place.keep(stream, NAME, lambda done: None)
+    stream = VerifyingStream("b", iter([content]), len(content), lambda done: None)
+    place.keep(stream, NAME, lambda done: None)
     return place
 
 

@@ -36,8 +36,8 @@ def fs() -> MemoryFileSystem:
 
 
 def keep(fs: MemoryFileSystem, content: bytes) -> None:
-    with VerifyingStream("b", iter([content]), len(content), tell) as stream:
-        Directory(fs, PLACE, UNFINISHED).keep(stream, NAME, tell)
+    stream = VerifyingStream("b", iter([content]), len(content), tell)
+    Directory(fs, PLACE, UNFINISHED).keep(stream, NAME, tell)
 
 
 def test_it_survives_a_crash_once_it_is_kept(fs: MemoryFileSystem, backup: bytes) -> None:
@@ -142,11 +142,11 @@ def passed(
     content: bytes, *, part: int = 64, read: int = 50, announced: int | None = None
 ) -> bytes:
     size_bytes = len(content) if announced is None else announced
-    with VerifyingStream("b.snapshot", parts(content, part), size_bytes, tell) as stream:
-        found = b""
-        while piece := stream.read(read):
-            found += piece
-        assert stream.content.sha256 == hashlib.sha256(found).hexdigest()
+    stream = VerifyingStream("b.snapshot", parts(content, part), size_bytes, tell)
+    found = b""
+    while piece := stream.read(read):
+        found += piece
+    assert stream.content.sha256 == hashlib.sha256(found).hexdigest()
     return found
 
 
@@ -157,21 +157,21 @@ def test_all_bytes_pass_in_order(backup: bytes, part: int, read: int) -> None:
 
 
 def test_what_it_holds(backup: bytes) -> None:
-    with VerifyingStream("b.snapshot", parts(backup, 99), len(backup), tell) as stream:
-        assert stream.revision == 5
-        while stream.read(99):
-            pass
-        content = stream.content
+    stream = VerifyingStream("b.snapshot", parts(backup, 99), len(backup), tell)
+    assert stream.head.revision == 5
+    while stream.read(99):
+        pass
+    content = stream.content
     assert (content.cluster_id, content.index, content.revision) == ("old", 5, 5)
     assert (content.keys, content.leases, content.size_bytes) == (5, 1, len(backup))
 
 
 def test_every_read_but_the_last_is_full(backup: bytes) -> None:
     """All parts of an upload but the last must have the same size."""
-    with VerifyingStream("b.snapshot", parts(backup, 10), len(backup), tell) as stream:
-        sizes = []
-        while piece := stream.read(100):
-            sizes.append(len(piece))
+    stream = VerifyingStream("b.snapshot", parts(backup, 10), len(backup), tell)
+    sizes = []
+    while piece := stream.read(100):
+        sizes.append(len(piece))
     assert {*sizes[:-1]} == {100}
 
 

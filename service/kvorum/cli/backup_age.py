@@ -1,0 +1,145 @@
+"""Streaming encryption of backups with age (https://age-encryption.org), through pyrage."""
+
+from collections.abc import Callable, Generator, Iterable, Sequence
+from contextlib import suppress
+from functools import partial
+from importlib import import_module
+from pathlib import Path
+from queue import Empty, Queue
+from threading import Thread
+from typing import Any
+
+from kvorum.cli.errors import failed, usage_error
+
+MAGIC = b"age-encryption.org/"
+SUFFIX = ".age"
+
+Keys = Sequence[Any]
+"""pyrage's recipients or identities. Without any, nothing is encrypted."""
+
+
+def _pyrage() -> Any:
+    try:
+        return import_module("pyrage")
+    except ModuleNotFoundError as missing:
+        raise failed(
+            "encrypted backups require the pyrage library: pip install pyrage"
+        ) from missing
+
+
+def recipients_of(texts: Iterable[str]) -> Keys:
+    """Parse age or SSH public keys. Raises CommandFailed, without quoting what may be a secret."""
+    recipients = []
+    for text in map(str.strip, texts):
+        age = _pyrage()
+        try:
+            recipients.append(
+                (age.ssh if text[:4] == "ssh-" else age.x25519).Recipient.from_str(text)
+            )
+        except age.RecipientError as error:
+            raise usage_error(
+                "--encrypt-to takes a public key, such as the age1… that age-keygen prints, or "
+                f"ssh-ed25519 …: {error}"
+            ) from None
+    return recipients
+
+
+def identities_of(paths: Iterable[Path]) -> Keys:
+    """Read files of age-keygen, or SSH private keys without a passphrase. Raises CommandFailed."""
+    identities = []
+    for path in paths:
+        age = _pyrage()
+        try:
+            content = path.read_bytes()
+            if content.startswith(b"-----BEGIN"):
+                found = [age.ssh.Identity.from_buffer(content)]
+            else:
+                lines = map(str.strip, content.decode(errors="replace").splitlines())
+                found = [
+                    age.x25519.Identity.from_str(one) for one in lines if one and one[0] != "#"
+                ]
+        except OSError as error:
+            raise failed(f"{path} cannot be read: {error.strerror}") from error
+        except age.IdentityError as error:
+            raise usage_error(f"{path} is not a private key for age: {error}") from None
+        if not found:
+            raise usage_error(f"{path} contains no private key")
+        identities += found
+    return identities
+
+
+def encrypted(parts: Iterable[bytes], recipients: Keys) -> Generator[bytes]:
+    """Encrypt a stream for the recipients, if there are any. Raises the errors of ``parts``."""
+    if not recipients:
+        yield from parts
+    else:
+        yield from _Pipe(parts).through(partial(_pyrage().encrypt_io, recipients=recipients))
+
+
+def decrypted(parts: Iterable[bytes], identities: Keys, shown: str) -> Generator[bytes]:
+    """Decrypt the file ``shown``. Raises CommandFailed and the errors of ``parts``."""
+    if not identities:
+        raise usage_error(f"{shown} is encrypted; pass its private key with --identity FILE")
+    age, pipe = _pyrage(), _Pipe(parts)
+    try:
+        yield from pipe.through(partial(age.decrypt_io, identities=identities))
+    except (age.DecryptError, OSError) as error:
+        if error is pipe.input_error:
+            raise
+        is_wrong_key = "No matching keys" in str(error)
+        why = "it was encrypted for another key" if is_wrong_key else f"it is damaged ({error})"
+        raise failed(f"{shown} cannot be decrypted: {why}") from error
+
+
+class _Pipe:
+    """Turns a function that copies from a reader to a writer, as pyrage's do, into a generator.
+
+    The function runs on a thread, at most a MiB ahead of the consumer.
+    """
+
+    def __init__(self, parts: Iterable[bytes]) -> None:
+        self.input_error: BaseException | None = None
+        """The exception of ``parts``, which pyrage would replace with its text."""
+        self._parts = filter(None, parts)
+        self._part = memoryview(b"")
+        self._output: Queue[bytes | BaseException | None] = Queue(16)
+        self._is_closed = False
+
+    def through(self, copy: Callable[["_Pipe", "_Pipe"], None]) -> Generator[bytes]:
+        def run() -> None:
+            try:
+                copy(self, self)
+                self._output.put(None)
+            except BaseException as error:  # noqa: BLE001 - raised again in the consumer
+                self._output.put(self.input_error or error)
+
+        Thread(target=run, daemon=True).start()
+        try:
+            while (item := self._output.get()) is not None:
+                if isinstance(item, BaseException):
+                    raise item
+                yield item
+        finally:
+            self._is_closed = True
+            with suppress(Empty):  # Unblock the thread, whose next write fails.
+                while True:
+                    self._output.get_nowait()
+
+    def read(self, size_bytes: int) -> bytes:
+        try:
+            part = self._part or memoryview(next(self._parts, b""))
+        except BaseException as error:
+            self.input_error = error
+            raise
+        self._part = part[size_bytes:]
+        return bytes(part[:size_bytes])
+
+    def write(self, content: bytes) -> int:
+        if self._is_closed:
+            raise BrokenPipeError
+        if content:
+            self._output.put(content)
+        return len(content)
+
+    def flush(self) -> None:
+        """Do nothing: every write is passed on at once."""

@@ -1,0 +1,285 @@
+"""The change feed of continuous backups: encoding the changes after a revision, and replaying them.
+
+A *batch* takes a store from one revision to a later one. It is a sequence of frames, each a
+little-endian u32 length and a MessagePack array, and ends with a frame of length 0. Batches are
+stored in segment files, so the format is frozen; docs/internals/backup-format.md specifies it.
+
+Events carry whole records, so replaying one is a dict update. Each batch also carries the digest of
+all records after it, which proves that a backup and the replayed batches give the cluster's state.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import islice
+from struct import Struct as Layout
+from typing import Final
+from zlib import crc32
+
+import msgspec
+from msgspec.structs import replace
+
+from kvorum.mvcc.auth import UsersTable
+from kvorum.mvcc.hashing import PRIME, combine, records_digest
+from kvorum.mvcc.leases import LeaseRow, Leases
+from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.snapshot import BLOCK_BYTES, BLOCK_ITEMS, UsersBlock
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.store import Store
+from kvorum.mvcc.types import Event, Record, Row, is_implicit
+
+_LENGTH: Final = Layout("<I")
+END: Final = _LENGTH.pack(0)
+"""The frame that ends a batch."""
+
+
+class BatchHead(Row, frozen=True, tag=16):
+    """The first frame of a batch, which describes the state that its events lead to.
+
+    ``after_ms`` and ``revision_ms`` are the log times of the revision before the batch and of its
+    last one, or 0 if they are compacted. Unrelated histories differ in these times.
+    """
+
+    cluster_id: str
+    index: int  # the applied log index
+    revision: int
+    digest: int  # Store.records_only_digest
+    users_index: int  # the log index of the last change to users, roles or tokens
+    after_ms: int
+    revision_ms: int
+    now_ms: int  # the node's log time
+
+
+class Events(Row, frozen=True, tag=17):
+    """Events as (revision, log time, key, record or None), and the leases of their records."""
+
+    rows: Sequence[tuple[int, int, bytes, Record | None]]
+    leases: Sequence[LeaseRow]
+
+
+class Received(Row, frozen=True, tag=18):
+    """The frame that the backup process puts before a batch, with Unix times from its clock."""
+
+    previous_ms: int  # when the previous batch was requested
+    time_ms: int  # when this batch arrived
+
+
+Frame = BatchHead | UsersBlock | Events | Received
+
+_encode = msgspec.msgpack.Encoder().encode
+_decoder: msgspec.msgpack.Decoder[Frame] = msgspec.msgpack.Decoder(Frame)
+
+
+def encode_frame(frame: Frame) -> bytes:
+    content = _encode(frame)
+    return _LENGTH.pack(len(content)) + content
+
+
+def decode_frame(data: memoryview) -> tuple[Frame | None, memoryview]:
+    """Return the first frame, or None for ``END``, and the rest. Raises ``ValueError``."""
+    end = _LENGTH.size + int.from_bytes(data[: _LENGTH.size], "little")
+    if end > len(data):
+        raise ValueError("it ends inside a frame")
+    try:
+        frame = _decoder.decode(data[_LENGTH.size : end]) if end > _LENGTH.size else None
+    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+        raise ValueError(f"a frame is invalid: {error}") from error
+    return frame, data[end:]
+
+
+def frames_of(data: memoryview) -> Iterator[Frame | None]:
+    while data:
+        frame, data = decode_frame(data)
+        yield frame
+
+
+# --- Encoding, on a node ------------------------------------------------------------------
+
+
+def encode_batch(
+    machine: StateMachine, after: int, users_index: int | None, *, cluster_id: str, now_ms: int
+) -> Iterator[bytes]:
+    """Return the frames of the batch from revision ``after`` to the present state.
+
+    Later writes and compactions do not affect them. The auth table is included unless its last
+    change is still that at ``users_index``. Raises Compacted or FutureRevision.
+    """
+    store, users = machine.store, machine.users
+    events = store.timed_events(after)
+    head = BatchHead(
+        cluster_id,
+        machine.applied_index,
+        store.revision,
+        machine.records_digest,
+        users.counters.changed_index,
+        store.time_of(after),
+        store.time_of(store.revision),
+        now_ms,
+    )
+    first = encode_frame(head)
+    if users_index != head.users_index:
+        first += encode_frame(lasting_users(users))
+    return _frames(first, events, machine)
+
+
+def lasting_users(table: UsersTable) -> UsersBlock:
+    """Return the auth table without what logging in and using tokens changes."""
+    counters, users, roles, tokens = table.view()
+    return UsersBlock(
+        replace(counters, changed_index=min(1, counters.changed_index), revoked_index=0),
+        users,
+        roles,
+        tuple(replace(token, used_ms=token.made_ms) for token in tokens if not token.is_login),
+    )
+
+
+def _frames(
+    first: bytes, events: Iterator[tuple[Event, int]], machine: StateMachine
+) -> Iterator[bytes]:
+    yield first
+    while True:
+        rows, ids, size_bytes = [], set(), 0
+        for event, time_ms in islice(events, 4 * BLOCK_ITEMS):
+            record = event.record
+            rows.append((event.revision, time_ms, event.key, record))
+            if record is not None:
+                if record.lease:
+                    ids.add(record.lease)
+                size_bytes += len(record.value)
+                if size_bytes >= BLOCK_BYTES:
+                    break
+        if not rows:
+            break
+        leases = filter(None, map(machine.lease, sorted(ids)))
+        yield encode_frame(Events(rows, [(one.id, one.ttl_ms, one.deadline_ms) for one in leases]))
+    yield END
+
+
+# --- Replaying, in a restore --------------------------------------------------------------
+
+UNKNOWN_TTL_MS: Final = 10_000
+"""The TTL of a lease that ended before any batch could record it."""
+
+
+class Replay:
+    """Applies batches to the state of a full backup, up to a revision or a Unix time.
+
+    A revision's time is an upper bound of when the leader accepted it: the arrival of its batch,
+    minus the log time that had passed since. Log time never runs faster than real time, so a
+    write that was sent after ``until_ms`` is never applied.
+    """
+
+    def __init__(
+        self, base: StateMachine, time_ms: int, until_revision: int, until_ms: int
+    ) -> None:
+        """Start from ``base``, a state from before the Unix time ``time_ms``."""
+        self.revision = base.revision
+        self.time_ms = time_ms
+        """The Unix time of ``revision``."""
+        self.users = lasting_users(base.users)
+        self.is_done = False
+        """Whether a revision beyond the limits was found."""
+        self._until_revision, self._until_ms = until_revision, until_ms
+        self._records = dict(base.store)
+        self._leases = {
+            one.id: (one.ttl_ms, one.deadline_ms) for one in base.leases("", base.lease_count)
+        }
+        self._log_ms = base.time_ms
+        self._users_index = self._index = base.applied_index
+        self._undo: dict[bytes, Record | None] = {}  # the records that the surplus replaced
+        self._checked = base.revision, base.records_digest
+
+    def add(self, data: memoryview) -> None:
+        """Apply the batches of a segment, except what is already applied. Raises ``ValueError``."""
+        frames = frames_of(data)
+        while not self.is_done and (received := next(frames, None)):
+            head = next(frames, None)
+            if not (isinstance(received, Received) and isinstance(head, BatchHead)):
+                raise ValueError("a batch has no header")  # noqa: TRY004 - invalid data
+            newest = self.revision
+            for frame in iter(lambda: next(frames, None), None):
+                if head.index <= self._index:
+                    continue
+                if isinstance(frame, Events):
+                    newest = self._add_events(frame, head, received, newest)
+                elif isinstance(frame, UsersBlock) and self._includes(
+                    head.revision, received.time_ms
+                ):
+                    self.use_users(head, frame)
+            if head.index > self._index:
+                self._index, self._checked = head.index, (head.revision, head.digest)
+
+    def _includes(self, revision: int, time_ms: int) -> bool:
+        return revision <= self._until_revision and time_ms <= self._until_ms
+
+    def _add_events(self, events: Events, head: BatchHead, received: Received, newest: int) -> int:
+        """Apply a frame of events, and return the newest revision.
+
+        The surplus, which is the part of the last batch beyond the limits, is applied too, so that
+        the digest can be checked. :meth:`finish` undoes it.
+        """
+        records, known, offset_ms = self._records, self._checked[0], received.time_ms - head.now_ms
+        for revision, log_ms, key, record in events.rows:
+            if revision <= known:
+                continue
+            if revision != newest:
+                newest, time_ms = revision, max(log_ms + offset_ms, received.previous_ms + 1)
+                self.is_done = self.is_done or not self._includes(revision, time_ms)
+                if not self.is_done:
+                    self.revision, self.time_ms, self._log_ms = revision, time_ms, log_ms
+            if self.is_done:
+                self._undo.setdefault(key, records.get(key))
+            if record is None:
+                records.pop(key, None)
+            else:
+                records[key] = record
+        self._leases.update((row[0], row[1:]) for row in events.leases)
+        return newest
+
+    def verify(self) -> None:
+        """Raise ``ValueError`` unless the records match the digest of the last batch."""
+        records, (revision, digest) = self._records, self._checked
+        found = records_digest(list(map(crc32, records)), list(records.values()))
+        if combine(found % PRIME, 0, revision) != digest:
+            raise ValueError(f"the keys differ from those of the cluster at revision {revision}")
+
+    def finish(self) -> StateMachine:
+        """Return the state at ``revision``. This object is unusable afterwards.
+
+        Only leases with keys are kept. Renewals are not recorded, so they restart with their full
+        TTL. A key's own TTL keeps its deadline.
+        """
+        records = self._records
+        for key, record in self._undo.items():
+            if record is None:
+                records.pop(key, None)
+            else:
+                records[key] = record
+        store, leases, users = Store(compacted_revision=self.revision), Leases(), UsersTable()
+        keys = iter(sorted(records))
+        while block := list(islice(keys, BLOCK_ITEMS)):
+            store.load(block, [records.pop(key) for key in block])
+        for key, record in store:
+            if record.lease:
+                if leases.find(record.lease) is None:
+                    leases.load(self._lease_row(record.lease))
+                leases.attach(record.lease, key)
+        users.counters = self.users.counters
+        users.load(self.users.users, self.users.roles, self.users.tokens)
+        store.time_ms = self._log_ms
+        return StateMachine(
+            applied_index=self._users_index,
+            level=users.least_level,
+            store=store,
+            leases=leases,
+            outcomes=OutcomeTable(now_ms=self._log_ms),
+            users=users,
+        )
+
+    def use_users(self, head: BatchHead, users: UsersBlock) -> None:
+        """Replace the auth table with that of a batch."""
+        self.users, self._users_index = users, head.index
+
+    def _lease_row(self, lease_id: str) -> LeaseRow:
+        ttl_ms, deadline_ms = self._leases.get(lease_id, (UNKNOWN_TTL_MS, 0))
+        restarted_ms = self._log_ms + ttl_ms
+        is_kept = is_implicit(lease_id) and self._log_ms < deadline_ms < restarted_ms
+        return lease_id, ttl_ms, deadline_ms if is_kept else restarted_ms

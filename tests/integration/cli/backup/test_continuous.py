@@ -1,0 +1,362 @@
+"""Continuous backups of real nodes, and restores from them."""
+
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, contextmanager
+from itertools import count
+from pathlib import Path
+
+import pyrage
+import pytest
+from msgspec import Struct
+
+from kvorum.cli.backup_chains import File, files_of, time_text
+from kvorum.client import Client
+from tests.integration.cli.backup.conftest import PATIENT
+from tests.support.command_line import CommandLine, Ran
+from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.s3_server import Fault, TestBucket
+from tests.support.wait import eventually
+from tests.unit.storage.logs import flipped
+
+KEY = pyrage.x25519.Identity.generate()
+ENCRYPT = ("--encrypt-to", str(KEY.to_public()))
+offline = CommandLine("http://127.0.0.1:1")
+
+
+@pytest.fixture(scope="module")
+def identity(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, str]:
+    path = tmp_path_factory.mktemp("key") / "key.txt"
+    path.write_text(f"{KEY}\n")
+    return "--identity", str(path)
+
+
+class Follower(Struct):
+    process: "subprocess.Popen[bytes]"
+    log: Path
+
+    def await_line(self, text: str) -> None:
+        def is_logged() -> bool:
+            assert self.process.poll() is None, self.log.read_text()
+            return text in self.log.read_text()
+
+        eventually(f"the backup process logs {text!r}", is_logged)
+
+    def stop(self) -> None:
+        self.process.terminate()
+        assert self.process.wait(30) == 0, self.log.read_text()
+
+
+@contextmanager
+def following(log: Path, endpoints: str, target: object, *options: str) -> Iterator[Follower]:
+    words = ["backup", str(target), "--follow", "--max-lag", "0.4", "--endpoint", endpoints]
+    command = [sys.executable, "-m", "kvorum.cli.main", *words, *options]
+    with log.open("wb") as out, subprocess.Popen(command, stdout=out, stderr=out) as process:
+        try:
+            yield Follower(process, log)
+        finally:
+            process.kill()
+            print(log.read_text())
+
+
+def files_in(place: Path) -> list[File]:
+    return files_of(path.name for path in place.iterdir())
+
+
+def await_revision(target: object, revision: int) -> None:
+    def is_stored() -> bool:
+        status = offline("snapshot", "status", str(target), "--no-verify", "-o", "json", code=None)
+        return status.code == 0 and status.json["ranges"][-1]["toRevision"] >= revision
+
+    eventually(f"revision {revision} is restorable", is_stored)
+
+
+def exported(target: object, *options: str) -> dict[str, object]:
+    lines = offline("export", "--from", str(target), *options).json_lines
+    return {line["key"]: line["value"] for line in lines}
+
+
+@pytest.fixture
+def fresh(tmp_path: Path) -> Iterator[NodeProcess]:
+    with closing(NodeProcess(tmp_path)) as node:
+        node.start(**PATIENT)
+        yield node
+
+
+# --- The whole procedure ---------------------------------------------------------------------
+
+
+def test_a_deleted_prefix_is_restored_exactly_after_failures(
+    tmp_path: Path, place: Path, bucket: TestBucket, identity: tuple[str, str]
+) -> None:
+    targets = {"directory": str(place), "s3": f"{bucket.url}/kv"}
+    with ExitStack() as stack:
+        cluster = stack.enter_context(LocalCluster(tmp_path))
+        cluster.start_all()
+        client = stack.enter_context(Client(cluster.endpoints.split(","), timeout_s=60))
+        lease = stack.enter_context(client.lease(600))
+        stop, revisions = threading.Event(), [0]
+
+        def write(writer: int) -> None:
+            for number in count():
+                key = f"acct/{writer}/{number % 40}"
+                if number % 7 == 0:
+                    done = client.delete(key, missing_ok=True)
+                elif number % 3 == 0:
+                    done = client.put(key, b"\xff%d" % number, lease=lease.id)
+                else:
+                    done = client.put(key, {"n": number})
+                revisions.append(done.revision)
+                if stop.is_set():
+                    return
+
+        def await_writes() -> None:
+            goal = max(revisions) + 100
+            eventually(
+                "writes succeed", lambda: max(revisions) >= goal or any(w.done() for w in writers)
+            )
+
+        def follow(first_line: str) -> list[Follower]:
+            followers = [
+                stack.enter_context(following(tmp_path / name, cluster.endpoints, target, *ENCRYPT))
+                for name, target in targets.items()
+            ]
+            for follower in followers:
+                follower.await_line(first_line)
+            return followers
+
+        pool = stack.enter_context(ThreadPoolExecutor())
+        stack.callback(stop.set)
+        writers = [pool.submit(write, writer) for writer in range(2)]
+        followers = follow("stored")
+        await_writes()
+        for target in targets.values():
+            await_revision(target, max(revisions))
+        for follower in followers:
+            follower.process.kill()
+        await_writes()
+        follow("resuming")
+        cluster.kill(cluster.leader())
+        await_writes()
+        before = client.delete_range(prefix="acct/").revision - 1
+        await_writes()
+        stop.set()
+        for writer in writers:
+            writer.result()
+        expected = list(client.range(prefix="", revision=before))
+        assert sum(item.key.startswith("acct/") for item in expected) > 50
+        for target in targets.values():
+            await_revision(target, before + 1)
+    assert all(name.endswith((".age", ".unfinished")) for name in bucket.names())
+    assert not any(b"acct/" in path.read_bytes() for path in place.iterdir())
+
+    for name, target in targets.items():
+        status = offline("snapshot", "status", target, *identity, "-o", "json").json
+        assert (len(status["ranges"]), status["verified"]) == (1, True), "there is no gap"
+        (directory := tmp_path / f"from-{name}").mkdir()
+        with closing(NodeProcess(directory)) as node:
+            env = directory / "node.env"
+            env.write_text("".join(f"{key}={value}\n" for key, value in node.environ.items()))
+            until = "--until-revision", str(before)
+            ran = offline("snapshot", "restore", target, *until, *identity, "--env-file", str(env))
+            assert ran.lines[0].startswith(f"Chose revision {before}, written at 20")
+            node.start()
+            with Client(node.url) as restored:
+                assert list(restored.range(prefix="")) == expected
+                assert restored.put("new", 1, lease=lease.id).revision > before
+
+
+# --- Following -------------------------------------------------------------------------------
+
+
+def test_compaction_and_a_new_cluster_at_the_same_address_start_new_chains(
+    fresh: NodeProcess, tmp_path: Path, place: Path
+) -> None:
+    def follow(reason: str, *options: str) -> None:
+        with following(tmp_path / "log", fresh.url, place, *options) as follower:
+            follower.await_line(reason)
+            follower.await_line("stored")
+            if options:
+                follower.await_line("removing the chain")
+                eventually(
+                    "one chain is left", lambda: len({f.series for f in files_in(place)}) == 1
+                )
+            follower.stop()
+
+    follow("")
+    for number in range(3):
+        fresh.put("k", number)
+    assert fresh.request("POST", "/compact", json={"keepRevisions": 0}).status_code == 200
+    fresh.stop()  # A running node would hold the changes for a few seconds.
+    fresh.start(**PATIENT)
+    follow("the history is compacted")
+    assert "none: a gap" in offline("snapshot", "status", str(place)).out
+    lost = str(files_in(place)[-1].revision - 3)
+    assert (
+        "cannot be restored"
+        in offline("export", "--from", str(place), "--until-revision", lost, code=1).err
+    )
+
+    fresh.stop()
+    shutil.rmtree(fresh.environ["DATA_DIR"])
+    fresh.start(**PATIENT)  # The same members give the same cluster ID.
+    for number in range(20):
+        fresh.put("other", number)
+    follow("the cluster is a different one", "--keep", "1")
+    assert exported(place) == {"other": 19}
+
+
+def test_two_processes_on_one_target_survive_its_outage(
+    fresh: NodeProcess, tmp_path: Path, bucket: TestBucket
+) -> None:
+    options = fresh.url, bucket.url, "--keep", "2", "--full-every", "1s"
+    with following(tmp_path / "a", *options) as first:
+        first.await_line("stored")
+        await_revision(bucket.url, fresh.put("k0", 0).json()["revision"])
+        with following(tmp_path / "b", *options) as second:
+            second.await_line("resuming")
+            bucket.server.faults = [Fault("PUT", status=507, code="XMinioStorageFull")]
+            fresh.put("k1", 1)
+            for follower in (first, second):
+                follower.await_line("storing changes failed, and will be retried")
+            fresh.put("k2", 2)
+            bucket.server.faults = []
+            for follower in (first, second):
+                follower.await_line("storing changes works again")
+            first.stop()
+            fresh.put("k3", 3)
+            second.stop()
+    assert exported(bucket.url) == {"k0": 0, "k1": 1, "k2": 2, "k3": 3}
+    assert len(offline("snapshot", "status", bucket.url, "-o", "json").json["ranges"]) == 1
+    assert "kvorum_backup_restorable_timestamp_seconds 1" in fresh.request("GET", "/metrics").text
+
+
+def test_options_that_need_follow_and_a_missing_directory(kvorum: CommandLine, place: Path) -> None:
+    assert "require --follow" in kvorum("backup", str(place), "--max-lag", "5", code=2).err
+    assert "is not a directory" in kvorum("backup", str(place / "no"), "--follow", code=1).err
+    assert "require --from" in kvorum("export", "--until", "1m ago", code=2).err
+
+
+def test_single_backups_can_be_encrypted(
+    kvorum: CommandLine, place: Path, bucket: TestBucket, identity: tuple[str, str]
+) -> None:
+    files = [
+        kvorum("snapshot", "save", str(place), *ENCRYPT, "-o", "json").json["file"],
+        kvorum("backup", str(place), *ENCRYPT, "-o", "raw").out.strip(),
+        kvorum("backup", bucket.url, *ENCRYPT, "--no-read-back", "-o", "raw").out.strip(),
+    ]
+    for file in files:
+        assert file.endswith(".snapshot.age")
+        assert "--identity" in offline("snapshot", "status", file, code=2).err
+        assert "verified" in offline("snapshot", "status", file, *identity).out
+        assert exported(file, *identity, "--prefix", "k1") == {"k1": 1}
+    assert kvorum("backup", str(place), "--keep", "1", "-o", "json").json["removed"]
+
+
+# --- Restoring -------------------------------------------------------------------------------
+
+
+class Recording(Struct):
+    """A continuous backup of writes of 0 to 2 to ``k``, after which authentication was enabled."""
+
+    place: Path
+    revisions: list[int]
+    times: list[str]  # when the backup had each write
+
+
+@pytest.fixture(scope="module")
+def recorded(tmp_path_factory: pytest.TempPathFactory) -> Recording:
+    directory = tmp_path_factory.mktemp("recorded")
+    recording = Recording(directory / "backups", [], [])
+    recording.place.mkdir()
+    (password := directory / "password").write_text("a long enough password")
+    with closing(NodeProcess(directory)) as node, Client(node.url) as client, pytest.MonkeyPatch.context() as patch:
+        node.start(**PATIENT)
+        client.users.add("root", password.read_text(), roles=["root"])
+        client.users.add("eve")
+        client.users.add("job", password.read_text(), roles=["kvorum:backup"])
+        patch.setenv("KVORUM_PASSWORD_FILE", str(password))
+        login = "--user", "job"
+        with following(directory / "log", node.url, recording.place, *login) as follower:
+            follower.await_line("stored")
+            for number in range(3):
+                recording.revisions.append(client.put("k", number).revision)
+                await_revision(recording.place, recording.revisions[-1])
+                recording.times.append(time_text(time.time_ns() // 10**6 - 1))
+            client.put("later", 0)
+            client.users.delete("eve")
+            client.users.set_mode("on", root_password=password.read_text())
+            follower.stop()
+    return recording
+
+
+@pytest.fixture
+def copy(recorded: Recording, tmp_path: Path) -> Path:
+    return shutil.copytree(recorded.place, tmp_path / "copy")
+
+
+def restore(place: Path, data: Path, *options: str, code: int = 0) -> Ran:
+    return offline("snapshot", "restore", str(place), "--data-dir", str(data), *options, code=code)
+
+
+def test_a_time_selects_the_last_write_before_it(recorded: Recording) -> None:
+    for number, until in enumerate(recorded.times):
+        assert exported(recorded.place, "--until", until) == {"k": number}
+    for until in ("2020-01-01", "2100-01-01"):
+        ran = offline("export", "--from", str(recorded.place), "--until", until, code=1)
+        assert "cannot be restored" in ran.err
+        assert "REVISIONS" in ran.err
+
+
+def test_a_restore_never_opens_a_secured_cluster(recorded: Recording, tmp_path: Path) -> None:
+    until = "--until-revision", str(recorded.revisions[0]), "-o", "json"
+    ran = restore(recorded.place, tmp_path / "a", *until, code=1)
+    assert "authentication was enabled after this point" in ran.err
+    assert not (tmp_path / "a").exists()
+    for data, options in (("b", (*until, "--latest-users")), ("c", ("-o", "json"))):
+        ran = restore(recorded.place, tmp_path / data, *options)
+        assert (ran.json["users"], ran.err) == (2, ""), "eve stays deleted"
+
+
+def test_the_printed_command_restores_the_same_cluster(recorded: Recording, tmp_path: Path) -> None:
+    def member(own: int) -> tuple[str, ...]:
+        addresses = f"--self-address=localhost:{own}", f"--other-nodes=localhost:{3 - own}"
+        return f"--self-id=n{own}", *addresses
+
+    until = "--until", recorded.times[1], "--latest-users"
+    first = restore(recorded.place, tmp_path / "1", *until, *member(1))
+    [line] = (line for line in first.lines if "--restore-id" in line)
+    second = offline(*shlex.split(line)[1:-2], "--data-dir", str(tmp_path / "2"), *member(2))
+    assert first.lines[0] == second.lines[0]
+    assert first.lines[1].split()[-1] == second.lines[1].split()[-1], "the cluster ID"
+
+
+def flip(path: Path) -> None:
+    path.write_bytes(flipped(path.read_bytes(), 30))
+
+
+@pytest.mark.parametrize(("harm", "cause"), [(Path.unlink, "is missing"), (flip, "is damaged")])
+def test_a_missing_or_damaged_segment_is_reported(
+    recorded: Recording, copy: Path, harm: Callable[[Path], None], cause: str
+) -> None:
+    first, second, third = recorded.revisions
+    harm(copy / next(file.name for file in files_in(copy) if file.revision >= second))
+    assert cause in offline("snapshot", "status", str(copy), code=1).err
+    for until in ((), ("--until-revision", str(third)), ("--until", recorded.times[2])):
+        ran = offline("export", "--from", str(copy), *until, code=1)
+        assert (cause in ran.err, ran.out) == (True, "")
+    assert exported(copy, "--until-revision", str(first)) == {"k": 0}
+
+
+def test_the_backups_of_two_clusters_are_not_confused(recorded: Recording, copy: Path) -> None:
+    [full] = copy.glob("*.snapshot")
+    shutil.copy(full, copy / f"other{full.name}")
+    assert "choose one with --chain" in offline("export", "--from", str(copy), code=2).err
+    assert exported(copy, "--chain", "kvorum-") == exported(recorded.place)

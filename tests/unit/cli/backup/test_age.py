@@ -1,0 +1,64 @@
+"""Streaming encryption with age."""
+
+import threading
+from collections.abc import Iterator
+from itertools import repeat
+from pathlib import Path
+
+import pyrage
+import pytest
+
+from kvorum.cli.backup_age import decrypted, encrypted, identities_of, recipients_of
+from kvorum.cli.errors import CommandFailed
+from tests.support.wait import eventually
+from tests.unit.storage.logs import flipped
+
+KEY = pyrage.x25519.Identity.generate()
+PLAIN = bytes(range(256)) * 1000
+
+
+def test_the_output_is_a_standard_age_file_for_every_recipient(tmp_path: Path) -> None:
+    other = pyrage.x25519.Identity.generate()
+    recipients = recipients_of(f"{key.to_public()}\n" for key in (KEY, other))
+    content = b"".join(encrypted([PLAIN[:7], b"", PLAIN[7:]], recipients))
+    assert pyrage.decrypt(content, [other]) == PLAIN
+    (tmp_path / "key").write_text(f"# created: today\n\n{KEY}\n")
+    assert b"".join(decrypted([content], identities_of([tmp_path / "key"]), "f")) == PLAIN
+
+
+def test_failures_to_decrypt_name_their_cause() -> None:
+    content = pyrage.encrypt(PLAIN, [KEY.to_public()])
+    for data, keys, cause in (
+        (content, [], "pass its private key with --identity"),
+        (content, [pyrage.x25519.Identity.generate()], "encrypted for another key"),
+        (content[:-1], [KEY], "damaged"),
+        (flipped(content, 1000), [KEY], "damaged"),
+    ):
+        with pytest.raises(CommandFailed, match=cause):
+            list(decrypted([data], keys, "f"))
+
+
+def test_an_error_of_the_input_keeps_its_type() -> None:
+    def parts() -> Iterator[bytes]:
+        yield PLAIN
+        raise ConnectionError
+
+    with pytest.raises(ConnectionError):
+        list(encrypted(parts(), [KEY.to_public()]))
+
+
+def test_closing_the_stream_ends_its_thread() -> None:
+    before = set(threading.enumerate())
+    parts = encrypted(repeat(PLAIN), [KEY.to_public()])
+    next(parts)
+    parts.close()
+    eventually("the thread has ended", lambda: set(threading.enumerate()) <= before)
+
+
+def test_swapped_keys_are_rejected_without_printing_the_secret(tmp_path: Path) -> None:
+    with pytest.raises(CommandFailed, match="takes a public key") as caught:
+        recipients_of([str(KEY)])
+    assert str(KEY)[20:].lower() not in str(caught.value).lower()
+    (tmp_path / "key").write_text(str(KEY.to_public()))
+    with pytest.raises(CommandFailed, match="is not a private key"):
+        identities_of([tmp_path / "key"])
