@@ -4508,6 +4508,55 @@ paths:
           $ref: '#/components/responses/NoLeader'
         '504':
           $ref: '#/components/responses/ChangeUnconfirmed'
+  /changes:
+    get:
+      tags:
+      - operations
+      summary: Download the changes after a revision
+      description: This is the feed of `kvorum backup --follow`, in the binary format that docs/internals/backup-format.md
+        specifies. It includes every write acknowledged before the request. Applications should use `GET
+        /watch`.
+      operationId: changes
+      parameters:
+      - name: after
+        in: query
+        required: false
+        description: 'The last revision that the caller has. Default: the current one.'
+        schema:
+          type: integer
+          minimum: 0
+          format: int64
+      - name: usersIndex
+        in: query
+        required: false
+        description: Omit the users if their last change is at this log index.
+        schema:
+          type: integer
+          minimum: 0
+          format: int64
+      responses:
+        '200':
+          description: A batch of changes.
+          content:
+            application/octet-stream:
+              schema:
+                type: string
+                format: binary
+              example: text
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '410':
+          $ref: '#/components/responses/Compacted'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /compact:
     post:
       tags:

@@ -147,15 +147,6 @@ _SNAPSHOTS = (
         nothing="no backup yet",
     ),
     Panel(
-        "Age of the newest restorable point",
-        "Age of the newest point that `kvorum backup --follow` can restore, updated every 30 s. "
-        "Above 5 minutes, see docs/runbooks/continuous-backup-behind.md.",
-        [Query("time() - max(kvorum_backup_restorable_timestamp_seconds{@})", "age")],
-        unit="s",
-        steps=above((300, RED)),
-        nothing="no continuous backup",
-    ),
-    Panel(
         "Writes since the last backup",
         "Revisions that would be lost if the last backup were restored.",
         [Query("max(kvorum_revision{@}) - max(kvorum_backup_last_revision{@})", "revisions")],
@@ -168,6 +159,16 @@ _SNAPSHOTS = (
         [Query("max(kvorum_backup_last_size_bytes{@})", "size")],
         unit="bytes",
         nothing="no backup yet",
+    ),
+    Panel(
+        "Age of the newest restorable point",
+        "Age of the newest point that `kvorum backup --follow` can restore, updated every 30 s. "
+        "Above 5 minutes, see docs/runbooks/continuous-backup-behind.md.",
+        [Query("time() - max(kvorum_backup_restorable_timestamp_seconds{@})", "age")],
+        unit="s",
+        steps=above((300, RED)),
+        nothing="no continuous backup",
+        width=24,
     ),
 )
 

@@ -591,7 +591,9 @@ class Backups:
         machine, holds = self._machine, self._holds
         await _between_entries(machine)
         start = machine.revision if after is None else after
-        frames = encode_batch(machine, start, users_index, cluster_id=self._cluster_id, now_ms=now_ms())
+        frames = encode_batch(
+            machine, start, users_index, cluster_id=self._cluster_id, now_ms=now_ms()
+        )
         self._release(holds[0][0] if len(holds) >= _HOLDS_MAX else after)
         self._hold(machine.revision)
         return frames

@@ -5,9 +5,7 @@ import asyncio
 import pytest
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.changes import BatchHead, Events, frames_of
-from kvorum.mvcc.commands import DeleteOp, EtcdTxn
-from kvorum.mvcc.store import Store
+from kvorum.mvcc.changes import Events, frames_of
 from kvorum.node.service import KvService
 from kvorum.node.snapshots import HOLD_S
 from tests.integration.node.clients import write
@@ -30,7 +28,9 @@ async def test_compacted_changes_are_held_for_each_caller_until_it_is_late() -> 
 
         async def write_and_compact(key: bytes) -> None:
             await write(cluster, leader, key, b"1", f"put {key!r}")
-            await cluster[leader].service.compact(f"compact {key!r}", cluster[leader].machine.revision)
+            await cluster[leader].service.compact(
+                f"compact {key!r}", cluster[leader].machine.revision
+            )
 
         await write_and_compact(b"a")
         for _caller in range(2):

@@ -2,7 +2,6 @@
 
 import shlex
 import shutil
-import signal
 import subprocess
 import sys
 import threading
@@ -17,7 +16,9 @@ import pyrage
 import pytest
 from msgspec import Struct
 
-from kvorum.cli.backup_chains import File, files_of, time_text
+from kvorum.cli.backup import open_target
+from kvorum.cli.backup_chains import File, chains_of, files_of, time_text
+from kvorum.cli.parsers.node import backup_source
 from kvorum.client import Client
 from tests.integration.cli.backup.conftest import PATIENT
 from tests.support.command_line import CommandLine, Ran
@@ -28,6 +29,7 @@ from tests.unit.storage.logs import flipped
 
 KEY = pyrage.x25519.Identity.generate()
 ENCRYPT = ("--encrypt-to", str(KEY.to_public()))
+FULL_BACKUP = "Z stored "
 offline = CommandLine("http://127.0.0.1:1")
 
 
@@ -70,10 +72,11 @@ def files_in(place: Path) -> list[File]:
     return files_of(path.name for path in place.iterdir())
 
 
-def await_revision(target: object, revision: int) -> None:
+def await_revision(where: object, revision: int) -> None:
+    target = open_target(backup_source(str(where)))
+
     def is_stored() -> bool:
-        status = offline("snapshot", "status", str(target), "--no-verify", "-o", "json", code=None)
-        return status.code == 0 and status.json["ranges"][-1]["toRevision"] >= revision
+        return any(one.end.revision >= revision for one in chains_of(files_of(target.names(""))))
 
     eventually(f"revision {revision} is restorable", is_stored)
 
@@ -93,6 +96,38 @@ def fresh(tmp_path: Path) -> Iterator[NodeProcess]:
 # --- The whole procedure ---------------------------------------------------------------------
 
 
+class Load:
+    """Writes JSON values, leased raw values and deletes under ``acct/`` until it is closed."""
+
+    def __init__(self, client: Client, lease: str) -> None:
+        self.revision = 0
+        self._stop = threading.Event()
+        self._pool = ThreadPoolExecutor(1)
+        self._writer = self._pool.submit(self._write, client, lease)
+
+    def _write(self, client: Client, lease: str) -> None:
+        for number in count():
+            key = f"acct/{number % 80}"
+            if number % 7 == 0:
+                done = client.delete(key, missing_ok=True)
+            elif number % 3 == 0:
+                done = client.put(key, b"\xff%d" % number, lease=lease)
+            else:
+                done = client.put(key, {"n": number})
+            self.revision = done.revision
+            if self._stop.wait(0.005):  # This also leaves CPU time for the S3 server.
+                return
+
+    def await_writes(self) -> None:
+        goal = self.revision + 50
+        eventually("writes succeed", lambda: self.revision >= goal or self._writer.done())
+
+    def close(self) -> None:
+        self._stop.set()
+        self._pool.shutdown()
+        self._writer.result()
+
+
 def test_a_deleted_prefix_is_restored_exactly_after_failures(
     tmp_path: Path, place: Path, bucket: TestBucket, identity: tuple[str, str]
 ) -> None:
@@ -102,26 +137,6 @@ def test_a_deleted_prefix_is_restored_exactly_after_failures(
         cluster.start_all()
         client = stack.enter_context(Client(cluster.endpoints.split(","), timeout_s=60))
         lease = stack.enter_context(client.lease(600))
-        stop, revisions = threading.Event(), [0]
-
-        def write(writer: int) -> None:
-            for number in count():
-                key = f"acct/{writer}/{number % 40}"
-                if number % 7 == 0:
-                    done = client.delete(key, missing_ok=True)
-                elif number % 3 == 0:
-                    done = client.put(key, b"\xff%d" % number, lease=lease.id)
-                else:
-                    done = client.put(key, {"n": number})
-                revisions.append(done.revision)
-                if stop.is_set():
-                    return
-
-        def await_writes() -> None:
-            goal = max(revisions) + 100
-            eventually(
-                "writes succeed", lambda: max(revisions) >= goal or any(w.done() for w in writers)
-            )
 
         def follow(first_line: str) -> list[Follower]:
             followers = [
@@ -132,24 +147,20 @@ def test_a_deleted_prefix_is_restored_exactly_after_failures(
                 follower.await_line(first_line)
             return followers
 
-        pool = stack.enter_context(ThreadPoolExecutor())
-        stack.callback(stop.set)
-        writers = [pool.submit(write, writer) for writer in range(2)]
-        followers = follow("stored")
-        await_writes()
+        load = stack.enter_context(closing(Load(client, lease.id)))
+        followers = follow(FULL_BACKUP)
+        load.await_writes()
         for target in targets.values():
-            await_revision(target, max(revisions))
+            await_revision(target, load.revision)
         for follower in followers:
             follower.process.kill()
-        await_writes()
+        load.await_writes()
         follow("resuming")
         cluster.kill(cluster.leader())
-        await_writes()
+        load.await_writes()
         before = client.delete_range(prefix="acct/").revision - 1
-        await_writes()
-        stop.set()
-        for writer in writers:
-            writer.result()
+        load.await_writes()
+        load.close()
         expected = list(client.range(prefix="", revision=before))
         assert sum(item.key.startswith("acct/") for item in expected) > 50
         for target in targets.values():
@@ -182,7 +193,7 @@ def test_compaction_and_a_new_cluster_at_the_same_address_start_new_chains(
     def follow(reason: str, *options: str) -> None:
         with following(tmp_path / "log", fresh.url, place, *options) as follower:
             follower.await_line(reason)
-            follower.await_line("stored")
+            follower.await_line(FULL_BACKUP)
             if options:
                 follower.await_line("removing the chain")
                 eventually(
@@ -197,6 +208,7 @@ def test_compaction_and_a_new_cluster_at_the_same_address_start_new_chains(
     fresh.stop()  # A running node would hold the changes for a few seconds.
     fresh.start(**PATIENT)
     follow("the history is compacted")
+    assert "not verified" in offline("snapshot", "status", str(place), "--no-verify").out
     assert "none: a gap" in offline("snapshot", "status", str(place)).out
     lost = str(files_in(place)[-1].revision - 3)
     assert (
@@ -218,7 +230,7 @@ def test_two_processes_on_one_target_survive_its_outage(
 ) -> None:
     options = fresh.url, bucket.url, "--keep", "2", "--full-every", "1s"
     with following(tmp_path / "a", *options) as first:
-        first.await_line("stored")
+        first.await_line(FULL_BACKUP)
         await_revision(bucket.url, fresh.put("k0", 0).json()["revision"])
         with following(tmp_path / "b", *options) as second:
             second.await_line("resuming")
@@ -277,7 +289,11 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> Recording:
     recording = Recording(directory / "backups", [], [])
     recording.place.mkdir()
     (password := directory / "password").write_text("a long enough password")
-    with closing(NodeProcess(directory)) as node, Client(node.url) as client, pytest.MonkeyPatch.context() as patch:
+    with (
+        closing(NodeProcess(directory)) as node,
+        Client(node.url) as client,
+        pytest.MonkeyPatch.context() as patch,
+    ):
         node.start(**PATIENT)
         client.users.add("root", password.read_text(), roles=["root"])
         client.users.add("eve")
@@ -285,7 +301,7 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> Recording:
         patch.setenv("KVORUM_PASSWORD_FILE", str(password))
         login = "--user", "job"
         with following(directory / "log", node.url, recording.place, *login) as follower:
-            follower.await_line("stored")
+            follower.await_line(FULL_BACKUP)
             for number in range(3):
                 recording.revisions.append(client.put("k", number).revision)
                 await_revision(recording.place, recording.revisions[-1])
