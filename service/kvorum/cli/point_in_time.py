@@ -52,11 +52,12 @@ class Archive:
         self.files = files_of(self._target.names(""))
         start = arguments.chain or ""
         self.chains = [one for one in chains_of(self.files) if one.full.name.startswith(start)]
+        if isinstance(self._where, S3Location) and not self.files:
+            raise failed(f"object not found: {self._where}")
         if not self.chains:
             which = f" whose name starts with {start}" if start else ""
-            missing = "object not found: " if isinstance(self._where, S3Location) else ""
             raise failed(
-                f"{missing}{self._where} has no full backup of `kvorum backup --follow`{which}",
+                f"{self._where} has no full backup of `kvorum backup --follow`{which}",
                 hint="To use a single backup, give the path of its file.",
             )
 

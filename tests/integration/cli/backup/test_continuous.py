@@ -195,10 +195,7 @@ def test_compaction_and_a_new_cluster_at_the_same_address_start_new_chains(
             follower.await_line(reason)
             follower.await_line(FULL_BACKUP)
             if options:
-                follower.await_line("removing the chain")
-                eventually(
-                    "one chain is left", lambda: len({f.series for f in files_in(place)}) == 1
-                )
+                eventually("the chain is removed", lambda: not ended & set(files_in(place)))
             follower.stop()
 
     follow("")
@@ -221,6 +218,7 @@ def test_compaction_and_a_new_cluster_at_the_same_address_start_new_chains(
     fresh.start(**PATIENT)  # The same members give the same cluster ID.
     for number in range(20):
         fresh.put("other", number)
+    ended = {file for file in files_in(place) if file.series == files_in(place)[-1].series}
     follow("the cluster is a different one", "--keep", "1")
     assert exported(place) == {"other": 19}
 
