@@ -90,14 +90,14 @@ class Report(Struct, rename="camel"):
 def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.max_lag or arguments.full_every:
         raise usage_error("--max-lag and --full-every require --follow")
-    began = datetime.now(UTC).replace(microsecond=0)
+    started = datetime.now(UTC).replace(microsecond=0)
     names, recipients = Names(arguments.prefix), recipients_of(arguments.encrypt_to)
     target = open_target(
-        arguments.destination, names.unfinished(began), reads_back=arguments.read_back
+        arguments.destination, names.unfinished(started), reads_back=arguments.read_back
     )
 
     def name_of(head: Head) -> str:
-        return names.finished(began, head.revision) + (SUFFIX if recipients else "")
+        return names.finished(started, head.revision) + (SUFFIX if recipients else "")
 
     with graceful_termination():
         target.check_usable(names, needs_names=arguments.keep is not None)
@@ -107,14 +107,14 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
         report = Report(
             name=name,
             location=target.shown(name),
-            time=began.isoformat(),
+            time=started.isoformat(),
             **asdict(content),
             read_back=arguments.read_back,
         )
         if target.doubt:
             report.warn(target.doubt)
         try:
-            record_backup(client, began, name, content)
+            record_backup(client, started, name, content)
             report.recorded = True
         except ClientError as error:
             report.warn(f"{RECORD_KEY}, which the metrics read, could not be written: {error}")
@@ -152,13 +152,13 @@ def open_target(
     return Directory(OsFileSystem(), where, unfinished)
 
 
-def record_backup(client: Client, began: datetime, name: str, content: Content) -> None:
+def record_backup(client: Client, started: datetime, name: str, content: Content) -> None:
     """Write a finished backup's start time, revision, size and name to the key RECORD_KEY.
 
     The backup metrics read this key. Writes after the start time may be missing from the backup.
     """
     record: Json = {
-        "time": int(began.timestamp()),
+        "time": int(started.timestamp()),
         "revision": content.revision,
         "bytes": content.size_bytes,
         "name": name,

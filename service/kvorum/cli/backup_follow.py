@@ -38,6 +38,7 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError, Compacted, FutureRevision, Refused
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.request import Call
+from kvorum.client.sync.shell import shell_of
 from kvorum.mvcc.changes import END, BatchHead, Frame, Received, decode_frame, encode_frame
 from kvorum.mvcc.snapshot import Head
 from kvorum.sizes import size_text
@@ -68,7 +69,7 @@ class Feed:
     def __init__(self, client: Client, template: File, warn: Callable[[str], None]) -> None:
         self.last: File | None = None
         """The position to continue from, or None to start a new series."""
-        self._client = client
+        self._shell = shell_of(client)
         self._template = template
         self._warn = warn
         self._endpoint = ""  # the node that served the last batch
@@ -83,7 +84,7 @@ class Feed:
         except Compacted as error:
             holder, self._endpoint = self._endpoint, ""
             if holder and error.problem is not None and error.problem.endpoint != holder:
-                self._client.router.served(holder)  # It may have been only slow, and holds them.
+                self._shell.router.served(holder)  # It may have been only slow, and holds them.
                 return self.poll()
             return self._start_over("the history is compacted, or the cluster was restored")
         except FutureRevision:
@@ -136,7 +137,7 @@ class Feed:
             read_timeout_s=TIMEOUT_S,
             prefers_leader=False,
         )
-        stream = self._client.open(call, TIMEOUT_S)
+        stream = self._shell.open(call, TIMEOUT_S)
         arrived_ms = _now_ms() + 1
         try:
             with closing(stream.response):
@@ -334,7 +335,7 @@ class Follower:
         if fulls and _now_ms() < fulls[-1].time_ms + self._full_every_ms:
             self._full_due_ms = fulls[-1].time_ms + self._full_every_ms
             return
-        began, full = datetime.now(UTC), replace(self._template, series=series)
+        started, full = datetime.now(UTC), replace(self._template, series=series)
 
         def name_of(head: Head) -> str:
             nonlocal full
@@ -352,7 +353,7 @@ class Follower:
             self._target.remove(name)
             raise failed(f"it is from cluster {content.cluster_id}, not from {full.cluster_id}")
         self._restorable, self._full_due_ms = series, full.time_ms + self._full_every_ms
-        self._attempt("recording it", lambda: record_backup(self._client, began, name, content))
+        self._attempt("recording it", lambda: record_backup(self._client, started, name, content))
         size = f"{size_text(content.size_bytes)}, {counted(content.keys, 'key')}"
         self._report("full", f"stored {name}: {size} at revision {full.revision}", full)
 
