@@ -3,6 +3,9 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useId, useRef } from "preact/hooks";
 
+import { Problem } from "./problem.tsx";
+import { isLive } from "./status.ts";
+
 interface Properties {
   title: ComponentChildren;
   onClose: () => void;
@@ -44,5 +47,41 @@ export function Dialog({ title, onClose, isWide = false, children }: Properties)
         {children}
       </div>
     </dialog>
+  );
+}
+
+interface FormProperties {
+  title: string;
+  button: string;
+  isDanger?: boolean;
+  isBusy: boolean;
+  problem: string;
+  onClose: () => void;
+  onSubmit: (data: FormData) => void;
+  children: ComponentChildren;
+}
+
+export function FormDialog({ title, button, isDanger = false, isBusy, problem, onClose, onSubmit, children }: FormProperties) {
+  return (
+    <Dialog title={title} onClose={onClose}>
+      <form
+        class="sheet-form"
+        onSubmit={(event) => {
+          event.preventDefault();
+          onSubmit(new FormData(event.currentTarget));
+        }}
+      >
+        {children}
+        <Problem text={problem} />
+        <div class="buttons">
+          <button class={isDanger ? "danger" : "main"} disabled={isBusy || !isLive.value}>
+            {isBusy ? "Working…" : button}
+          </button>
+          <button type="button" onClick={onClose}>
+            Cancel
+          </button>
+        </div>
+      </form>
+    </Dialog>
   );
 }

@@ -1,11 +1,11 @@
 /** Shows how a value changed, field by field: "burst 250 → 400". */
 
-import { visible, visibleValue } from "./format.ts";
-import { type Difference, differences, parseOrNull } from "./json_text.ts";
+import { visible, visibleLines } from "./format.ts";
+import { type Difference, differences, lineDifferences, parseOrNull, stringOf } from "./json_text.ts";
 
 const LONG = 200;
 
-const cut = (text: string): string => visibleValue(text.length > LONG ? `${text.slice(0, LONG)}…` : text);
+const cut = (text: string): string => visibleLines(text.length > LONG ? `${text.slice(0, LONG)}…` : text);
 
 /**
  * The text of a value: undefined if the key did not exist, null if the full text is not available.
@@ -15,7 +15,13 @@ export type Text = string | null | undefined;
 export function changesOf(before: Text, after: Text): Difference[] | null {
   if (before === null || after === null) return null;
   const nodes = [before, after].map((text) => (text === undefined ? undefined : parseOrNull(text)));
-  if (nodes.includes(null)) return before === after ? [] : [{ path: "", before, after }];
+  if (before === after) return [];
+  const [old, now] = [before, after].map((text, at) => (nodes[at] ? stringOf(text!) : text));
+  const areTexts = [old, now].every((text, at) => text !== undefined || !nodes[at]);
+  if (areTexts && old !== now && `${old}${now}`.includes("\n")) {
+    return old === undefined || now === undefined ? [{ path: "", before: old, after: now }] : lineDifferences(old, now);
+  }
+  if (nodes.includes(null)) return [{ path: "", before, after }];
   return differences(nodes[0] ?? undefined, nodes[1] ?? undefined);
 }
 

@@ -29,6 +29,14 @@ export function duration(ms: number): string {
   return h < 48 ? `${h}\u00a0h` : `${Math.round(h / 24)}\u00a0days`;
 }
 
+const UNITS_S: Record<string, number> = { "": 1, s: 1, m: 60, min: 60, h: 3600, d: 86_400 };
+
+/** Parse a duration such as 30, 30s, 5m, 2h or 90d to seconds. Return null unless it is positive. */
+export function secondsOf(text: string): number | null {
+  const [, number, unit = ""] = /^\s*(\d*\.?\d+)\s*(s|min|m|h|d)?\s*$/.exec(text) ?? [];
+  return Number(number) * UNITS_S[unit]! || null;
+}
+
 export function milliseconds(ms: number): string {
   return `${ms < 9.95 ? ms.toFixed(1) : count(ms)}\u00a0ms`;
 }
@@ -75,4 +83,12 @@ export function visible(text: string): string {
 /** Like {@link visibleValue}, but keep line breaks and tabs. */
 export function visibleLines(text: string): string {
   return text.replace(HIDDEN_BUT_LINES, named);
+}
+
+/** Format the start of a value for one row. Line breaks, also those in a JSON string, become ↵. */
+export function oneLine(preview: string, isJson: boolean): string {
+  const escapes: Record<string, string> = { n: "\n", r: "\r", t: " ", '"': '"', "\\": "\\" };
+  const isString = isJson && preview.startsWith('"');
+  const text = isString ? preview.replace(/\\(.)/g, (all, one: string) => escapes[one] ?? all) : preview;
+  return visibleValue(text.replace(/\r?\n/g, isJson && !isString ? " " : " ↵ "));
 }

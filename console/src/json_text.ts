@@ -100,6 +100,15 @@ export function parseOrNull(text: string): Node | null {
   }
 }
 
+/** Decode JSON text that is a string. Return undefined for any other text. */
+export function stringOf(text: string): string | undefined {
+  try {
+    return text.startsWith('"') ? (JSON.parse(text) as string) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
 export function child(node: Node | undefined, name: string): Node | undefined {
   return node?.kind === "object" ? node.members.find((member) => member.name === name)?.node : undefined;
 }
@@ -187,6 +196,25 @@ export function differences(before: Node | undefined, after: Node | undefined, p
     if (found.length) return found; // otherwise only the order of the members differs
   }
   return [{ path, before: before && joined(before), after: after && joined(after) }];
+}
+
+/** Compare two texts, and return the lines that only one of them has. */
+export function lineDifferences(before: string, after: string): Difference[] {
+  const [old, now] = [before.split(/\r?\n/), after.split(/\r?\n/)];
+  const found: Difference[] = [];
+  for (let from = 0, to = 0; from < old.length || to < now.length; ) {
+    // Skip to the nearest line that both have. The search is bounded, to keep it linear.
+    let [removed, added] = [old.length - from, now.length - to];
+    for (let skipped = 0; skipped < Math.min(removed + added, old.length - from, 200); skipped += 1) {
+      const match = now.slice(to, to + 200).indexOf(old[from + skipped]!);
+      if (match >= 0 && skipped + match < removed + added) [removed, added] = [skipped, match];
+    }
+    const part = (lines: string[], at: number, length: number) => (length ? lines.slice(at, at + length).join("\n") : undefined);
+    if (removed + added) found.push({ path: `line ${to + 1}`, before: part(old, from, removed), after: part(now, to, added) });
+    from += removed + 1;
+    to += added + 1;
+  }
+  return found.length ? found : [{ path: "line endings", before: undefined, after: undefined }];
 }
 
 export interface Merged {

@@ -3,6 +3,7 @@
 import { computed } from "@preact/signals";
 import { render } from "preact";
 
+import { AccessPage } from "./access/page.tsx";
 import { ClusterPage } from "./cluster/page.tsx";
 import { KeysPage } from "./keys/page.tsx";
 import { LivePage } from "./live/page.tsx";
@@ -19,6 +20,7 @@ const PAGES: (Page & { view: () => preact.JSX.Element })[] = [
   { name: "keys", title: "Keys", icon: "folder", view: KeysPage },
   { name: "live", title: "Live", icon: "live", view: LivePage },
   { name: "locks", title: "Locks", icon: "lock", view: LocksPage },
+  { name: "access", title: "Access", icon: "user", view: AccessPage },
   { name: "raft", title: "Raft", icon: "raft", view: RaftPage },
 ];
 

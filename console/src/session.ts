@@ -29,6 +29,8 @@ interface Me {
 export type Access = Permission["access"];
 
 const TIMEOUT_MS = 1500;
+/** How often the user and the authentication mode are reloaded. */
+const PERIOD_MS = 30_000;
 
 /**
  * The current user, or null if unknown (as without a leader). If null, all actions are offered and
@@ -92,6 +94,8 @@ export function covers(permissions: Permission[], access: Access, keys: Keys): b
 const isUnrestricted = computed(() => !me.value || me.value.mode !== "on" || me.value.roles.includes("root"));
 
 export const isRoot = isUnrestricted;
+/** Whether the user may manage all users. This is enforced even if authentication is optional. */
+export const isAdmin = computed(() => me.value?.mode === "off" || !!me.value?.roles.includes("root"));
 
 export function may(access: Access, keys: Keys): boolean {
   return isUnrestricted.value || covers(me.value!.permissions, access, keys);
@@ -114,10 +118,12 @@ export const readable = computed(() => (me.value?.permissions ?? []).filter((one
 // --- signing in and out ----------------------------------------------------------------------
 
 let isLoadingUser = false;
+let loadedAt = 0;
 
 async function loadUser(): Promise<void> {
   if (isLoadingUser) return;
   isLoadingUser = true;
+  loadedAt = Date.now();
   try {
     me.value = await json<Me>("GET", "auth/me", { timeoutMs: TIMEOUT_MS });
   } catch {
@@ -129,7 +135,8 @@ async function loadUser(): Promise<void> {
 
 effect(() => {
   const hasLeader = isLive.value && receivedAt.value > 0;
-  if (!isUserLoaded.peek() || (hasLeader && !me.peek())) void loadUser();
+  const isOutdated = !me.peek() || Date.now() - loadedAt > PERIOD_MS;
+  if (!isUserLoaded.peek() || (hasLeader && isOutdated)) void loadUser();
 });
 
 effect(() => {
@@ -142,9 +149,10 @@ effect(() => {
   if (status === 403) void loadUser(); // the user's permissions may have changed
 });
 
-/** Sign in. A wrong password throws {@link HttpError} with status 401. */
-export async function signIn(user: string, password: string): Promise<void> {
-  await json("POST", "auth/login", { body: JSON.stringify({ user, password, name: "console", cookie: true }) });
+/** Sign in. Wrong credentials throw {@link HttpError} with status 401. */
+export async function signIn(given: { user: string; password: string } | { token: string }): Promise<void> {
+  if ("token" in given) await json("POST", "auth/cookie", { headers: { Authorization: `Bearer ${encodeURIComponent(given.token)}` } });
+  else await json("POST", "auth/login", { body: JSON.stringify({ ...given, name: "console", cookie: true }) });
   isSigningIn.value = false;
   await loadUser();
 }

@@ -8,7 +8,7 @@ import { Dialog } from "./dialog.tsx";
 import { Icon, type IconName } from "./icons.tsx";
 import { route, to } from "./route.ts";
 import { Runbook } from "./runbook.tsx";
-import { isSigningIn, needsSignIn } from "./session.ts";
+import { isSigningIn, me, needsSignIn } from "./session.ts";
 import { hasShortcuts, type Theme, theme } from "./settings.ts";
 import { Account, SignIn } from "./sign_in.tsx";
 import { cluster, receivedAt, isStale, left, mode, nameOf, own, ownName, silentMs } from "./status.ts";
@@ -130,6 +130,17 @@ function StaleNote() {
   );
 }
 
+function OpenNotice() {
+  const auth = me.value?.mode;
+  if (!auth || auth === "on") return null;
+  return (
+    <p class="open-notice">
+      Authentication is {auth === "off" ? "disabled" : "optional"}: any client that can connect may read and change
+      all keys. To require it, run <code>kvorum auth enable</code>.
+    </p>
+  );
+}
+
 const KEYS: [string, string][] = [
   ["/", "search"],
   ["?", "this help"],
@@ -206,6 +217,7 @@ export function Shell({ pages, children }: { pages: Page[]; children: ComponentC
       </header>
       <main ref={main} class={isStale.value ? `old ${route.value.page}` : route.value.page}>
         {!needsSignIn.value && <StaleNote />}
+        {!needsSignIn.value && <OpenNotice />}
         {children}
       </main>
       <Announcer />

@@ -13,7 +13,8 @@ import { failure } from "./texts.ts";
 /** The dialog opens over the current page, so unsaved edits survive an expired session. */
 export function SignIn() {
   const user = useSignal("");
-  const password = useSignal("");
+  const secret = useSignal("");
+  const byToken = useSignal(false);
   const problem = useSignal("");
   const isBusy = useSignal(false);
   const submit = async (event: Event): Promise<void> => {
@@ -21,44 +22,54 @@ export function SignIn() {
     isBusy.value = true;
     problem.value = "";
     try {
-      await signIn(user.value, password.value);
+      await signIn(byToken.value ? { token: secret.value.trim() } : { user: user.value, password: secret.value });
       void pollNow();
     } catch (error) {
       const isWrong = error instanceof HttpError && error.status === 401;
-      problem.value = isWrong ? "Incorrect user name or password." : failure(error);
+      const wrong = byToken.value ? "This token is invalid, expired or revoked." : "Incorrect user name or password.";
+      problem.value = isWrong ? wrong : failure(error);
     }
-    password.value = "";
+    secret.value = "";
     isBusy.value = false;
+  };
+  const switchMethod = (): void => {
+    byToken.value = !byToken.value;
+    secret.value = problem.value = "";
   };
   return (
     <Dialog title="Sign in" onClose={() => (isSigningIn.value = false)}>
       <form class="sheet-form" onSubmit={(event) => void submit(event)}>
+        {!byToken.value && (
+          <label class="field">
+            User
+            <input
+              required
+              name="user"
+              autocomplete="username"
+              autocapitalize="off"
+              value={user.value}
+              onInput={(event) => (user.value = event.currentTarget.value)}
+            />
+          </label>
+        )}
         <label class="field">
-          User
-          <input
-            required
-            name="user"
-            autocomplete="username"
-            autocapitalize="off"
-            value={user.value}
-            onInput={(event) => (user.value = event.currentTarget.value)}
-          />
-        </label>
-        <label class="field">
-          Password
+          {byToken.value ? "Token" : "Password"}
           <input
             required
             type="password"
-            name="password"
-            autocomplete="current-password"
-            value={password.value}
-            onInput={(event) => (password.value = event.currentTarget.value)}
+            name={byToken.value ? "token" : "password"}
+            autocomplete={byToken.value ? "off" : "current-password"}
+            value={secret.value}
+            onInput={(event) => (secret.value = event.currentTarget.value)}
           />
         </label>
         <Problem text={problem.value} />
         <div class="buttons">
           <button class="main" disabled={isBusy.value}>
             {isBusy.value ? "Signing in…" : "Sign in"}
+          </button>
+          <button type="button" onClick={switchMethod}>
+            {byToken.value ? "Use a password" : "Use a token"}
           </button>
         </div>
       </form>

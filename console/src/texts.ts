@@ -32,6 +32,12 @@ export function leaderlessNote(status: ClusterStatus, node: string): string {
   return `The cluster has no leader, so writes are unavailable.${since} The data shown may be stale.`;
 }
 
+/** Turn a phrase into a sentence. If it starts with one of `names`, that name keeps its case. */
+export function sentence(phrase: string, names: string[]): string {
+  const startsWithName = names.some((name) => name && phrase.startsWith(`${name} `));
+  return `${startsWithName ? phrase : phrase.charAt(0).toUpperCase() + phrase.slice(1)}.`;
+}
+
 /** Return the quorum size for a number of voters. */
 export const majority = (voters: number): number => Math.floor(voters / 2) + 1;
 

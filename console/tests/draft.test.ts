@@ -108,3 +108,19 @@ test("a discarded edit is not retried, and its late response is ignored", async 
   await saving;
   deepEqual([sent.length, saved], [1, []]);
 });
+
+test("a string is edited as text, and keeps its line endings", async () => {
+  const sent = changes();
+  const draft = new Draft({ ...base, text: '"a\\r\\n\\"b\\""' }, () => undefined);
+  equal(draft.text.value, 'a\n"b"');
+  draft.text.value = "1\n2";
+  await draft.save();
+  draft.source.kind.value = "json";
+  draft.text.value = "3";
+  await draft.save();
+  deepEqual(sent.map((body) => JSON.parse(body).then[0].put.value), ["1\r\n2", 3]);
+});
+
+test("a string that a text area would corrupt is edited as JSON", () => {
+  for (const text of ['"a\\rb"', '"\\u0000"', '"\\ud800"']) equal(new Draft({ ...base, text }, () => undefined).text.value, text);
+});

@@ -14,14 +14,15 @@ test("export and import preserve values exactly", () => {
   deepEqual(imported(LINES).puts, lines.map((line) => line.trim()));
 });
 
-test("a multi-line value is exported on one line", () => {
+test("a multi-line value is exported on one line, and imported with its layout", () => {
   const response = '{"items":[{"key":"a","value":{\r\n  "x": [1,\n2]}},{"key":"b","value":1}]}';
   const text = exported(parse(response), response).lines.join("");
-  deepEqual(imported(text).puts, ['{"key":"a","value":{    "x": [1, 2]}}', '{"key":"b","value":1}']);
+  deepEqual(imported(text).puts, ['{"key":"a","value":{\r\n  "x": [1,\n2]}}', '{"key":"b","value":1}']);
+  equal(imported(text.replace("[1,2]", "[3]")).puts[0], '{"key":"a","value":{"x":[3]}}');
 });
 
 test("an object of keys, an array of entries and a single entry can be imported", () => {
-  deepEqual(imported('{"a": {"x": 2.50}, "b": [1]}').puts, ['{"key":"a","value":{"x":2.50}}', '{"key":"b","value":[1]}']);
+  deepEqual(imported('{"a": {"x": 2.50}, "b": [1]}').puts, ['{"key":"a","value":{"x": 2.50}}', '{"key":"b","value":[1]}']);
   deepEqual(imported('[{"key":"a","value": 1, "version": 3}]').puts, ['{"key":"a","value":1}']);
   deepEqual(imported('{"key":"a","value":1}').puts, ['{"key":"a","value":1}']);
   deepEqual(imported("").puts, []);

@@ -1,7 +1,7 @@
-import { equal } from "node:assert/strict";
+import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
-import { bytes, count, duration, visible, visibleLines, visibleValue } from "../src/format.ts";
+import { bytes, count, duration, visible, visibleLines, visibleValue, oneLine, secondsOf } from "../src/format.ts";
 
 test("numbers are grouped and have units", () => {
   equal(count(100037), "100\u202f037");
@@ -28,4 +28,12 @@ test("names that differ only in spaces look different", () => {
   equal(visible("a  b "), "a␣␣b␣");
   equal(visible("a\u00a0b"), "a⟨00A0⟩b");
   equal(visibleValue("a  b\u00a0c\u200b"), "a  b\u00a0c⟨200B⟩");
+});
+
+test("durations are parsed with their units", () => {
+  deepEqual(["30", "1.5 h", "90d", "0", "-1", "soon", ""].map(secondsOf), [30, 5400, 7_776_000, null, null, null, null]);
+});
+
+test("a preview marks the line breaks of a string", () => {
+  deepEqual([oneLine('"a\\nb\\\\n"', true), oneLine("a\nb", false)], ['"a ↵ b\\n"', "a ↵ b"]);
 });

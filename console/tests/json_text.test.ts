@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
-import { differences, indented, layoutOf, merge, parse, shown, stored } from "../src/json_text.ts";
+import { differences, indented, layoutOf, merge, parse, shown, stored, lineDifferences } from "../src/json_text.ts";
 
 const EXACT = '{"id":12345678901234567890,"price":2.50,"name":"\\u00e9\\"}","none":[],"deep":{"a":[1,{"b":-0e1}]}}';
 
@@ -51,4 +51,12 @@ test("conflicting changes are reported and not merged", () => {
   deepEqual(merge('{"a":1}', '{"a":2}', "{}").conflicts, ["a"]);
   deepEqual(merge('{"a":1}', '{"a":2}', '{"a":2}'), { text: '{"a":2}', conflicts: [] });
   deepEqual(merge('{"a":1,"a":2}', '{"a":1,"a":3}', '{"a":9,"a":2}').conflicts, [""], "a duplicate member");
+});
+
+test("texts are compared line by line", () => {
+  deepEqual(lineDifferences("a\nb\nc\nd\ne", "a\nB\nc\ne\nf"), [
+    { path: "line 2", before: "b", after: "B" },
+    { path: "line 4", before: "d", after: undefined },
+    { path: "line 5", before: undefined, after: "f" },
+  ]);
 });

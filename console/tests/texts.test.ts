@@ -1,8 +1,8 @@
-import { equal } from "node:assert/strict";
+import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
 import type { ClusterStatus, MemberStatus } from "../src/status.ts";
-import { headline } from "../src/texts.ts";
+import { headline, sentence } from "../src/texts.ts";
 
 const cluster = (...members: Partial<MemberStatus>[]): ClusterStatus =>
   ({
@@ -24,4 +24,8 @@ test("only healthy members count towards fault tolerance", () => {
   // A member that rejects client requests still stores log entries.
   const rejecting = { refusal: "its state differs" };
   equal(headline(cluster({}, rejecting, stalled)).detail, "1 of 3 voters are healthy. The cluster cannot tolerate a failure.");
+});
+
+test("a name at the start of a sentence keeps its case", () => {
+  deepEqual(["kv-1 is down", "the store is full"].map((text) => sentence(text, ["kv-1", ""])), ["kv-1 is down.", "The store is full."]);
 });

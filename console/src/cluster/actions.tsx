@@ -1,10 +1,9 @@
 /** Dialogs for membership changes, leadership transfer and compaction. */
 
 import { useSignal } from "@preact/signals";
-import type { ComponentChildren } from "preact";
 
 import { json } from "../api.ts";
-import { Dialog } from "../dialog.tsx";
+import { Dialog, FormDialog } from "../dialog.tsx";
 import { bytes, count, duration } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { mayOperate } from "../session.ts";
@@ -137,41 +136,6 @@ export function MemberDialog({ id, onClose }: { id: string; onClose: () => void 
           Close
         </button>
       </div>
-    </Dialog>
-  );
-}
-
-interface FormProperties {
-  title: string;
-  button: string;
-  isBusy: boolean;
-  problem: string;
-  onClose: () => void;
-  onSubmit: () => void;
-  children: ComponentChildren;
-}
-
-function FormDialog({ title, button, isBusy, problem, onClose, onSubmit, children }: FormProperties) {
-  return (
-    <Dialog title={title} onClose={onClose}>
-      <form
-        class="sheet-form"
-        onSubmit={(event) => {
-          event.preventDefault();
-          onSubmit();
-        }}
-      >
-        {children}
-        <Problem text={problem} />
-        <div class="buttons">
-          <button class="main" disabled={isBusy || !isLive.value}>
-            {isBusy ? "Working…" : button}
-          </button>
-          <button type="button" onClick={onClose}>
-            Cancel
-          </button>
-        </div>
-      </form>
     </Dialog>
   );
 }

@@ -20,7 +20,7 @@ import {
   samples,
   type Store,
 } from "../status.ts";
-import { headline } from "../texts.ts";
+import { headline, sentence } from "../texts.ts";
 import { AddMember, Compact, MemberDialog } from "./actions.tsx";
 import { RecentEvents } from "./happened.tsx";
 import { Lane } from "./lanes.tsx";
@@ -28,7 +28,7 @@ import { Lane } from "./lanes.tsx";
 const RATE_OVER_MS = 5000;
 
 function HealthIssueNote({ issue }: { issue: HealthIssue }) {
-  const text = `${issue.text.charAt(0).toUpperCase()}${issue.text.slice(1)}.`;
+  const text = sentence(issue.text, cluster.value!.members.flatMap((member) => [member.name, member.address, member.id]));
   const [, first = text, rest = ""] = /^(.+?[:.])\s+(.*)$/s.exec(text) ?? [];
   return (
     <div class={`note ${issue.severity === "critical" ? "failed" : "warning"}`}>

@@ -3,13 +3,14 @@
 import { useSignal } from "@preact/signals";
 
 import { Dialog } from "../dialog.tsx";
-import { layoutOf, parseOrNull, stored } from "../json_text.ts";
+import { secondsOf } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { go, to } from "../route.ts";
 import { isLive } from "../status.ts";
-import { isEditable, type Item, lineEnd, type NewValue, prepare } from "./item.ts";
+import { isEditable, type Item, type NewValue, prepare } from "./item.ts";
 import { useOnce } from "./once.ts";
-import { readable } from "./value.tsx";
+import { Source } from "./source.ts";
+import { KindChoice } from "./value.tsx";
 
 interface Properties {
   prefix: string;
@@ -22,30 +23,31 @@ export const folderOf = (key: string): string => key.slice(0, key.lastIndexOf("/
 
 export function CreateKey({ prefix, like, title, onClose }: Properties) {
   const name = useSignal(like ? like.key : prefix);
-  const text = useSignal(like ? readable(like).replaceAll("\r\n", "\n") : "");
-  const kind = useSignal(like?.bytes ? "text" : "json");
-  const once = useOnce();
   const isFixed = like !== undefined && !isEditable(like);
-  /** A copy keeps the formatting of the original, although it is indented for editing. */
-  const layout = like?.text !== undefined && !like.bytes ? layoutOf(like.text) : "own";
+  const source = useSignal(new Source(isFixed ? undefined : like)).value;
+  const { text } = source;
+  const ttl = useSignal("");
+  const once = useOnce();
 
   const value = (): NewValue | string => {
     if (isFixed) return like.bytes ? { bytes: like.bytes, contentType: like.contentType } : { json: like.text! };
-    const given = text.value.replaceAll("\n", lineEnd(like?.text ?? "")!);
-    if (kind.value === "json") {
-      return parseOrNull(given) ? { json: stored(given, layout) } : 'Invalid JSON. Strings need quotes, as in "green".';
+    try {
+      return source.value();
+    } catch {
+      return "Invalid JSON. To store it as a string, choose Text.";
     }
-    return { bytes: new TextEncoder().encode(given), contentType: like?.contentType ?? "text/plain; charset=utf-8" };
   };
 
   const create = async (event: Event): Promise<void> => {
     event.preventDefault();
     const key = name.value;
     const given = value();
+    const ttlSeconds = ttl.value.trim() ? secondsOf(ttl.value) : undefined;
     if (!key) once.note.value = "Enter a key name.";
     else if (typeof given === "string") once.note.value = given;
+    else if (ttlSeconds === null) once.note.value = "Enter a time to live such as 30s, 5m or 2h, or leave it empty.";
     else {
-      const outcome = await once.do(prepare(key, given, 0));
+      const outcome = await once.do(prepare(key, { ...given, ttlSeconds }, 0));
       if (outcome?.isDone) {
         onClose();
         go(to("keys", folderOf(key), { key }));
@@ -76,17 +78,7 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
           <p class="muted">The value is copied unchanged.</p>
         ) : (
           <>
-            <div class="buttons" role="radiogroup" aria-label="Value type">
-              {[
-                ["json", "JSON"],
-                ["text", "Text"],
-              ].map(([each, title]) => (
-                <label key={each} class="tick">
-                  <input type="radio" name="kind" checked={kind.value === each} onChange={() => (kind.value = each!)} />
-                  {title}
-                </label>
-              ))}
-            </div>
+            <KindChoice source={source} />
             <label class="field">
               Value
               <textarea
@@ -98,6 +90,16 @@ export function CreateKey({ prefix, like, title, onClose }: Properties) {
             </label>
           </>
         )}
+        <label class="field">
+          Time to live (optional)
+          <input
+            name="ttl"
+            placeholder="30s, 5m or 2h"
+            autocomplete="off"
+            value={ttl.value}
+            onInput={(event) => (ttl.value = event.currentTarget.value)}
+          />
+        </label>
         <Problem text={once.note.value} />
         <div class="buttons">
           <button class="main" disabled={!canCreate}>

@@ -6,9 +6,10 @@
 import { computed, signal } from "@preact/signals";
 
 import { HttpError } from "../api.ts";
-import { layoutOf, merge, type Merged, shown, stored } from "../json_text.ts";
+import { merge, type Merged } from "../json_text.ts";
 import { failure } from "../texts.ts";
-import { isRetryable, isUnknown, type Item, lineEnd, type NewValue, prepare, read, type Write, write } from "./item.ts";
+import { isRetryable, isUnknown, type Item, type NewValue, prepare, read, type Write, write } from "./item.ts";
+import { Source } from "./source.ts";
 
 const RETRY_MS = 1000;
 
@@ -17,7 +18,8 @@ export type Phase = "editing" | "saving" | "unknown";
 export class Draft {
   readonly phase = signal<Phase>("editing");
   readonly problem = signal("");
-  readonly text = signal("");
+  readonly source: Source;
+  readonly text: Source["text"];
   /**
    * The key after a concurrent write: null if it was deleted, undefined if there was no such write.
    */
@@ -29,8 +31,6 @@ export class Draft {
    * earlier value.
    */
   private readonly origin: Item;
-  private readonly layout: ReturnType<typeof layoutOf>;
-  private readonly initialText: string;
   private readonly onSaved: (revision: number) => void;
   private isCancelled = false;
 
@@ -39,22 +39,16 @@ export class Draft {
     this.base = base;
     this.origin = past ?? base;
     this.onSaved = onSaved;
-    const text = this.origin.text!;
-    this.layout = this.isJson ? layoutOf(text) : "own";
-    this.initialText = shown(text, this.layout).replaceAll("\r\n", "\n");
-    this.text.value = this.initialText;
+    this.source = new Source(this.origin);
+    this.text = this.source.text;
   }
 
-  get isJson(): boolean {
-    return this.origin.bytes === undefined;
-  }
-
-  readonly isDirty = computed(() => this.origin !== this.base || this.text.value !== this.initialText);
+  readonly isDirty = computed(() => this.origin !== this.base || this.source.isChanged());
 
   /** The result of merging the edit with the concurrent write, if both are JSON. */
   readonly merged = computed<Merged | null>(() => {
     const theirs = this.theirs.value;
-    if (!theirs || !this.isJson || this.base.bytes || theirs.bytes) return null;
+    if (!theirs || this.source.kind.value !== "json" || this.base.bytes || theirs.bytes) return null;
     try {
       return merge(this.base.text!, this.text.value, theirs.text!);
     } catch {
@@ -91,12 +85,8 @@ export class Draft {
    * expired.
    */
   private value(edited: string): NewValue {
-    const { contentType } = this.origin;
-    const text = edited.replaceAll("\n", lineEnd(this.origin.text!)!);
     const theirs = this.theirs.peek();
-    const lease = (theirs === undefined ? this.base : theirs)?.lease;
-    if (this.isJson) return { json: stored(text, this.layout), lease };
-    return { bytes: new TextEncoder().encode(text), contentType, lease };
+    return { ...this.source.value(edited), lease: (theirs === undefined ? this.base : theirs)?.lease };
   }
 
   private async put(text: string, seen: number): Promise<void> {

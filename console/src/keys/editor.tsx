@@ -10,6 +10,7 @@ import { Problem } from "../problem.tsx";
 import { guard } from "../route.ts";
 import { isLive, disabledReason } from "../status.ts";
 import type { Draft } from "./draft.ts";
+import { KindChoice } from "./value.tsx";
 
 const ASK = "You have unsaved changes. Discard them?";
 const UNKNOWN =
@@ -79,6 +80,7 @@ export function Editor({ draft, onDiscard }: { draft: Draft; onDiscard: () => vo
   const canSave = isLive.value && !isBusy && !hasConflict && draft.isDirty.value;
   return (
     <>
+      <KindChoice source={draft.source} />
       <textarea
         ref={field}
         class="mono"

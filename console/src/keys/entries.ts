@@ -1,16 +1,31 @@
 /** Reads and writes the file format of `kvorum export` and `kvorum import`. */
 
-import { child, type Dictionary, joined, type Node, parse, parseOrNull } from "../json_text.ts";
+import { child, type Dictionary, joined, type Node, parse, parseOrNull, stringOf } from "../json_text.ts";
 
 const VALUES = ["value", "valueBase64", "contentType"];
+
+/** Return the source text of an entry's field. `valueText` has the layout of an unedited `value`. */
+function textOf(node: Node, name: string, source: string): string | undefined {
+  const [one, layout] = [child(node, name), child(node, "valueText")];
+  const exact = name === "value" && layout ? stringOf(joined(layout)) : undefined;
+  const original = exact === undefined ? null : parseOrNull(exact);
+  return one && (original && joined(original) === joined(one) ? exact : source.slice(one.start, one.end));
+}
 
 /** Return the fields of a `put` operation, preserving their source text. */
 function fieldsOf(node: Node, source: string): string {
   const found = ["key", ...VALUES].flatMap((name) => {
-    const one = child(node, name);
-    return one ? [`"${name}":${source.slice(one.start, one.end)}`] : [];
+    const text = textOf(node, name, source);
+    return text === undefined ? [] : [`"${name}":${text}`];
   });
   return `{${found.join()}}`;
+}
+
+/** Write a `put` as one line. The layout of a multi-line value moves to `valueText`. */
+function lineOf(put: string): string {
+  if (!/[\r\n]/.test(put)) return `${put}\n`;
+  const node = parse(put);
+  return `${joined(node).slice(0, -1)},"valueText":${JSON.stringify(textOf(node, "value", put))}}\n`;
 }
 
 /** Matches internal keys: locks, elections, and the records of backups and migrations. */
@@ -44,8 +59,7 @@ export function exported(response: Node, source: string): Exported {
   const lasting = items?.kind === "array" ? items.items.filter((item) => !child(item, "lease")) : [];
   const puts = (some: Node[]): string[] => some.map((item) => fieldsOf(item, source)).filter(isPortable);
   return {
-    // JSON allows line breaks only between tokens, where a space is equivalent.
-    lines: puts(lasting.filter((item) => !hasBinaryKey(item))).map((put) => `${put.replace(/[\r\n]/g, " ")}\n`),
+    lines: puts(lasting.filter((item) => !hasBinaryKey(item))).map(lineOf),
     binaryKeys: puts(lasting.filter(hasBinaryKey)).length,
   };
 }
@@ -53,7 +67,7 @@ export function exported(response: Node, source: string): Exported {
 const isEntry = (node: Node): boolean =>
   child(node, "key")?.kind === "scalar" && VALUES.some((name) => child(node, name) !== undefined);
 
-const ONLY_PRINTED = ["createRevision", "valueBase64", "keyBase64", "mod_revision"];
+const ONLY_PRINTED = ["createRevision", "valueBase64", "valueText", "keyBase64", "mod_revision"];
 const PRINTED = [...ONLY_PRINTED, "key", "value", "contentType", "modRevision", "version", "lease", "create_revision"];
 
 /**
@@ -116,7 +130,7 @@ export function imported(text: string): Imported {
       throw new Error("This file is an API response, not an export. Create a file with Export or kvorum export.");
     }
     rejectUnsupported(whole);
-    return sorted(whole.members.map((one) => `{"key":${one.rawName},"value":${joined(one.node)}}`));
+    return sorted(whole.members.map((one) => `{"key":${one.rawName},"value":${source.slice(one.node.start, one.node.end)}}`));
   }
   return sorted(whole?.kind === "array" ? ofArray(whole.items, source) : ofLines(source));
 }

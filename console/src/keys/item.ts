@@ -1,7 +1,7 @@
 /** Reads a key exactly as it is stored, and writes it with compare-and-swap. */
 
 import { json, newId, HttpError, text as ask, NetworkError } from "../api.ts";
-import { child, joined, type Node, parse } from "../json_text.ts";
+import { child, joined, type Node, parse, stringOf } from "../json_text.ts";
 import { consistency } from "../status.ts";
 
 export interface Item {
@@ -51,6 +51,12 @@ export function lineEnd(text: string): string | undefined {
 /** Return whether a value can be edited in a text area without corrupting it. */
 export const isEditable = ({ text }: Item): boolean => text !== undefined && lineEnd(text) !== undefined;
 
+/** Return the text of a JSON string, unless it is none or a text area would corrupt it. */
+export function editableString({ bytes, text }: Item): string | undefined {
+  const found = bytes ? undefined : stringOf(text!);
+  return found === undefined || CONTROLS.test(found) || /\p{Cs}/u.test(found) || !lineEnd(found) ? undefined : found;
+}
+
 /** Build an item from the response text, without converting the numbers in its value. */
 function itemOf(node: Node, source: string): Item {
   const value = child(node, "value");
@@ -89,6 +95,7 @@ export interface NewValue {
   bytes?: Uint8Array;
   contentType?: string | undefined;
   lease?: string | undefined;
+  ttlSeconds?: number | undefined;
 }
 
 export type Outcome = { isDone: true; revision: number } | { isDone: false; theirs: Item | null };
@@ -111,6 +118,7 @@ export function prepare(key: string, value: NewValue | null, seen: number): Writ
   if (value?.bytes) fields.push(`"valueBase64":"${toBase64(value.bytes)}"`);
   if (value?.contentType) fields.push(`"contentType":${JSON.stringify(value.contentType)}`);
   if (value?.lease) fields.push(`"lease":${JSON.stringify(value.lease)}`);
+  if (value?.ttlSeconds) fields.push(`"ttlSeconds":${value.ttlSeconds}`);
   const change = `{"${value ? "put" : "delete"}":{${fields.join()}}}`;
   const compare = `[{"key":${name},"target":"modRevision","value":${seen}}]`;
   const body = `{"compare":${compare},"then":[${change}],"else":[{"get":{"key":${name}}}]}`;

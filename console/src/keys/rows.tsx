@@ -3,7 +3,7 @@
 import { useComputed, useSignal, useSignalEffect } from "@preact/signals";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 
-import { count, visible, visibleValue } from "../format.ts";
+import { count, oneLine, visible } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { go, to } from "../route.ts";
 import type { Folder } from "./folder.ts";
@@ -181,7 +181,7 @@ function Entry({ folder, index, total, top, isActive, chosen, onOpen }: EntryPro
       ) : (
         <span class="key muted">…</span>
       )}
-      {row && <bdi class="preview">{row.preview === undefined ? row.contentType : visibleValue(row.preview)}</bdi>}
+      {row && <bdi class="preview">{row.preview === undefined ? row.contentType : oneLine(row.preview, !row.contentType)}</bdi>}
       <span class="note-right">{sub ? count(sub.keys) : row && (row.keyBase64 ? "not UTF-8" : `v${row.version}`)}</span>
     </div>
   );

@@ -96,7 +96,7 @@ export function Search({ prefix, text }: { prefix: string; text: string }) {
         do {
           const asked = cursor === undefined ? { prefix } : { cursor };
           const response: SearchResponse = await json<SearchResponse>("GET", "keys", {
-            query: { ...asked, contains: text, keysOnly: true, limit: SHOWN_MAX, ...consistency() },
+            query: { ...asked, contains: text, ignoreCase: true, keysOnly: true, limit: SHOWN_MAX, ...consistency() },
           });
           found.value = [...found.value, ...response.items];
           cursor = response.cursor;

@@ -3,8 +3,9 @@
 import { useSignal } from "@preact/signals";
 
 import { bytes as size, visibleLines } from "../format.ts";
-import { layoutOf, shown } from "../json_text.ts";
+import { layoutOf, shown, stringOf } from "../json_text.ts";
 import type { Item } from "./item.ts";
+import type { Source } from "./source.ts";
 
 const TEXT_SHOWN = 60_000;
 const BYTES_SHOWN = 4096;
@@ -20,10 +21,23 @@ export function hex(bytes: Uint8Array): string {
   return lines.join("\n");
 }
 
-/** Return a value's text, with JSON indented. Numbers and strings stay exactly as stored. */
-export function readable(item: Item): string {
-  const text = item.text ?? "";
-  return item.bytes ? text : shown(text, layoutOf(text));
+const KINDS = [
+  ["json", "JSON"],
+  ["text", "Text"],
+] as const;
+
+/** The choice between JSON and text. Bytes have none, because programs rely on their type. */
+export function KindChoice({ source: { kind } }: { source: Source }) {
+  return kind.value === "bytes" ? null : (
+    <div class="buttons" role="radiogroup" aria-label="Value type">
+      {KINDS.map(([each, title]) => (
+        <label key={each} class="tick">
+          <input type="radio" name="kind" checked={kind.value === each} onChange={() => (kind.value = each)} />
+          {title}
+        </label>
+      ))}
+    </div>
+  );
 }
 
 /** Offer a file for download. */
@@ -37,7 +51,8 @@ export function save(parts: BlobPart[], name: string, type: string): void {
 
 function download(item: Item): void {
   const name = item.key.split("/").filter(Boolean).at(-1) ?? "value";
-  save([item.bytes ?? item.text ?? ""], name, item.contentType ?? "application/json");
+  const string = item.bytes ? undefined : stringOf(item.text!);
+  save([item.bytes ?? string ?? item.text!], name, item.contentType ?? (string === undefined ? "application/json" : "text/plain"));
 }
 
 export function Value({ item }: { item: Item }) {
@@ -60,13 +75,15 @@ export function Value({ item }: { item: Item }) {
       </>
     );
   }
-  const text = readable(item);
+  const string = item.bytes ? undefined : stringOf(item.text);
+  const text = string ?? (item.bytes ? item.text : shown(item.text, layoutOf(item.text)));
+  const type = string === undefined ? item.contentType : string ? "text" : "empty text";
   const isCut = text.length > TEXT_SHOWN && !isWhole.value;
   return (
     <>
-      {item.contentType && <p class="facts">{item.contentType}</p>}
+      {type && <p class="facts">{type}</p>}
       <pre class="value" tabIndex={0} aria-label="Value">
-        <bdi>{visibleLines(isCut ? text.slice(0, TEXT_SHOWN) : text)}</bdi>
+        <bdi>{visibleLines((isCut ? text.slice(0, TEXT_SHOWN) : text).replaceAll("\r\n", "\n"))}</bdi>
       </pre>
       {isCut && (
         <p class="more">

@@ -35,6 +35,10 @@ export interface Claimed {
 
 const KEY = /^_(lock|election)s\/(.+)\/([^/]+)$/;
 
+/** Encode the name of a lock or election as nodes do in its keys. */
+export const encodedName = (name: string): string =>
+  encodeURIComponent(name).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`);
+
 /**
  * Decode a name. Return null if it is not encoded the way nodes encode it, and so is not a lock
  * key.
@@ -42,8 +46,7 @@ const KEY = /^_(lock|election)s\/(.+)\/([^/]+)$/;
 function unquoted(quoted: string): string | null {
   try {
     const name = decodeURIComponent(quoted);
-    const again = encodeURIComponent(name).replace(/[!'()*]/g, (one) => `%${one.charCodeAt(0).toString(16).toUpperCase()}`);
-    return again === quoted ? name : null;
+    return encodedName(name) === quoted ? name : null;
   } catch {
     return null;
   }

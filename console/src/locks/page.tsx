@@ -4,15 +4,15 @@ import { signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 
 import { json } from "../api.ts";
-import { Dialog } from "../dialog.tsx";
+import { FormDialog } from "../dialog.tsx";
 import { count, duration, plural, visible, visibleValue } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { Problem } from "../problem.tsx";
-import { below, may } from "../session.ts";
+import { below, may, single } from "../session.ts";
 import { consistency, isLeaderless, isLive, now } from "../status.ts";
 import { follow } from "../stream.ts";
 import { failure } from "../texts.ts";
-import { type Claim, type Claimed, claimed, type ClaimKey, claimKeys } from "./claims.ts";
+import { type Claim, type Claimed, claimed, type ClaimKey, claimKeys, encodedName } from "./claims.ts";
 
 interface Lease {
   id: string;
@@ -21,6 +21,13 @@ interface Lease {
   keyCount: number;
 }
 
+interface Revocation {
+  lease: string;
+  /** The lock or election that the lease holds, if the user started from its row. */
+  held?: Claimed;
+}
+
+const KEYS_SHOWN = 20;
 const PERIOD_MS = 5000;
 const LIMIT = 1000;
 const mayRead = (): boolean => may("read", below(""));
@@ -33,6 +40,8 @@ class Coordination {
   readonly hasMore = signal(false);
   readonly readAt = signal(0);
   readonly problem = signal("");
+  /** The lease that the user is about to revoke. */
+  readonly revoking = signal<Revocation | null>(null);
   private isReading = false;
 
   async refresh(): Promise<void> {
@@ -70,23 +79,25 @@ function Left({ all, lease }: { all: Coordination; lease: string }) {
   return <span class="left">{left === null ? "" : `${duration(left)} left`}</span>;
 }
 
-interface LineProperties {
-  all: Coordination;
-  claim: Claim;
-  place: number;
-  holds: string;
-}
-
-function ClaimLine({ all, claim, place, holds }: LineProperties) {
+function ClaimLine({ all, one, claim, place }: { all: Coordination; one: Claimed; claim: Claim; place: number }) {
+  const key = `_${one.kind}s/${encodedName(one.name)}/${claim.lease}`;
   return (
     <li class={place ? "" : "holder"}>
-      <span>{place ? `waiter ${place}` : holds}</span>
-      <bdi class="mono">{visibleValue(claim.value)}</bdi>
+      <span>{place ? `waiter ${place}` : one.kind === "lock" ? "holder" : "leader"}</span>
+      <bdi class="mono">{identity(claim)}</bdi>
       <span class="muted">token {count(claim.token)}</span>
       <Left all={all} lease={claim.lease} />
+      {!place && may("write", single(key)) && (
+        <button type="button" disabled={!isLive.value} onClick={() => (all.revoking.value = { lease: claim.lease, held: one })}>
+          Release…
+        </button>
+      )}
     </li>
   );
 }
+
+/** Identify a holder or waiter by its value, or by its lease if it gave none. */
+const identity = ({ value, lease }: Claim): string => (value === "null" ? `lease ${lease}` : visibleValue(value));
 
 function ClaimedCard({ all, one }: { all: Coordination; one: Claimed }) {
   return (
@@ -101,45 +112,67 @@ function ClaimedCard({ all, one }: { all: Coordination; one: Claimed }) {
       </h3>
       <ol>
         {one.claims.slice(0, 20).map((claim, place) => (
-          <ClaimLine key={claim.token} all={all} claim={claim} place={place} holds={one.kind === "lock" ? "holder" : "leader"} />
+          <ClaimLine key={claim.token} all={all} one={one} claim={claim} place={place} />
         ))}
       </ol>
     </li>
   );
 }
 
-function RevokeLease({ lease, onClose, onRevoked }: { lease: Lease; onClose: () => void; onRevoked: () => void }) {
+/**
+ * A lock is released by revoking its holder's lease. Deleting only the lock's key would leave a
+ * running holder unaware, because its renewals would still succeed.
+ */
+function RevokeLease({ all, lease, held }: { all: Coordination } & Revocation) {
+  const path = `leases/${encodeURIComponent(lease)}`;
+  const attached = useSignal<{ keys: string[]; keyCount: number } | null>(null);
   const problem = useSignal("");
-  const end = async (): Promise<void> => {
-    try {
-      await json("DELETE", `leases/${encodeURIComponent(lease.id)}`);
-      onClose();
-      onRevoked();
-    } catch (error) {
-      problem.value = failure(error);
-    }
+  const report = (error: unknown): void => void (problem.value = failure(error));
+  useEffect(() => {
+    json<typeof attached.value>("GET", path, { query: { keys: true } }).then((found) => (attached.value = found), report);
+  }, []);
+  const close = (): void => {
+    all.revoking.value = null;
+    void all.refresh();
   };
+  const [holder, next] = held?.claims ?? [];
+  const { keys = [], keyCount = 0 } = attached.value ?? {};
   return (
-    <Dialog title="Revoke this lease?" onClose={onClose}>
+    <FormDialog
+      title={held ? `Release this ${held.kind}?` : "Revoke this lease?"}
+      button={held ? "Release" : "Revoke"}
+      isDanger
+      isBusy={!attached.value && !problem.value}
+      problem={problem.value}
+      onClose={close}
+      onSubmit={() => void json("DELETE", path).then(close, report)}
+    >
+      {held && (
+        <p>
+          <bdi class="mono">{visible(held.name)}</bdi> is held by <bdi class="mono">{identity(holder!)}</bdi> with token{" "}
+          {count(holder!.token)}.{" "}
+          {next ? <>It passes to <bdi class="mono">{identity(next)}</bdi>.</> : "No client is waiting for it."}
+        </p>
+      )}
       <p>
-        <bdi class="mono">{visible(lease.id)}</bdi>: {plural(lease.keyCount, "key is", "keys are")} deleted immediately. A lock
-        held with this lease passes to the next waiter, even if the holder is still running.
+        The lease <bdi class="mono">{visible(lease)}</bdi> is revoked
+        {attached.value && `, and ${plural(keyCount, "key is", "keys are")} deleted immediately`}
+        {keys.length ? ":" : "."}
       </p>
-      <Problem text={problem.value} />
-      <div class="buttons">
-        <button type="button" class="danger" disabled={!isLive.value} onClick={() => void end()}>
-          Revoke
-        </button>
-        <button type="button" onClick={onClose}>
-          Cancel
-        </button>
-      </div>
-    </Dialog>
+      <ul class="attached">
+        {keys.slice(0, KEYS_SHOWN).map((key) => (
+          <li key={key}>
+            <bdi class="mono">{visible(key)}</bdi>
+          </li>
+        ))}
+        {keyCount > KEYS_SHOWN && <li class="muted">and {count(keyCount - KEYS_SHOWN)} more</li>}
+      </ul>
+      <p>If the holder of a lock is still running, it may overlap with the next one until it notices. Stop it first.</p>
+    </FormDialog>
   );
 }
 
 function Leases({ all }: { all: Coordination }) {
-  const ending = useSignal<Lease | null>(null);
   const leases = all.leases.value;
   return (
     <section class="card claims">
@@ -155,16 +188,13 @@ function Leases({ all }: { all: Coordination }) {
             </span>
             <span class="muted">{plural(lease.keyCount, "key", "keys")}</span>
             {may("write", below("")) && (
-              <button type="button" disabled={!isLive.value} onClick={() => (ending.value = lease)}>
+              <button type="button" disabled={!isLive.value} onClick={() => (all.revoking.value = { lease: lease.id })}>
                 Revoke…
               </button>
             )}
           </li>
         ))}
       </ul>
-      {ending.value && (
-        <RevokeLease lease={ending.value} onClose={() => (ending.value = null)} onRevoked={() => void all.refresh()} />
-      )}
     </section>
   );
 }
@@ -197,6 +227,7 @@ export function LocksPage() {
         </ul>
       </section>
       {mayRead() && <Leases all={all} />}
+      {all.revoking.value && <RevokeLease all={all} {...all.revoking.value} />}
       {all.hasMore.value && <p class="muted">Only the first {count(LIMIT)} are shown.</p>}
     </>
   );

@@ -530,7 +530,7 @@ def _env_entries(text: str, warn: Warn) -> Iterator[Entry | InvalidEntry]:
     therefore removed only if every line ends in one.
     """
     if text.count("\r\n") == text.count("\n"):  # Windows line endings
-        text = text.replace("\r\n", "\n")
+        text = text.replace("\r\n" if "\n" in text else "\r", "\n")
     lines: dict[str, int] = {}
     for found in assignments(text):
         name, line = found.name, found.line
@@ -626,7 +626,9 @@ class _YamlReader:
                     raise Unreadable(line, reason)
         except yaml.MarkedYAMLError as error:
             line = error.problem_mark.line + 1 if error.problem_mark else self._line
-            raise Unreadable(line, f"{error.problem} {error.context or ''}".strip()) from error
+            has_tab = re.match(" *\t", "".join(text.splitlines()[line - 1 : line]))
+            reason = f"{error.problem} {error.context or ''}".strip()
+            raise Unreadable(line, "indent with spaces, not tabs" if has_tab else reason) from error
         except (yaml.YAMLError, RecursionError, msgspec.DecodeError) as error:
             raise Unreadable(self._line, str(error).partition("\n")[0]) from error
         yield from (found or {}).values()

@@ -55,6 +55,30 @@ def test_an_edit_changes_only_what_was_edited(page: ConsolePage, store: httpx.Cl
     page.sees("limits.burst 250 400", "created")
 
 
+def test_text_is_a_string_and_is_edited_as_lines(page: ConsolePage, store: httpx.Client) -> None:
+    page.open("keys", "text/")
+    page.click("New")
+    page.write("dialog input", "text/app.yaml")
+    page.all("dialog [name=kind]")[1].click()
+    page.write("dialog textarea", 'name: "web"\nport: 80\n')
+    page.write("dialog [name=ttl]", "soon")
+    page.click("Create")
+    page.sees("Enter a time to live")
+    page.write("dialog [name=ttl]", "10m")
+    page.click("Create")
+    page.sees("version 1", 'name: "web"\nport: 80')
+    page.click("Edit")
+    replace(page, "80", "81")
+    page.click("Save")
+    page.sees("version 2")
+    stored = store.get("/key/text/app.yaml").json()
+    assert stored["value"] == 'name: "web"\nport: 81\n'
+    assert store.get(f"/leases/{stored['lease']}").json()["ttlSeconds"] == 600
+    page.click("History")
+    page.sees("line 2 port: 80 port: 81")
+    store.delete(f"/leases/{stored['lease']}")
+
+
 def test_changes_to_different_fields_are_merged(page: ConsolePage, store: httpx.Client) -> None:
     put(store, "edit/both", EXACT)
     page.open("keys", "edit/", key="edit/both")

@@ -121,6 +121,24 @@ def test_the_next_waiter_gets_the_lock_when_the_lease_is_revoked(
     store.delete(f"/leases/{claims[1].json()['lease']}")
 
 
+def test_a_stuck_lock_is_released_from_its_row(page: ConsolePage, store: httpx.Client) -> None:
+    holder, waiter = (
+        store.post(
+            "/locks/stuck", json={"ttlSeconds": 600, "value": value, "waitSeconds": 0}
+        ).json()
+        for value in ("web-1", "web-2")
+    )
+    store.put("/key/services/web-1", json={"value": 1, "lease": holder["lease"]})
+    page.open("locks")
+    page.button_after("stuck", "Release…").click()
+    page.sees('stuck is held by "web-1"', 'passes to "web-2"', "2 keys are", "services/web-1")
+    assert page.violations() == []
+    page.click("Release")
+    page.wait("the holder is gone", lambda: "web-1" not in page.text)
+    assert store.get("/locks/stuck").json()["holder"]["value"] == "web-2"
+    store.delete(f"/leases/{waiter['lease']}")
+
+
 def test_history_is_compacted(page: ConsolePage, store: httpx.Client) -> None:
     for number in range(3):
         put(store, "flow/past", str(number))
@@ -145,7 +163,7 @@ def test_a_value_from_before_the_history_is_restored(
     page.open("keys", "flow/", key="flow/old", tab="history")
     page.wait("both revisions", lambda: len(page.all(".past .link")) == 2)
     page.all(".past .link")[1].click()
-    page.sees("Value at revision", '"yesterday"')
+    page.sees("Value at revision", "yesterday")
     page.click("Edit this version")
     page.click("Save")
     page.sees("version 3")

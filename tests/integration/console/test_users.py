@@ -97,13 +97,73 @@ def test_a_user_sees_only_permitted_locks(page: ConsolePage, root: httpx.Client)
     page.find("dialog [name=user]")
 
 
+def test_an_application_is_set_up_and_signs_in_by_token(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    page.expects_failures = True
+    page.open("access", tab="roles")
+    sign_in(page, "root", PASSWORDS["root"])
+    page.click("Add a role")
+    page.write("dialog [name=name]", "my Shop")
+    page.click("Add")
+    page.button_after("my Shop", "Grant…").click()
+    page.write("dialog [name=keys]", "shop/")
+    page.click("Grant")
+    page.sees("read and write shop/*", "_elections/shop%2F*")
+    assert "Authentication is" not in page.text
+    page.click("Users")
+    page.click("Add a user")
+    page.write("dialog [name=name]", "shop")
+    page.find("dialog [value='my Shop']").click()
+    assert page.violations() == []
+    page.click("Add")
+    page.sees("my Shop · no password")
+    page.click("Tokens")
+    page.click("Create a token")
+    page.write("dialog [name=name]", "production")
+    page.find("dialog select").send_keys("shop")
+    page.click("Create")
+    token = page.value("dialog textarea")
+    page.click("Close")
+    page.sees("expires in 90 days")
+
+    page.click("Sign out")
+    page.click("Use a token")
+    page.write("dialog [name=token]", "kvt_wrong")
+    page.click("Sign in")
+    page.sees("This token is invalid")
+    page.write("dialog [name=token]", token)
+    page.click("Sign in")
+    page.sees("production", "Locks")
+    assert "root" not in page.text
+    page.click("Sign out")
+    page.find("dialog [name=user]")
+    bearer = {"Authorization": f"Bearer {token}"}
+    assert root.get("/locks/shop%2Fa", headers=bearer, auth=None).status_code == 200
+
+    sign_in(page, "root", PASSWORDS["root"])
+    page.button_after("production", "Revoke…").click()
+    page.click("Revoke")
+    page.wait("the token is gone", lambda: "production" not in page.text)
+    page.click("Roles")
+    page.button_after("read and write shop/*", "Revoke…").click()
+    page.click("Revoke")
+    page.wait("the permission is gone", lambda: "shop/*" not in page.text)
+    page.click("Users")
+    page.button_after("shop", "Delete…").click()
+    page.click("Delete")
+    page.wait("the user is gone", lambda: "shop" not in page.text)
+    page.click("Sign out")
+    page.find("dialog [name=user]")
+
+
 def test_an_edit_survives_a_revoked_session(page: ConsolePage, root: httpx.Client) -> None:
     root.put("/key/jobs/text", json={"value": "old"}).raise_for_status()
     page.expects_failures = True
     page.open("keys", "jobs/", key="jobs/text")
     sign_in(page, "ann", PASSWORDS["ann"])
     page.click("Edit")
-    page.write("textarea", '"new"')
+    page.write("textarea", "new")
     root.patch("/auth/users/ann", json={"password": PASSWORDS["ann"]}).raise_for_status()
     page.find("dialog [name=user]")
     sign_in(page, "ann", PASSWORDS["ann"])

@@ -65,7 +65,7 @@ def test_nine_tabs_load_and_the_last_one_sees_changes_at_once(
             page.sees("live", "version 1")
         response = store.put(f"/key/fleet/device-00000{TABS - 1}", json={"value": "changed"})
         assert response.status_code == 200
-        page.sees('"changed"', "version 2")
+        page.sees("changed", "version 2")
     finally:
         for handle in page.browser.window_handles:
             if handle != first:

@@ -367,6 +367,7 @@ class TestYaml:
             ("- a", "line 1: expected one document with a mapping"),
             ("a: 1\nb: [", "line 3: "),
             ("a: \x00", "line 1: "),
+            ("a:\n\tb: 1", "line 2: indent with spaces"),
             ("a: {{ x }}", "a key must be text"),
             ("a: {<<: 1}", "line 1: Expected `object | array`"),
             ("a: &a [*a]", "undefined or recursive"),

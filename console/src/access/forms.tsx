@@ -1,0 +1,296 @@
+/** The dialogs that change users, roles and tokens. */
+
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren, InputHTMLAttributes } from "preact";
+
+import { json, newId, type Options } from "../api.ts";
+import { Dialog, FormDialog } from "../dialog.tsx";
+import { secondsOf, visible } from "../format.ts";
+import { useOnce } from "../keys/once.ts";
+import { encodedName } from "../locks/claims.ts";
+import { isAdmin, me, type Permission } from "../session.ts";
+
+export interface User {
+  name: string;
+  roles: string[];
+  hasPassword: boolean;
+}
+
+export interface Role {
+  name: string;
+  permissions: Permission[];
+  isFixed: boolean;
+}
+
+export interface Token {
+  id: string;
+  user: string;
+  name: string;
+  isLogin: boolean;
+  endsInSeconds?: number;
+  unusedSeconds?: number;
+}
+
+type Request = [method: string, path: string, body?: object | undefined, query?: Options["query"]];
+
+export interface Form {
+  title: string;
+  button: string;
+  isDanger?: boolean;
+  fields: ComponentChildren;
+  /** Return the requests to send in order. Throws `Error` if the input is invalid. */
+  requests: (text: (name: string) => string, data: FormData) => Request[];
+}
+
+/** Build a path below /auth. A browser would resolve ".." to another resource, so it is rejected. */
+export function pathOf(...parts: string[]): string {
+  if (parts.some((part) => /^\.\.?$/.test(part))) throw new Error("Use the command line for this name.");
+  return ["auth", ...parts.map(encodeURIComponent)].join("/");
+}
+
+export const Name = ({ text }: { text: string }) => <bdi class="mono">{visible(text)}</bdi>;
+
+function Field({ label, ...input }: { label: string } & InputHTMLAttributes<HTMLInputElement>) {
+  return (
+    <label class="field">
+      {label}
+      <input autocomplete="off" autocapitalize="off" {...(input as object)} />
+    </label>
+  );
+}
+
+function Choice({ label, name, options }: { label: string; name: string; options: [string, string][] }) {
+  return (
+    <label class="field">
+      {label}
+      <select name={name}>
+        {options.map(([value, text]) => (
+          <option key={value} value={value}>
+            {text}
+          </option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+function RoleChoice({ roles, chosen }: { roles: Role[]; chosen: string[] }) {
+  // A cluster can grant the root role without having a record of it.
+  const names = new Set([...roles.map((role) => role.name), "root", ...chosen]);
+  return (
+    <fieldset>
+      <legend>Roles</legend>
+      {[...names].map((name) => (
+        <label key={name} class="tick">
+          <input type="checkbox" name="role" value={name} defaultChecked={chosen.includes(name)} />
+          <Name text={name} />
+        </label>
+      ))}
+    </fieldset>
+  );
+}
+
+const confirmation = (title: string, button: string, text: ComponentChildren, request: () => Request): Form => ({
+  title,
+  button,
+  isDanger: true,
+  fields: <p>{text}</p>,
+  requests: () => [request()],
+});
+
+function lifetime(text: string): number {
+  const seconds = text ? secondsOf(text) : 0;
+  if (seconds === null) throw new Error("Enter a duration such as 12h or 90d.");
+  return Math.ceil(seconds);
+}
+
+// --- users -----------------------------------------------------------------------------------
+
+const NEW_PASSWORD = { name: "password", type: "password", autocomplete: "new-password", minLength: 12 } as const;
+
+export const addUser = (roles: Role[]): Form => ({
+  title: "Add a user",
+  button: "Add",
+  fields: (
+    <>
+      <Field label="Name" name="name" required />
+      <Field label="Password (leave empty for tokens and certificates only)" {...NEW_PASSWORD} />
+      <RoleChoice roles={roles} chosen={[]} />
+    </>
+  ),
+  requests: (text, data) => [
+    ["PUT", pathOf("users", text("name")), { password: text("password") || undefined, roles: data.getAll("role") }],
+  ],
+});
+
+export const changeRoles = (user: User, roles: Role[]): Form => ({
+  title: `Roles of ${visible(user.name)}`,
+  button: "Save",
+  fields: <RoleChoice roles={roles} chosen={user.roles} />,
+  requests: (_, data) => {
+    const chosen = data.getAll("role") as string[];
+    const changes = (method: string, some: string[], but: string[]): Request[] =>
+      some.filter((role) => !but.includes(role)).map((role) => [method, pathOf("users", user.name, "roles", role)]);
+    return [...changes("PUT", chosen, user.roles), ...changes("DELETE", user.roles, chosen)];
+  },
+});
+
+export const setPassword = (user: User): Form => ({
+  title: `Password of ${visible(user.name)}`,
+  button: "Change",
+  fields: (
+    <>
+      {!isAdmin.value && <Field label="Current password" name="current" type="password" autocomplete="current-password" required />}
+      <Field label="New password" required {...NEW_PASSWORD} />
+      <p>All tokens and logins of this user are revoked.</p>
+    </>
+  ),
+  requests: (text) => [
+    ["PATCH", pathOf("users", user.name), { password: text("password"), currentPassword: text("current") || undefined }],
+  ],
+});
+
+export const deleteUser = ({ name }: User): Form =>
+  confirmation("Delete this user?", "Delete", <><Name text={name} /> is deleted, and all of its tokens are revoked.</>, () => [
+    "DELETE",
+    pathOf("users", name),
+  ]);
+
+// --- roles -----------------------------------------------------------------------------------
+
+export const ACCESS = { both: "read and write", read: "read", write: "write" };
+
+export function describe({ access, key, prefix, start, end }: Permission): string {
+  const range = `from ${visible(start ?? "")}${end === undefined ? "" : ` up to ${visible(end)}`}`;
+  const keys = prefix === undefined ? range : prefix ? `${visible(prefix)}*` : "all keys";
+  return `${ACCESS[access]} ${key === undefined ? keys : visible(key)}`;
+}
+
+export const addRole = (): Form => ({
+  title: "Add a role",
+  button: "Add",
+  fields: <Field label="Name" name="name" required />,
+  requests: (text) => [["PUT", pathOf("roles", text("name"))]],
+});
+
+const SCOPES: [string, string][] = [
+  ["locks", "keys, locks and elections with this prefix"],
+  ["prefix", "keys with this prefix"],
+  ["key", "only this key"],
+];
+
+export const grant = ({ name }: Role): Form => ({
+  title: `Grant a permission to ${visible(name)}`,
+  button: "Grant",
+  fields: (
+    <>
+      <Field label="Prefix or key" name="keys" class="mono" placeholder="shop/" required />
+      <Choice label="Applies to" name="scope" options={SCOPES} />
+      <Choice label="Access" name="access" options={Object.entries(ACCESS)} />
+    </>
+  ),
+  requests: (text) => {
+    const keys = text("keys");
+    const locks = text("scope") === "locks" ? ["_locks/", "_elections/"].map((kind) => kind + encodedName(keys)) : [];
+    const field = text("scope") === "key" ? "key" : "prefix";
+    return [keys, ...locks].map((one) => ["POST", pathOf("roles", name, "permissions"), { access: text("access"), [field]: one }]);
+  },
+});
+
+export const revoke = ({ name }: Role, permission: Permission): Form =>
+  confirmation("Revoke this permission?", "Revoke", <><Name text={name} /> no longer grants: <bdi>{describe(permission)}</bdi></>, () => [
+    "DELETE",
+    pathOf("roles", name, "permissions"),
+    undefined,
+    { ...permission, access: undefined },
+  ]);
+
+export const deleteRole = ({ name }: Role): Form =>
+  confirmation("Delete this role?", "Delete", <><Name text={name} /> is deleted, and its users lose its permissions.</>, () => [
+    "DELETE",
+    pathOf("roles", name),
+  ]);
+
+// --- tokens ----------------------------------------------------------------------------------
+
+export const createToken = (users: User[]): Form => {
+  const own = me.value?.user;
+  const names = new Set([...(own ? [own] : []), ...users.map((user) => user.name)]);
+  return {
+    title: "Create a token",
+    button: "Create",
+    fields: (
+      <>
+        <Field label="What it is for" name="name" placeholder="shop-production" required />
+        <Choice label="User" name="user" options={[...names].map((name) => [name, visible(name)])} />
+        <Field label="Expires after (leave empty for never)" name="lasts" defaultValue="90d" />
+      </>
+    ),
+    requests: (text) => [["POST", "auth/tokens", { name: text("name"), user: text("user"), lastsSeconds: lifetime(text("lasts")) }]],
+  };
+};
+
+export const rotateToken = (token: Token): Form => ({
+  title: `Rotate ${visible(token.name)}`,
+  button: "Rotate",
+  fields: (
+    <>
+      <Field label="The old secret stays valid for (leave empty to revoke it now)" name="overlap" defaultValue="1d" />
+      <Field label="Expires after (leave empty to keep the expiry)" name="lasts" placeholder="90d" />
+    </>
+  ),
+  requests: (text) => [
+    ["POST", pathOf("tokens", token.id, "rotate"), { overlapSeconds: lifetime(text("overlap")), lastsSeconds: lifetime(text("lasts")) }],
+  ],
+});
+
+export const revokeToken = ({ id, name, user }: Token): Form =>
+  confirmation("Revoke this token?", "Revoke", <>Clients that use <Name text={name || id} /> can no longer act as <Name text={user} />.</>, () => [
+    "DELETE",
+    pathOf("tokens", id),
+  ]);
+
+// --- the dialog ------------------------------------------------------------------------------
+
+export function AccessDialog({ form, onChange, onClose }: { form: Form; onChange: () => void; onClose: () => void }) {
+  const once = useOnce();
+  const secret = useSignal("");
+  const submit = async (data: FormData): Promise<void> => {
+    for (const [method, path, body, query = {}] of form.requests((name) => String(data.get(name) ?? ""), data)) {
+      const options = { query, headers: { "Idempotency-Key": newId() }, ...(body && { body: JSON.stringify(body) }) };
+      const response = await once.until(() => json<{ token?: string }>(method, path, options));
+      onChange();
+      if (!response) return;
+      secret.value = response.token ?? "";
+    }
+    if (!secret.value) onClose();
+  };
+  if (secret.value) {
+    return (
+      <Dialog title="Copy the token now" onClose={onClose}>
+        <label class="field">
+          It is shown only once.
+          <textarea class="mono" rows={3} readOnly value={secret.value} onFocus={(event) => event.currentTarget.select()} />
+        </label>
+        <div class="buttons">
+          <button type="button" onClick={onClose}>
+            Close
+          </button>
+        </div>
+      </Dialog>
+    );
+  }
+  return (
+    <FormDialog
+      title={form.title}
+      button={form.button}
+      isDanger={form.isDanger ?? false}
+      isBusy={once.isBusy.value}
+      problem={once.note.value}
+      onClose={onClose}
+      onSubmit={(data) => void submit(data).catch((error: Error) => (once.note.value = error.message))}
+    >
+      {form.fields}
+    </FormDialog>
+  );
+}

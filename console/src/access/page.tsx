@@ -1,0 +1,200 @@
+/** The Access page: users, roles and tokens. Root sees all of them, and other users their own. */
+
+import { useSignal } from "@preact/signals";
+import type { ComponentChildren } from "preact";
+import { useEffect } from "preact/hooks";
+
+import { json } from "../api.ts";
+import { count, duration } from "../format.ts";
+import { Problem } from "../problem.tsx";
+import { route } from "../route.ts";
+import { isAdmin, me } from "../session.ts";
+import { disabledReason, isLive } from "../status.ts";
+import { Tabs } from "../tabs.tsx";
+import { failure } from "../texts.ts";
+import * as forms from "./forms.tsx";
+import { AccessDialog, describe, type Form, Name, pathOf, type Role, type Token, type User } from "./forms.tsx";
+
+const TABS = [
+  ["", "Users"],
+  ["roles", "Roles"],
+  ["tokens", "Tokens"],
+] as const;
+const SHOWN_MAX = 200;
+
+interface Listing {
+  users: User[];
+  roles: Role[];
+  tokens: Token[];
+}
+
+async function load(own: string | undefined): Promise<Listing> {
+  const tokens = json<Listing>("GET", "auth/tokens", { query: { user: own } });
+  if (own === undefined) {
+    const lists = await Promise.all([json<Listing>("GET", "auth/users"), json<Listing>("GET", "auth/roles"), tokens]);
+    return { users: lists[0].users, roles: lists[1].roles, tokens: lists[2].tokens };
+  }
+  const [user, list] = await Promise.all([json<User>("GET", pathOf("users", own)), tokens]);
+  const roles = await Promise.all(user.roles.map((name) => json<Role>("GET", pathOf("roles", name))));
+  return { users: [user], roles, tokens: list.tokens };
+}
+
+interface Row {
+  id: string;
+  name: string;
+  /** The text that the filter searches. */
+  words: string;
+  details: ComponentChildren;
+  actions: ComponentChildren;
+}
+
+type Action = (label: string, form: () => Form, style?: string) => ComponentChildren;
+
+const userRows = ({ users, roles }: Listing, action: Action): Row[] =>
+  users.map((user) => ({
+    id: user.name,
+    name: user.name,
+    words: user.roles.join(" "),
+    details: (
+      <>
+        {user.roles.length ? <Name text={user.roles.join(", ")} /> : "no roles"}
+        {!user.hasPassword && <span class="muted"> · no password</span>}
+      </>
+    ),
+    actions: (
+      <>
+        {isAdmin.value && action("Roles…", () => forms.changeRoles(user, roles))}
+        {(isAdmin.value || user.hasPassword) && action("Password…", () => forms.setPassword(user))}
+        {isAdmin.value && action("Delete…", () => forms.deleteUser(user), "danger")}
+      </>
+    ),
+  }));
+
+const roleRows = ({ roles }: Listing, action: Action): Row[] =>
+  roles.map((role) => {
+    const mayChange = isAdmin.value && !role.isFixed;
+    return {
+      id: role.name,
+      name: role.name,
+      words: role.permissions.map(describe).join(" "),
+      details:
+        role.isFixed || !role.permissions.length ? (
+          <span class="muted">{role.isFixed ? "built-in role" : "no permissions"}</span>
+        ) : (
+          role.permissions.map((one) => (
+            <p key={describe(one)}>
+              <bdi>{describe(one)}</bdi> {mayChange && action("Revoke…", () => forms.revoke(role, one), "link")}
+            </p>
+          ))
+        ),
+      actions: mayChange && (
+        <>
+          {action("Grant…", () => forms.grant(role))}
+          {action("Delete…", () => forms.deleteRole(role), "danger")}
+        </>
+      ),
+    };
+  });
+
+const tokenRows = ({ tokens }: Listing, action: Action): Row[] =>
+  tokens.map((token) => ({
+    id: token.id,
+    name: token.name || token.id,
+    words: `${token.user} ${token.id}`,
+    details: (
+      <>
+        <Name text={token.user} /> · {token.isLogin ? "login" : "API token"} <span class="mono muted">{token.id}</span>
+        <p class="muted">
+          {token.endsInSeconds === undefined ? "never expires" : `expires in ${duration(token.endsInSeconds * 1000)}`} ·{" "}
+          {token.unusedSeconds === undefined ? "never used" : `used ${duration(token.unusedSeconds * 1000)} ago`}
+        </p>
+      </>
+    ),
+    actions: (
+      <>
+        {!token.isLogin && action("Rotate…", () => forms.rotateToken(token))}
+        {action("Revoke…", () => forms.revokeToken(token), "danger")}
+      </>
+    ),
+  }));
+
+function List({ noun, rows, add }: { noun: string; rows: Row[]; add: ComponentChildren }) {
+  const filter = useSignal("");
+  const wanted = filter.value.toLowerCase();
+  const found = rows.filter((row) => `${row.name} ${row.words}`.toLowerCase().includes(wanted));
+  return (
+    <>
+      <div class="filter">
+        <input
+          data-search
+          aria-label={`Filter ${noun}`}
+          placeholder={`Filter ${noun}`}
+          value={filter.value}
+          onInput={(event) => (filter.value = event.currentTarget.value)}
+        />
+        {add}
+      </div>
+      {!found.length && <p class="empty">No {noun} found.</p>}
+      <ul>
+        {found.slice(0, SHOWN_MAX).map((row) => (
+          <li key={row.id}>
+            <b>
+              <Name text={row.name} />
+            </b>
+            <div>{row.details}</div>
+            <div class="buttons">{row.actions}</div>
+          </li>
+        ))}
+      </ul>
+      {found.length > SHOWN_MAX && <p class="muted">Use the filter to find the other {count(found.length - SHOWN_MAX)}.</p>}
+    </>
+  );
+}
+
+export function AccessPage() {
+  const listing = useSignal<Listing | null>(null);
+  const problem = useSignal("");
+  const form = useSignal<Form | null>(null);
+  const changes = useSignal(0);
+  const tab = route.value.query.tab;
+  const own = isAdmin.value ? undefined : me.value?.user;
+  const mayView = isAdmin.value || own !== undefined;
+  useEffect(() => {
+    if (!mayView) return;
+    let isCurrent = true;
+    load(own).then(
+      (found) => isCurrent && ((listing.value = found), (problem.value = "")),
+      (error: unknown) => isCurrent && (problem.value = failure(error)),
+    );
+    return () => (isCurrent = false);
+  }, [own, mayView, tab, changes.value, isLive.value]);
+
+  if (!mayView) return <p class="empty">{me.value ? "Sign in to see users, roles and tokens." : "Waiting for the cluster…"}</p>;
+  const all = listing.value;
+  if (!all) return <p class="empty">{problem.value || "Loading…"}</p>;
+  const action: Action = (label, open, style) => (
+    <button type="button" class={style} disabled={!isLive.value} title={disabledReason()} onClick={() => (form.value = open())}>
+      {label}
+    </button>
+  );
+  return (
+    <section class="card">
+      <Tabs label="Users, roles and tokens" tabs={TABS} panel="accounts">
+        <Problem text={problem.value} />
+        {tab === "roles" ? (
+          <List key="roles" noun="roles" rows={roleRows(all, action)} add={isAdmin.value && action("Add a role", forms.addRole, "main")} />
+        ) : tab === "tokens" ? (
+          <List
+            key="tokens"
+            noun="tokens"
+            rows={tokenRows(all, action)}
+            add={all.users.length > 0 && action("Create a token", () => forms.createToken(all.users), "main")}
+          />
+        ) : (
+          <List noun="users" rows={userRows(all, action)} add={isAdmin.value && action("Add a user", () => forms.addUser(all.roles), "main")} />
+        )}
+      </Tabs>
+      {form.value && <AccessDialog form={form.value} onChange={() => (changes.value += 1)} onClose={() => (form.value = null)} />}
+    </section>
+  );
+}
