@@ -104,10 +104,7 @@ _HINTS: tuple[tuple[type[ClientError], str], ...] = (
             "run `kvorum logout`."
         ),
     ),
-    (
-        DeadlineExceeded,
-        "Check that a node is running there, or set --endpoint or KVORUM_ENDPOINT.",
-    ),
+    (DeadlineExceeded, "Check that a node is running there, or set --endpoint or KVORUM_ENDPOINT."),
 )
 
 

@@ -67,11 +67,7 @@ class Skipped(Struct):
     @property
     def words(self) -> str:
         """The counts as text, such as ``; 2 skipped (internal)``, or "" if no key was skipped."""
-        kinds = {
-            "with a lease": self.leased,
-            "internal": self.records,
-            "not UTF-8": self.nameless,
-        }
+        kinds = {"with a lease": self.leased, "internal": self.records, "not UTF-8": self.nameless}
         return "".join(f"; {count} skipped ({kind})" for kind, count in kinds.items() if count)
 
 

@@ -518,12 +518,7 @@ examples:
 
 def _add_health_commands(commands: Commands) -> None:
     status = add_client_command(
-        commands,
-        "status",
-        "show cluster health",
-        STATUS,
-        ".status:run_status",
-        epilog="",
+        commands, "status", "show cluster health", STATUS, ".status:run_status", epilog=""
     )
     status.add_argument("--once", action="store_true", help="print the status once and exit")
     status.add_argument(
@@ -534,12 +529,7 @@ def _add_health_commands(commands: Commands) -> None:
         help="refresh interval (default: 1s)",
     )
     check = add_client_command(
-        commands,
-        "check",
-        "benchmark a cluster or a disk",
-        CHECK,
-        ".check:run_check",
-        epilog="",
+        commands, "check", "benchmark a cluster or a disk", CHECK, ".check:run_check", epilog=""
     )
     check.add_argument(
         "--disk", type=Path, metavar="DIR", help="benchmark this directory instead of a cluster"

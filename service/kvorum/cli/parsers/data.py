@@ -164,11 +164,7 @@ def _add_key_commands(commands: Commands) -> None:
     _add_increment(commands)
     _add_ls(commands)
     txn = add_client_command(
-        commands,
-        "txn",
-        "run several operations atomically",
-        TXN,
-        ".txn:run_txn",
+        commands, "txn", "run several operations atomically", TXN, ".txn:run_txn"
     )
     txn.add_argument(
         "file",
@@ -184,11 +180,7 @@ def _add_key_commands(commands: Commands) -> None:
     )
     until = compact.add_mutually_exclusive_group(required=True)
     until.add_argument(
-        "revision",
-        nargs="?",
-        type=REVISION,
-        metavar="REVISION",
-        help="oldest revision to keep",
+        "revision", nargs="?", type=REVISION, metavar="REVISION", help="oldest revision to keep"
     )
     until.add_argument(
         "--keep", type=COUNT, metavar="N", help="keep the current revision and the N before it"
@@ -496,11 +488,7 @@ def _add_lock(commands: Commands) -> None:
 
 def _add_elect(commands: Commands) -> None:
     elect = add_client_command(
-        commands,
-        "elect",
-        "campaign in an election, or show its leader",
-        ELECT,
-        ".leases:run_elect",
+        commands, "elect", "campaign in an election, or show its leader", ELECT, ".leases:run_elect"
     )
     elect.add_argument("name", metavar="NAME")
     elect.add_argument(
