@@ -11,7 +11,7 @@ in :mod:`kvorum.mvcc.history`.
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import merge
-from itertools import chain, islice, repeat
+from itertools import chain, filterfalse, islice, repeat
 from operator import neg
 from typing import Final
 from zlib import crc32
@@ -169,6 +169,8 @@ COUNTED_AT_ONCE: Final = 4096
 """The events that a count at a past revision processes per step, about a millisecond's worth."""
 PASSED_OVER_MAX: Final = 10_000
 """The number of non-matching keys that one page may skip, which bounds how long it blocks."""
+RECENT_EVENTS: Final = 128
+"""A revision is recent if fewer events than this have followed it."""
 STEPS_MAX: Final = 30_000
 """The history steps that one page may take, about 0.1 s. Its last key may exceed this."""
 
@@ -384,12 +386,25 @@ class StoreReads:
             for key in present:
                 yield key, shards[crc32(key) & MASK][key]
             return
-        gone = self._history.gone.between(keys.start, keys.end, reverse=reverse)
+        gone = self._gone_since(revision, keys, reverse=reverse)
         first = next(gone, None)
         if first is not None:
             present = merge(present, chain((first,), gone), reverse=reverse)
         for key in present:
             yield key, self._history.record_at(key, self.get(key), revision)[0]
+
+    def _gone_since(self, revision: int, keys: KeyRange, *, reverse: bool) -> Iterator[bytes]:
+        """Iterate over the deleted keys of a range that may have existed at ``revision``.
+
+        For a recent revision, the few later events name them. That avoids visiting every deleted
+        key in the history, such as all former waiters of a lock.
+        """
+        if self.revision - revision < RECENT_EVENTS:
+            later = list(islice(self._history.later(revision), RECENT_EVENTS))
+            if len(later) < RECENT_EVENTS:
+                deleted = {one.key for one in later if one.record is None and one.key in keys}
+                return iter(sorted(filterfalse(self.get, deleted), reverse=reverse))
+        return self._history.gone.between(keys.start, keys.end, reverse=reverse)
 
     def _check(self, revision: int) -> None:
         """Raise Compacted or FutureRevision if ``revision`` cannot be read."""

@@ -237,6 +237,8 @@ class MembershipChanges:
                 _fail_as_unknown(pending)
             else:
                 _fail(pending, NoLeader(self._leadership.no_leader_message()))
+        if not self.pending:
+            return
         latency = self._leadership.latency
         late_s = now_s - latency.extra_request_s()
         for ticket in [t for t, pending in self.pending.items() if pending.deadline_s <= late_s]:

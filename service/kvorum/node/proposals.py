@@ -244,6 +244,8 @@ class PendingWrites:
         """Fail the writes that timed out, or all of them if the leaderless grace period is over."""
         now_s = self._clock.monotonic_s()
         self._expire_doubts(now_s)
+        if not self._by_age:
+            return
         is_leaderless = self._leadership.is_leaderless()
         late_s = now_s - self._leadership.latency.extra_request_s()
         if self._machine.is_applying:  # A large delete takes seconds. Timeouts restart after it.

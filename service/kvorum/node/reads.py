@@ -429,7 +429,8 @@ class ReadService:
 
     def check_age(self) -> None:
         """Raise ``Rejected`` if this node lags too much to trust its copy of the permissions."""
-        self._permissions.check_age(self.staleness().behind_ms)
+        age_s = self._leadership.freshness.age_s(self._core.state.log)
+        self._permissions.check_age(_milliseconds(age_s))
 
     def local_store(self) -> StoreReads:
         """Return the local store for synchronous reads. Call this again after every await.

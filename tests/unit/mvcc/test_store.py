@@ -434,6 +434,28 @@ def test_few_large_values_are_not_kept_for_long() -> None:
     assert [segment.entries for segment in store._history._segments] == [[]]
 
 
+@pytest.mark.parametrize("reverse", [False, True])
+def test_a_recent_range_does_not_visit_keys_that_were_deleted_earlier(
+    reverse: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Each attempt to take a lock reads its prefix, under which every former waiter had a key."""
+    monkeypatch.setattr(store_reads, "PASSED_OVER_MAX", 10)
+    store = Store()
+    for number in range(500):
+        store.put(b"lock/%d" % number, b"")
+        store.delete(b"lock/%d" % number)
+    for key in (b"lock/a", b"lock/b", b"lock/c", b"other"):
+        revision = store.put(key, b"")
+    for key in (b"lock/a", b"lock/c", b"other"):
+        store.delete(key)
+    store.put(b"lock/c", b"again")
+    page = store.range(
+        prefix_range(b"lock/"), revision=revision, limit=9, bytes_max=99, reverse=reverse
+    )
+    expected = sorted((b"lock/a", b"lock/b", b"lock/c"), reverse=reverse)
+    assert ([key for key, _ in page.items], page.more) == (expected, False)
+
+
 def test_deleted_keys_are_forgotten_with_their_events() -> None:
     store = Store()
     for number in range(100):
