@@ -612,6 +612,7 @@ class _YamlReader:
             raise failed("reading YAML requires PyYAML: run `pip install pyyaml`") from error
         self._events = yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))
         found: dict[str, Entry] | None = None
+        event: Any
         try:
             for event in self._events:
                 line = event.start_mark.line + 1

@@ -97,12 +97,8 @@ def test_a_user_sees_only_permitted_locks(page: ConsolePage, root: httpx.Client)
     page.find("dialog [name=user]")
 
 
-def test_an_application_is_set_up_and_signs_in_by_token(
-    page: ConsolePage, root: httpx.Client
-) -> None:
-    page.expects_failures = True
-    page.open("access", tab="roles")
-    sign_in(page, "root", PASSWORDS["root"])
+def set_up_application(page: ConsolePage) -> str:
+    """Create a role, a user and a token, starting on the Roles tab. Return the token."""
     page.click("Add a role")
     page.write("dialog [name=name]", "my Shop")
     page.click("Add")
@@ -126,6 +122,16 @@ def test_an_application_is_set_up_and_signs_in_by_token(
     token = page.value("dialog textarea")
     page.click("Close")
     page.sees("expires in 90 days")
+    return token
+
+
+def test_an_application_is_set_up_and_signs_in_by_token(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    page.expects_failures = True
+    page.open("access", tab="roles")
+    sign_in(page, "root", PASSWORDS["root"])
+    token = set_up_application(page)
 
     page.click("Sign out")
     page.click("Use a token")
