@@ -92,6 +92,7 @@ class Applier:
                 self._log_time.observe(self._state_machine.time_ms)
                 if outcomes is None:
                     self.paused = entry, start_ns, self._clock.monotonic_s()
+                    self._log.applied = Index(self._log.applied - 1)  # Reads do not see it yet.
                 else:
                     self._notify(entry, outcomes, start_ns)
             else:
@@ -104,6 +105,7 @@ class Applier:
             if self._clock.monotonic_s() >= until_s:
                 return False
         self.paused = None
+        self._log.applied = Index(self._log.applied + 1)
         self._apply_times.observe(self._clock.monotonic_s() - start_s)
         self._notify(entry, outcomes, start_ns)
         return True

@@ -378,7 +378,7 @@ class Driver:
         scheduler.is_batch_in_flight = False  # Recomputed at the end of the step.
         has_ticked = self._feed_core()
         self._process(self._core.ready(committed_max=0))
-        if self._applier.paused or state.log.applied < state.log.commit:
+        if state.log.applied < state.log.commit:
             self._apply()
         if self._reads.pending:
             self._reads.serve(self._applier.applied)
@@ -579,7 +579,7 @@ class Driver:
         if starts_save and log.applied + 1 == log.commit and not is_awaited:
             return
         applier.apply_committed()
-        if applier.paused or log.applied < log.commit:
+        if log.applied < log.commit:
             self._scheduler.wake()
 
     # --- Log and snapshots -------------------------------------------------------------

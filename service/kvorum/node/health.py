@@ -52,6 +52,7 @@ class Availability:
 
     def __init__(self, context: NodeContext) -> None:
         self._core = context.core
+        self._machine = context.machine
         self._leadership = context.leadership
         self._fence = context.fence
         self._clock = context.clock
@@ -108,6 +109,9 @@ class Availability:
         if age_s is not None and (age_s <= self._fresh_s or has_applied_all):
             self._stale_since_s = None
             return Serving.YES
+        if self._machine.is_applying:  # A large delete delays the other nodes just as much.
+            self._stale_since_s = None
+            return self.state
         now_s = self._clock.monotonic_s()
         if self._stale_since_s is None:
             self._stale_since_s = now_s

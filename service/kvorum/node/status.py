@@ -351,7 +351,7 @@ class LocalNodeState:
         The result of ``uid_of`` may later change to one of them.
         """
         log = self.member.core.state.log
-        first = max(Index(self.member.machine.applied_index + 1), log.first_index)
+        first = Index(self.member.machine.applied_index + 1)
         return uids_in(log.page(first, log.last_index), member)
 
     def is_learner(self, member: NodeId) -> bool:

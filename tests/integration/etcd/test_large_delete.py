@@ -56,6 +56,7 @@ def test_a_million_keys_are_deleted_at_one_revision_without_an_election(tmp_path
             )(iter((create,)), timeout=300)
             assert next(watch).created
 
+            logs = {node: node.log for node in cluster.nodes}
             deleting = delete.future(pb.DeleteRangeRequest(**EVERY_KEY), timeout=300)
             count = pb.RangeRequest(**EVERY_KEY, count_only=True, serializable=True)
             while not deleting.done():
@@ -70,4 +71,8 @@ def test_a_million_keys_are_deleted_at_one_revision_without_an_election(tmp_path
                 "the node has applied the deletion",
                 lambda node=node: node.request("GET", "/keys?countOnly").json().get("count") == 1,
             )
-            assert node.request("GET", "/cluster/info").json()["currentTerm"] == before.raft_term
+            assert (
+                node.request("GET", "/cluster/info").json()["info"]["currentTerm"]
+                == before.raft_term
+            )
+            assert "clients should use other nodes" not in node.log[len(logs[node]) :]

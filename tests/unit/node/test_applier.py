@@ -74,17 +74,22 @@ async def test_a_large_delete_takes_many_calls_and_does_not_time_out(
     monkeypatch.setattr("kvorum.node.applier.LONG_SLICE_S", 0)
     monkeypatch.setattr("kvorum.mvcc.apply.DELETE_KEYS_MAX", 1)
     bench = Bench()
-    applier = applier_of(bench.context.machine, bench)
+    applier, log = (
+        Applier(bench.context, bench.proposals, LogTime(FakeClock())),
+        bench.context.core.state.log,
+    )
+    log.applied = log.commit = Index(2)  # as if the core had handed out both entries
     delete = encode_command(EtcdTxn("d", (), (DeleteOp(b"", b""),)))
     future = bench.submit("d", delete)
     applier.apply([entry(1, 1, batch("a", "b")), entry(1, 2, encode_batch([delete], STAMP))])
     calls = 0
     while applier.paused:
-        assert (applier.applied, future.done()) == (1, False)
+        assert (applier.applied, log.applied, future.done()) == (1, 1, False)
         bench.clock.advance(1)
         bench.proposals.expire()
         applier.apply_committed()
         calls += 1
+    assert log.applied == 2
     assert calls > bench.options.request_timeout_s
     assert (applier.applied, future.result().changed) == (
         2,

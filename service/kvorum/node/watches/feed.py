@@ -12,7 +12,6 @@ from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import accumulate
 from operator import attrgetter
 from typing import Final, Generic, Protocol, TypeVar
 
@@ -280,6 +279,7 @@ class HistoryReader:
 
 _FRAMES_BYTES_MAX = 8 << 20
 _FRAMES_MAX = 1024
+_FRAME_EVENTS_MAX = 10_000
 _PART_BYTES = 64 << 10
 """Frames are joined into writes of about this size."""
 
@@ -348,8 +348,10 @@ def is_cacheable(changes: Changes) -> bool:
     A range delete can carry the values of a whole prefix, which take seconds to encode. The caller
     should encode such changes event by event, and yield to the event loop in between.
     """
-    sizes = (event_bytes(event) for change in changes for event in change.events)
-    return all(total <= _FRAMES_BYTES_MAX for total in accumulate(sizes))
+    if sum(len(change.events) for change in changes) > _FRAME_EVENTS_MAX:
+        return False
+    size_bytes = sum(event_bytes(event) for change in changes for event in change.events)
+    return size_bytes <= _FRAMES_BYTES_MAX
 
 
 def _replaced_bytes(events: Iterable[Event]) -> int:

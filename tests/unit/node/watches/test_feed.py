@@ -5,8 +5,15 @@ from random import Random
 import pytest
 
 from kvorum.errors import Compacted
-from kvorum.mvcc.types import prefix_range, single_key
-from kvorum.node.watches.feed import SLICE_EVENTS, SLICES_MAX, Change, HistoryReader, Selector
+from kvorum.mvcc.types import Event, Record, prefix_range, single_key
+from kvorum.node.watches.feed import (
+    SLICE_EVENTS,
+    SLICES_MAX,
+    Change,
+    HistoryReader,
+    Selector,
+    is_cacheable,
+)
 from tests.support.fake_history import FakeHistory
 
 ALL = Selector(prefix_range(b""))
@@ -84,3 +91,9 @@ def test_compacted() -> None:
     history.compact(5)
     with pytest.raises(Compacted):
         HistoryReader(history).read(ALL, 4)
+
+
+def test_many_tiny_events_are_not_encoded_at_once() -> None:
+    event = Event(2, b"k", None, Record(b"", 1, 1, 1))
+    assert is_cacheable((Change(2, (event,) * 10_000),))
+    assert not is_cacheable((Change(2, (event,) * 10_001),))
