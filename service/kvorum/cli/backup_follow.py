@@ -181,7 +181,8 @@ class Follower:
         self._series = ""  # the series that the feed is in
         self._ended: set[str] = set()  # the series that it has left
         self._restorable = ""  # the series that has a chain in the target
-        self._recorded_ms = self._full_due_ms = 0
+        self._record_due_s = 0.0
+        self._full_due_ms = 0
         self._warned_s: dict[str, float] = {}  # the steps that are failing
         self._wake = InterruptibleEvent()
         self._stop_polling, self._stop_writing = Event(), Event()
@@ -281,9 +282,10 @@ class Follower:
 
     def _is_due(self) -> bool:
         """Return whether to store the queue now. Half of the allowed lag is left for the upload."""
-        age_s = (_now_ms() - (self._stored.time_ms if self._stored else 0)) / 1000
-        limit_s = self._lag_s / 2 if self._queued_bytes else IDLE_S
-        return self._queued_bytes >= SEGMENT_BYTES or not -limit_s < age_s < limit_s
+        age_s = abs(_now_ms() - (self._stored.time_ms if self._stored else 0)) / 1000
+        if self._queued_bytes >= SEGMENT_BYTES or time.monotonic() >= self._record_due_s:
+            return True
+        return self._queued_bytes > 0 and age_s >= self._lag_s / 2
 
     def _store_segment(self) -> None:
         taken: list[tuple[File, bytes]] = []
@@ -302,8 +304,10 @@ class Follower:
             queue.popleft()
             self._queued_bytes -= size_bytes
         self._stored = file
-        if self._restorable == series and abs(file.time_ms - self._recorded_ms) >= IDLE_S * 1000:
-            self._recorded_ms = file.time_ms
+        if time.monotonic() < self._record_due_s:
+            return
+        self._record_due_s = time.monotonic() + IDLE_S
+        if self._restorable == series:
             record = {"time": file.time_ms // 1000, "revision": file.revision}
             self._attempt(
                 f"writing {RECORD_KEY}", lambda: self._client.put(RECORD_KEY, record, timeout_s=2)
@@ -315,6 +319,7 @@ class Follower:
         retry_s = _RETRY_S
         while self._end is None:
             if self._attempt("the full backup", self._ensure_chain):
+                self._record_due_s = 0.0  # The chain may be new.
                 retry_s, pause_s = _RETRY_S, min(CHECK_S, (self._full_due_ms - _now_ms()) / 1000)
             else:  # Each attempt makes a node write a snapshot, so back off.
                 retry_s, pause_s = min(2 * retry_s, CHECK_S), retry_s
