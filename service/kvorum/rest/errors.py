@@ -250,7 +250,7 @@ def problem_response(error: Exception, context: ErrorContext) -> EncodedResponse
     problem_type, detail = failure.problem_type, str(failure)
     if problem_type is INTERNAL:
         _log.error("unexpected error in %s %s", context.method, context.route, exc_info=error)
-    fields = {"request_id": context.request_id} if context.request_id else {}
+    fields: dict[str, Any] = {"request_id": context.request_id} if context.request_id else {}
     problem = Problem(
         type=problem_type.uri,
         title=problem_type.title,

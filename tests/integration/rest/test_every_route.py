@@ -80,6 +80,7 @@ ROWS = (
     Row("POST", "/key/k", (WRITE, KEY), {"value": 1}),
     Row("DELETE", "/key/k", (WRITE, KEY)),
     Row("PATCH", "/key/k", (BOTH, KEY), {"oldValue": 1, "newValue": 2}),
+    Row("POST", "/increment/k", (BOTH, KEY)),
     Row("PUT", "/key/k?previous=true", (BOTH, KEY), {"value": 1}),
     Row("DELETE", "/key/k?previous=true", (BOTH, KEY)),
     Row("PUT", "/key/k", (BOTH, KEY), {"value": 1}, (ANY_VERSION,)),
