@@ -92,6 +92,13 @@ class LeaseIndex:
             _cache_put(self._missed, number, search.newest)
         return self.get(number)
 
+    async def find_for_write(self, caller: KvService, number: int) -> LeaseView | None:
+        """Like :meth:`find`, but trust local state: the write fails if the lease is gone.
+
+        Permission to write depends on the lease's keys, so restricted callers need current state.
+        """
+        return (None if caller.is_bounded else self.get(number)) or await self.find(number)
+
     def _is_known_missing(self, number: int) -> bool:
         """Return whether an earlier scan still proves that no lease has this numeric ID."""
         last = self._missed.pop(number, None)
@@ -170,7 +177,7 @@ class Leases:
         return pb.LeaseGrantResponse(header=header, ID=number, TTL=ttl_s).SerializeToString()
 
     async def _revoke(self, request: pb.LeaseRevokeRequest) -> pb.HeaderResponse:
-        lease = await self._leases.find(request.ID)
+        lease = await self._leases.find_for_write(self._node, request.ID)
         if lease is None:
             raise EtcdError.LEASE_NOT_FOUND.error()
         outcome = await self._node.revoke_lease(self._node.new_request_id(), lease.id)
@@ -212,9 +219,7 @@ async def renew_lease(node: KvService, leases: LeaseIndex, number: int) -> int:
 
     Raises ``PermissionDenied``.
     """
-    # Permission to renew depends on the lease's keys, so restricted callers need current state.
-    lease = None if node.is_bounded else leases.get(number)
-    lease = lease or await leases.find(number)
+    lease = await leases.find_for_write(node, number)
     if lease is None:
         return 0
     outcome = await node.keep_alive(node.new_request_id(), lease.id)
