@@ -88,8 +88,11 @@ class StoreRestore:
                 self._leases.attach(record.lease, key)
 
     def add_events(self, rows: Sequence[EventRow]) -> None:
+        if rows:
+            self._add_empty_first_revision(rows[0][0])
+        compacted_revision = self._store.compacted_revision
         for row in rows:
-            self._add_event(row)
+            self._add_event(row, compacted_revision)
 
     def finish(self) -> Store:
         """Check that the restored history matches the restored records, and return the store."""
@@ -100,14 +103,13 @@ class StoreRestore:
         self._store.compact(self._store.compacted_revision)  # Free any compacted segments.
         return self._store
 
-    def _add_event(self, row: EventRow) -> None:
+    def _add_event(self, row: EventRow, compacted_revision: int) -> None:
         revision, time_ms, key, kind, record, previous = row
-        self._add_empty_first_revision(revision)
         store, last = self._store, self._last
         newest, newest_ms = self._newest
         if not (newest <= revision <= newest + 1 and newest_ms <= time_ms <= store.time_ms):
             raise ValueError("events are not in order")
-        if not store.compacted_revision < revision <= store.revision:
+        if not compacted_revision < revision <= store.revision:
             raise ValueError("an event's revision is out of range")
         self._newest = (revision, time_ms)
         present = store.get(key)
@@ -115,7 +117,7 @@ class StoreRestore:
             raise ValueError("an event is newer than its key's record")
         if key in last:
             previous = self._replaced(last[key], previous, present)
-        elif previous is not None and previous.mod_revision > store.compacted_revision:
+        elif previous is not None and previous.mod_revision > compacted_revision:
             raise ValueError("an event replaces a record that is not in the history")
         record = last[key] = self._record_of(kind, record, present)
         if not _can_follow(previous, record, revision):
