@@ -22,7 +22,7 @@ from typing import Any, Final, Generic, NamedTuple, TypeVar
 from google.protobuf.message import DecodeError, Message
 
 from kvorum.errors import KvorumError, Unauthenticated
-from kvorum.etcd.convert import fill_pair
+from kvorum.etcd.convert import KVS, add_pair
 from kvorum.etcd.errors import EtcdError, failure_of
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import (
@@ -388,14 +388,14 @@ def caller_of(call: Call) -> Caller:
 class CachedResponses:
     """Encodes the most frequent responses by refilling one message of each kind.
 
-    Creating a protobuf message costs several times as much as filling one.
+    Creating a protobuf message costs several times as much as filling one. Only numbers may be
+    refilled, because a message does not free the bytes that it has held.
     """
 
     def __init__(self, headers: Headers) -> None:
         self._headers = headers
         self._found = pb.RangeResponse(count=1)
         self._found_header = self._found.header
-        self._pair = self._found.kvs.add()
         self._put = pb.PutResponse()
         self._put_header = self._put.header
         self._txn = pb.TxnResponse(succeeded=True)
@@ -405,8 +405,9 @@ class CachedResponses:
     def found(self, revision: int, key: bytes, record: Record) -> bytes:
         """Encode the response to a ``Range`` request that found its single key."""
         self._headers.fill(self._found_header, revision)
-        fill_pair(self._pair, key, record)
-        return self._found.SerializeToString()
+        parts = [self._found.SerializeToString()]
+        add_pair(parts, KVS, key, record)
+        return b"".join(parts)
 
     def put(self, revision: int) -> bytes:
         """Encode the response to a ``Put`` request without ``prev_kv``."""

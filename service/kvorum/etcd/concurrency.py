@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from kvorum.errors import WatchEnded
 from kvorum.etcd.api import Headers, Messages, async_unary, service, stream
-from kvorum.etcd.convert import content_type_of, lease_id, lease_number, pair
+from kvorum.etcd.convert import content_type_of, fill_pair, lease_id, lease_number
 from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -374,7 +374,9 @@ class Elections:
                 leaders.close()
 
     def _leader_response(self, leader: Item) -> pb.LeaderResponse:
-        return pb.LeaderResponse(header=self._headers.now(), kv=pair(*leader))
+        response = pb.LeaderResponse(header=self._headers.now())
+        fill_pair(response.kv, *leader)
+        return response
 
 
 def _key_of(request: pb.ProclaimRequest | pb.ResignRequest) -> pb.LeaderKey:

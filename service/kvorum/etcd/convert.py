@@ -40,13 +40,11 @@ _JSON_FIRST_BYTES: Final = frozenset(b'{["-0123456789tfn')
 _PAIR_OVERHEAD_BYTES: Final = 32
 """An estimate for the revisions, version, lease and framing of an encoded pair."""
 
+KVS: Final = b"\x12"
+"""The protobuf tag of ``RangeResponse.kvs``."""
+_BYTES: Final = [bytes((number,)) for number in range(256)]
+
 _decode: Final = msgspec.json.Decoder(Raw).decode
-
-
-def pair(key: bytes, record: Record) -> pb.KeyValue:
-    found = pb.KeyValue()
-    fill_pair(found, key, record)
-    return found
 
 
 def size_of_pairs(items: Iterable[tuple[bytes, Record]], *, keys_only: bool = False) -> int:
@@ -56,24 +54,43 @@ def size_of_pairs(items: Iterable[tuple[bytes, Record]], *, keys_only: bool = Fa
     return sum(len(key) + len(record.value) + _PAIR_OVERHEAD_BYTES for key, record in items)
 
 
-def pair_without_value(key: bytes, record: Record) -> pb.KeyValue:
-    return pb.KeyValue(
-        key=key,
-        create_revision=record.create_revision,
-        mod_revision=record.mod_revision,
-        version=record.version,
-        lease=lease_number(record.lease) if record.lease else 0,
-    )
-
-
-def fill_pair(found: pb.KeyValue, key: bytes, record: Record) -> None:
-    """Fill an existing ``KeyValue`` message, which is faster than passing constructor arguments."""
+def fill_pair(found: pb.KeyValue, key: bytes, record: Record, *, keys_only: bool = False) -> None:
+    """Fill an empty ``KeyValue`` message, which is faster than passing constructor arguments."""
     found.key = key
     found.create_revision = record.create_revision
     found.mod_revision = record.mod_revision
     found.version = record.version
-    found.value = record.value
+    found.value = b"" if keys_only else record.value
     found.lease = lease_number(record.lease) if record.lease else 0
+
+
+def add_pair(
+    parts: list[bytes], tag: bytes, key: bytes, record: Record, *, keys_only: bool = False
+) -> None:
+    """Append a ``KeyValue`` field with this tag to the parts of an encoded message.
+
+    The value is not copied. For a page of 2 KiB values, this is four times as fast as protobuf.
+    """
+    value = b"" if keys_only else record.value
+    head = (
+        b"\x0a", varint(len(key)), key,
+        b"\x10", varint(record.create_revision),
+        b"\x18", varint(record.mod_revision),
+        b"\x20", varint(record.version),
+        b"\x30" + varint(lease_number(record.lease) & _ALL) if record.lease else b"",
+        b"\x2a" + varint(len(value)) if value else b"",
+    )  # fmt: skip
+    fields = b"".join(head)
+    parts += (tag, varint(len(fields) + len(value)), fields, value)
+
+
+def varint(number: int) -> bytes:
+    """Encode an unsigned integer for protobuf: seven bits per byte, the lowest first."""
+    if number < 0x80:
+        return _BYTES[number]
+    if number < 0x4000:
+        return _BYTES[number & 0x7F | 0x80] + _BYTES[number >> 7]
+    return _BYTES[number & 0x7F | 0x80] + _BYTES[number >> 7 & 0x7F | 0x80] + varint(number >> 14)
 
 
 def content_type_of(value: bytes) -> str:

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import Compacted, KvorumError, LeaseNotFound, TooLarge
 from kvorum.etcd.api import CachedResponses, Headers, Reply, async_unary, service, unary
-from kvorum.etcd.convert import fill_pair, key_range, pair, size_of_pairs, split, union
+from kvorum.etcd.convert import fill_pair, key_range, size_of_pairs, split, union
 from kvorum.etcd.errors import EtcdError, check, failure_of
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -269,7 +269,7 @@ class KeyRequests:
         response = pb.PutResponse(header=self._headers.at(check(outcome).revision))
         previous = self._previous(outcome, request.key)
         if previous is not None:
-            response.prev_kv.CopyFrom(pair(request.key, previous))
+            fill_pair(response.prev_kv, request.key, previous)
         return response.SerializeToString()
 
     def delete(self, call: UnaryCall, request: pb.DeleteRangeRequest) -> None:
@@ -289,7 +289,7 @@ class KeyRequests:
         if request.prev_kv:
             previous = self._previous(outcome, request.key)
             assert previous is not None, "a deleted key has a previous record"
-            response.prev_kvs.append(pair(request.key, previous))
+            fill_pair(response.prev_kvs.add(), request.key, previous)
         return response.SerializeToString()
 
     def _delete_range_response(self, request: pb.DeleteRangeRequest, outcome: Outcome) -> Steps:
@@ -301,7 +301,9 @@ class KeyRequests:
             builder, keys = self._builder(outcome), key_range(request.key, request.range_end)
             while items := builder.take_deleted(keys):
                 yield from reservation.add(size_of_pairs(items))
-                deleted = pb.DeleteRangeResponse(prev_kvs=[pair(*item) for item in items])
+                deleted = pb.DeleteRangeResponse()
+                for key, record in items:
+                    fill_pair(deleted.prev_kvs.add(), key, record)
                 body.write(deleted.SerializeToString())
                 yield None
         return body.getvalue()

@@ -12,7 +12,7 @@ from types import MappingProxyType
 from typing import Any, Final, TypeVar
 
 from kvorum.etcd.api import Headers, Messages, service, stream
-from kvorum.etcd.convert import key_range, pair, pair_without_value, size_of_pairs
+from kvorum.etcd.convert import KVS, add_pair, fill_pair, key_range, size_of_pairs
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -183,19 +183,28 @@ def is_simple_get(request: pb.RangeRequest) -> bool:
 class _Body:
     """An encoded response that grows in place, so that it is never held twice."""
 
-    __slots__ = ("_keys_only", "buffer", "reservation")
+    __slots__ = ("_buffer", "_keys_only", "_parts", "reservation")
 
     def __init__(self, request: pb.RangeRequest, reservation: Reservation) -> None:
         self._keys_only = request.keys_only
         self.reservation = reservation
-        self.buffer = BytesIO()
+        self._buffer = BytesIO()
+        self._parts: list[bytes] = []  # the last slice, which is often the only one
 
     def add(self, items: Sequence[Item]) -> Building[None]:
         yield from self.reservation.add(size_of_pairs(items, keys_only=self._keys_only))
-        to_pair = pair_without_value if self._keys_only else pair
-        self.buffer.write(
-            pb.RangeResponse(kvs=[to_pair(*item) for item in items]).SerializeToString()
-        )
+        self._buffer.writelines(self._parts)
+        self._parts = parts = []
+        for key, record in items:
+            add_pair(parts, KVS, key, record, keys_only=self._keys_only)
+
+    def finish(self, rest: pb.RangeResponse) -> bytes:
+        """Return the encoded keys, merged with the other fields of the response."""
+        self._parts.append(rest.SerializeToString())
+        if not self._buffer.tell():
+            return b"".join(self._parts)
+        self._buffer.writelines(self._parts)
+        return self._buffer.getvalue()
 
 
 class Ranges:
@@ -218,42 +227,21 @@ class Ranges:
         range in key order. Raises ``Compacted`` if a part is compacted before it has been read, or
         ``FutureRevision``.
         """
+        body, more = _Body(request, reservation), False
         if not request.range_end:
-            return (yield from self._one(request, parts[0][1], header, reservation))
+            record = self._state.get(request.key, parts[0][1])
+            if record is not None and not request.count_only:
+                yield from body.add(list(_matching(request, [(request.key, record)])))
+            return body.finish(pb.RangeResponse(header=header, count=int(record is not None)))
         count = yield from self._count(parts)
-        body = _Body(request, reservation)
-        body.buffer.write(pb.RangeResponse(header=header, count=count).SerializeToString())
         if not request.count_only:
-            by_key = request.sort_target == _Request.KEY
-            if by_key and not _has_filters(request):
-                found = self._plain(request, parts, body, count)
-            elif by_key:
-                found = self._filtered(request, parts, body)
+            if request.sort_target != _Request.KEY:
+                more = yield from self._sorted(request, parts, body)
+            elif _has_filters(request):
+                more = yield from self._filtered(request, parts, body)
             else:
-                found = self._sorted(request, parts, body)
-            if (yield from found):
-                body.buffer.write(pb.RangeResponse(more=True).SerializeToString())
-        return body.buffer.getvalue()
-
-    def _one(
-        self,
-        request: pb.RangeRequest,
-        revision: int,
-        header: pb.ResponseHeader,
-        reservation: Reservation,
-    ) -> Building[bytes]:
-        """Build the response to a request for a single key."""
-        record = self._state.get(request.key, revision)
-        if record is None:
-            return pb.RangeResponse(header=header).SerializeToString()
-        is_wanted = not request.count_only
-        if _has_filters(request):
-            is_wanted = is_wanted and any(_matching(request, ((request.key, record),)))
-        if is_wanted and not request.keys_only:
-            yield from reservation.add(len(record.value))
-        to_pair = pair_without_value if request.keys_only else pair
-        kvs = (to_pair(request.key, record),) if is_wanted else ()
-        return pb.RangeResponse(header=header, kvs=kvs, count=1).SerializeToString()
+                more = yield from self._plain(request, parts, body, count)
+        return body.finish(pb.RangeResponse(header=header, count=count, more=more))
 
     def _count(self, parts: Sequence[Part]) -> Generator[None, None, int]:
         if len(parts) == 1:
@@ -352,12 +340,13 @@ class RangeStreams:
             whole = await _finish(ranges.build_response(request, parts, header, Reservation()))
             await messages.send(pb.RangeStreamResponse(range_response=_Response.FromString(whole)))
             return
-        to_pair = pair_without_value if request.keys_only else pair
         sent, limit = 0, _limit(request)
         for page, more in state.pages(parts, limit=min(limit, SLICE_KEYS), bytes_max=CHUNK_BYTES):
             items = page[: limit - sent]
             sent += len(items)
-            chunk = _Response(kvs=[to_pair(*item) for item in items])
+            chunk = _Response()
+            for key, record in items:
+                fill_pair(chunk.kvs.add(), key, record, keys_only=request.keys_only)
             if sent == limit or not more:
                 is_complete = not more and len(items) == len(page)
                 count = sent if is_complete else await _finish(state.count(parts))

@@ -9,7 +9,7 @@ history, and is cancelled only if that history has been compacted.
 import asyncio
 from asyncio import Future, Task, TimerHandle
 from collections import deque
-from collections.abc import AsyncGenerator, Callable, Collection, Sequence
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from io import BytesIO
 from typing import Final
 
@@ -24,7 +24,7 @@ from kvorum.errors import (
     WatchEnded,
 )
 from kvorum.etcd.api import Callers, Headers, Messages, failure, service, stream
-from kvorum.etcd.convert import key_range, pair
+from kvorum.etcd.convert import add_pair, key_range, varint
 from kvorum.etcd.errors import EtcdError, failure_of, go_error_string, raise_unavailable
 from kvorum.etcd.leader import LeaderGate
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -195,6 +195,9 @@ def watched_keys(create: pb.WatchCreateRequest) -> KeyRange:
 FRAGMENT_BYTES_MAX: Final = 2 << 20
 """The most event bytes in one response, for clients that accept fragments."""
 _MORE_FOLLOWS: Final = pb.WatchResponse(fragment=True).SerializeToString()
+_EVENTS: Final = b"\x5a"  # the protobuf tags of WatchResponse.events, Event.kv and Event.prev_kv
+_KV: Final = b"\x12"
+_PREV_KV: Final = b"\x1a"
 
 
 class EventEncoder:
@@ -210,35 +213,29 @@ class EventEncoder:
         return b"".join(map(frames.of, changes))
 
 
-async def large_responses(
-    head: bytes, changes: Changes, *, with_previous: bool, fragment_responses: bool
-) -> AsyncGenerator[bytes, None]:
-    """Yield encoded watch responses that start with ``head`` and contain the events of ``changes``.
+async def _send_large(
+    send: Callable[[bytes], Awaitable[None]], head: bytes, changes: Changes, watch: ClientWatch
+) -> None:
+    """Send ``changes`` in a response that starts with ``head``. Other tasks run between events.
 
-    Other tasks can run between events.
-
-    With ``fragment_responses``, the result is split so that only a response with a single event can
-    exceed ``FRAGMENT_BYTES_MAX``. Otherwise there is one response.
+    If the watch allows fragments, only one with a single event can exceed ``FRAGMENT_BYTES_MAX``.
     """
     loop = asyncio.get_running_loop()
     response, until_s = _new_buffer(head), loop.time() + TIME_SLICE_S
     for change in changes:
         for event in change.events:
-            following = _encoded((event,), with_previous=with_previous)
+            following = _encoded((event,), with_previous=watch.with_previous)
             size_bytes = response.tell() - len(head)
-            if (
-                fragment_responses
-                and size_bytes
-                and size_bytes + len(following) > FRAGMENT_BYTES_MAX
-            ):
+            is_full = size_bytes > 0 and size_bytes + len(following) > FRAGMENT_BYTES_MAX
+            if is_full and watch.allows_fragments:
                 response.write(_MORE_FOLLOWS)
-                yield response.getvalue()
+                await send(response.getvalue())
                 response = _new_buffer(head)
             response.write(following)
             if loop.time() >= until_s:
                 await asyncio.sleep(0)
                 until_s = loop.time() + TIME_SLICE_S
-    yield response.getvalue()
+    await send(response.getvalue())
 
 
 def _new_buffer(head: bytes) -> BytesIO:
@@ -249,18 +246,19 @@ def _new_buffer(head: bytes) -> BytesIO:
 
 
 def _encoded(events: Sequence[Event], *, with_previous: bool) -> bytes:
-    messages = [_event(event, with_previous=with_previous) for event in events]
-    return pb.WatchResponse(events=messages).SerializeToString()
-
-
-def _event(event: Event, *, with_previous: bool) -> pb.Event:
-    """Convert an event to protobuf. A deletion has only the key and the deletion's revision."""
-    previous = event.previous if with_previous else None
-    prev_kv = None if previous is None else pair(event.key, previous)
-    if event.record is not None:
-        return pb.Event(type=pb.Event.PUT, kv=pair(event.key, event.record), prev_kv=prev_kv)
-    gone = pb.KeyValue(key=event.key, mod_revision=event.revision)
-    return pb.Event(type=pb.Event.DELETE, kv=gone, prev_kv=prev_kv)
+    """Encode ``WatchResponse.events``. A deletion has only the key and the deletion's revision."""
+    parts: list[bytes] = []
+    for event in events:
+        fields: list[bytes] = []
+        if event.record is None:
+            gone = pb.KeyValue(key=event.key, mod_revision=event.revision)
+            fields.append(pb.Event(type=pb.Event.DELETE, kv=gone).SerializeToString())
+        else:
+            add_pair(fields, _KV, event.key, event.record)
+        if with_previous and event.previous is not None:
+            add_pair(fields, _PREV_KV, event.key, event.previous)
+        parts += (_EVENTS, varint(sum(map(len, fields))), *fields)
+    return b"".join(parts)
 
 
 NO_WATCH: Final = -1
@@ -450,17 +448,13 @@ class WatchStream:
         watch.resume_revision = changes[-1].revision
         header = self._headers.at(revision)
         head = pb.WatchResponse(header=header, watch_id=watch.number).SerializeToString()
-        with_previous, allows_fragments = watch.with_previous, watch.allows_fragments
         send = self._messages.call.send
         if is_cacheable(changes):
-            events = self._encoder.of(changes, with_previous=with_previous)
-            if len(events) <= FRAGMENT_BYTES_MAX or not allows_fragments:
+            events = self._encoder.of(changes, with_previous=watch.with_previous)
+            if len(events) <= FRAGMENT_BYTES_MAX or not watch.allows_fragments:
                 await send(head + events)
                 return
-        async for response in large_responses(
-            head, changes, with_previous=with_previous, fragment_responses=allows_fragments
-        ):
-            await send(response)
+        await _send_large(send, head, changes, watch)
 
     # --- progress --------------------------------------------------------------------------
 

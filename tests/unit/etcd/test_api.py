@@ -2,9 +2,11 @@
 
 import asyncio
 import logging
+import os
 
 import pytest
 
+from bench.processes import resident_mib
 from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.etcd.api import Messages, Reply, async_unary, service, stream, unary
 from kvorum.etcd.convert import lease_id
@@ -169,3 +171,11 @@ async def test_invalid_requests_are_rejected(client: Client) -> None:
     for request, text in ((without_key, "key is not provided"), (too_large, "too large")):
         with pytest.raises(CallFailed, match=text):
             await client.txn(request)
+
+
+async def test_gets_do_not_leak_their_values(client: Client) -> None:
+    await client.put(b"large", bytes(1 << 20))
+    before_mib = resident_mib(os.getpid())
+    for _ in range(256):
+        await client.get(b"large")
+    assert resident_mib(os.getpid()) - before_mib < 32

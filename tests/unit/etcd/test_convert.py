@@ -9,7 +9,10 @@ from hypothesis import strategies as st
 from kvorum.etcd.convert import (
     BYTES_TYPE,
     JSON_BYTES_MAX,
+    KVS,
+    add_pair,
     content_type_of,
+    fill_pair,
     has_key,
     key_range,
     lease_id,
@@ -17,7 +20,8 @@ from kvorum.etcd.convert import (
     split,
     union,
 )
-from kvorum.mvcc.types import KeyRange
+from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.mvcc.types import KeyRange, Record
 
 
 @pytest.mark.parametrize("value", [b"1", b'"a"', b'{"a": [1, null]}', '"ü"'.encode(), b"true"])
@@ -91,3 +95,18 @@ def test_a_range_is_split_where_others_begin_and_end(whole: KeyRange, some: list
     told = [key for part, _ in parts for key in sorted(met(part))]
     assert told == sorted(met(whole)), "in order, each once"
     assert met(*(part for part, is_inside in parts if is_inside)) == met(whole) & met(*some)
+
+
+COUNTERS = st.integers(0, 2**63 - 1) | st.sampled_from([127, 128, 2**14 - 1, 2**14, 2**21, 2**28])
+CONTENTS = st.binary() | st.sampled_from([100, 127, 128, 2**14 - 30, 2**14]).map(bytes)
+LEASES = st.integers(-(2**63), 2**63 - 1).map(lease_id) | st.just("worker")
+RECORDS = st.builds(Record, CONTENTS, COUNTERS, COUNTERS, COUNTERS, LEASES)
+
+
+@given(st.lists(st.tuples(CONTENTS, RECORDS), max_size=3), st.booleans())
+def test_encoded_pairs_equal_those_of_protobuf(items, keys_only) -> None:
+    parts, expected = [], pb.RangeResponse()
+    for key, record in items:
+        add_pair(parts, KVS, key, record, keys_only=keys_only)
+        fill_pair(expected.kvs.add(), key, record, keys_only=keys_only)
+    assert pb.RangeResponse.FromString(b"".join(parts)) == expected

@@ -8,7 +8,7 @@ from itertools import count
 import pytest
 
 from kvorum.errors import Rejected
-from kvorum.etcd.convert import pair
+from kvorum.etcd.convert import add_pair
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.watch import NO_WATCH
 from kvorum.http2.calls import CallFailed, Handlers, Status
@@ -447,14 +447,14 @@ async def test_a_change_is_encoded_once_for_all_who_watch_alike(
 ) -> None:
     encoded: list[bytes] = []
 
-    def counted(key: bytes, record: Record) -> pb.KeyValue:
+    def counted(parts: list[bytes], tag: bytes, key: bytes, record: Record) -> None:
         encoded.append(key)
-        return pair(key, record)
+        add_pair(parts, tag, key, record)
 
     client = Client(node)
     for _ in range(50):
         await client.create()
-    monkeypatch.setattr("kvorum.etcd.watch.pair", counted)
+    monkeypatch.setattr("kvorum.etcd.watch.add_pair", counted)
     put(node)
     assert await client.revisions(50) == [2] * 50
     assert encoded == [b"k"]

@@ -9,7 +9,7 @@
 import asyncio
 from asyncio import Handle
 from bisect import bisect_left, bisect_right
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from operator import attrgetter
@@ -302,7 +302,7 @@ class FrameCache:
         self._encode = encode
         self._frames_max = frames_max
         self._bytes_max = bytes_max
-        self._cache: dict[tuple[int, ...], tuple[tuple[Event, ...], bytes, int]] = {}
+        self._cache = OrderedDict[tuple[int, ...], tuple[tuple[Event, ...], bytes, int]]()
         self._bytes = 0
         self._last: tuple[Changes, bytes] = (), b""  # the last batch that had a single part
 
@@ -333,13 +333,9 @@ class FrameCache:
         if size_bytes <= self._bytes_max:
             self._cache[key] = change.events, frame, size_bytes
             self._bytes += size_bytes
-            self._evict()
+            while self._bytes > self._bytes_max or len(self._cache) > self._frames_max:
+                self._bytes -= self._cache.popitem(last=False)[1][2]
         return frame
-
-    def _evict(self) -> None:
-        while self._bytes > self._bytes_max or len(self._cache) > self._frames_max:
-            *_, size_bytes = self._cache.pop(next(iter(self._cache)))
-            self._bytes -= size_bytes
 
 
 def is_cacheable(changes: Changes) -> bool:
