@@ -3,10 +3,9 @@
 ``GET /cluster/status`` and ``kvorum status`` apply the same rules, each to what it can observe.
 """
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import StrEnum
-from types import MappingProxyType
-from typing import Final, Literal
+from typing import Final, Literal, Self
 
 from msgspec import Struct
 
@@ -30,40 +29,28 @@ Severity = Literal["critical", "warning"]
 class Kind(StrEnum):
     """The machine-readable type of a health issue."""
 
-    UNREACHABLE = "unreachable"
-    NO_LEADER = "no-leader"
-    SEVERAL_CLUSTERS = "several-clusters"
-    FULL = "full"
-    NEARLY_FULL = "nearly-full"
-    NOT_SERVING = "not-serving"
-    MISMATCH = "state-mismatch"
-    SILENT = "silent"
-    DISK_STALLED = "disk-stalled"
-    LAGGING = "lagging"
-    NO_MARGIN = "no-margin"
-    VERSIONS = "versions-differ"
-    OPEN_PEERS = "open-peers"
-    ANONYMOUS_ACCESS = "anonymous-access"
+    UNREACHABLE = "unreachable", "warning", "member-down"
+    NO_LEADER = "no-leader", "critical", "no-leader"
+    SEVERAL_CLUSTERS = "several-clusters", "critical", "many-leaders"
+    FULL = "full", "critical", "store-quota"
+    NEARLY_FULL = "nearly-full", "warning", "store-quota"
+    NOT_SERVING = "not-serving", "warning", "not-serving"
+    MISMATCH = "state-mismatch", "critical", "state-mismatch"
+    SILENT = "silent", "warning", "member-down"
+    DISK_STALLED = "disk-stalled", "warning", "slow-disk"
+    LAGGING = "lagging", "warning", "lagging-follower"
+    NO_MARGIN = "no-margin", "critical", "member-down"
+    VERSIONS = "versions-differ", "warning", "version-skew"
+    OPEN_PEERS = "open-peers", "warning", "open-peers"
+    ANONYMOUS_ACCESS = "anonymous-access", "warning", "anonymous-access"
 
+    severity: Severity
+    runbook: str
 
-_ABOUT: Final[Mapping[Kind, tuple[Severity, str]]] = MappingProxyType(
-    {
-        Kind.UNREACHABLE: ("warning", "member-down"),
-        Kind.NO_LEADER: ("critical", "no-leader"),
-        Kind.SEVERAL_CLUSTERS: ("critical", "many-leaders"),
-        Kind.FULL: ("critical", "store-quota"),
-        Kind.NEARLY_FULL: ("warning", "store-quota"),
-        Kind.NOT_SERVING: ("warning", "not-serving"),
-        Kind.MISMATCH: ("critical", "state-mismatch"),
-        Kind.SILENT: ("warning", "member-down"),
-        Kind.DISK_STALLED: ("warning", "slow-disk"),
-        Kind.LAGGING: ("warning", "lagging-follower"),
-        Kind.NO_MARGIN: ("critical", "member-down"),
-        Kind.VERSIONS: ("warning", "version-skew"),
-        Kind.OPEN_PEERS: ("warning", "open-peers"),
-        Kind.ANONYMOUS_ACCESS: ("warning", "anonymous-access"),
-    }
-)
+    def __new__(cls, value: str, severity: Severity = "warning", runbook: str = "") -> Self:
+        kind = str.__new__(cls, value)
+        kind._value_, kind.severity, kind.runbook = value, severity, runbook
+        return kind
 
 
 class HealthIssue(Struct, frozen=True):
@@ -74,11 +61,11 @@ class HealthIssue(Struct, frozen=True):
 
     @property
     def severity(self) -> Severity:
-        return _ABOUT[self.kind][0]
+        return self.kind.severity
 
     @property
     def runbook(self) -> str:
-        return f"docs/runbooks/{_ABOUT[self.kind][1]}.md"
+        return f"docs/runbooks/{self.kind.runbook}.md"
 
 
 class Health(StrEnum):
@@ -153,9 +140,8 @@ def check_peers(are_open: Collection[str]) -> Iterator[HealthIssue]:
 def check_anonymous_access(members: Collection[str]) -> Iterator[HealthIssue]:
     """Report members that have a client CA but also serve clients without a certificate."""
     if members:
-        yield HealthIssue(
-            Kind.ANONYMOUS_ACCESS, f"{', '.join(sorted(members))}: {ANONYMOUS_ACCESS}"
-        )
+        text = f"{', '.join(sorted(members))}: {ANONYMOUS_ACCESS}"
+        yield HealthIssue(Kind.ANONYMOUS_ACCESS, text)
 
 
 def check_stores(stores: Collection[StoreUsage]) -> Iterator[HealthIssue]:
@@ -189,8 +175,6 @@ def check_members(seen: Sequence[MemberHealth]) -> Iterator[HealthIssue]:
                 yield HealthIssue(Kind.DISK_STALLED, f"the disk of {each.name} is stalled")
             case Health.LAGGING:
                 yield HealthIssue(Kind.LAGGING, f"{each.name} is {each.lag} entries behind")
-            case _:
-                pass
         if each.mismatches:
             yield HealthIssue(Kind.MISMATCH, f"{each.name} found that nodes hold different data")
 

@@ -5,6 +5,7 @@ import re
 import sys
 import time
 from asyncio import Transport
+from collections.abc import Callable
 from http import HTTPStatus
 from typing import Final, Protocol, cast
 
@@ -23,15 +24,35 @@ _LIMIT_PROBLEM: Final = (
     b'{"type":"urn:kvorum:problem:rejected","title":"Rejected","status":503,'
     b'"detail":"this node has as many clients as it can serve; use another node or retry later"}'
 )
-_HEADERS: Final = [
-    (b"content-type", b"application/problem+json"),
-    (b"content-length", b"%d" % len(_LIMIT_PROBLEM)),
-    (b"cache-control", b"no-store"),
-    (b"retry-after", b"1"),
-    (b"connection", b"close"),
-]
 
 _log = logging.getLogger("kvorum.rest")
+
+
+def probes_only(
+    app: ASGIApp,
+    status: int,
+    problem: bytes,
+    *extra_headers: tuple[bytes, bytes],
+    rejected: Callable[[], None] = lambda: None,
+) -> ASGIApp:
+    """Restrict ``app`` to probes and metrics. Other requests get ``problem`` as a response."""
+    headers = [
+        (b"content-type", b"application/problem+json"),
+        (b"content-length", b"%d" % len(problem)),
+        (b"cache-control", b"no-store"),
+        *extra_headers,
+        (b"connection", b"close"),
+    ]
+
+    async def serve(scope: Scope, receive: Receive, send: Send) -> None:
+        if cast("HTTPScope", scope)["path"] in PROBES:
+            await app(scope, receive, send)
+            return
+        rejected()
+        await send({"type": "http.response.start", "status": status, "headers": headers})
+        await send({"type": "http.response.body", "body": problem, "more_body": False})
+
+    return serve
 
 
 class Connection(Protocol):
@@ -74,15 +95,10 @@ class ConnectionLimiter:
     def restrict(self, app: ASGIApp) -> ASGIApp:
         """Restrict ``app`` to probes and metrics. All other requests get 503."""
 
-        async def serve(scope: Scope, receive: Receive, send: Send) -> None:
-            if cast("HTTPScope", scope)["path"] in PROBES:
-                await app(scope, receive, send)
-                return
+        def count() -> None:
             self.refused += 1
-            await send({"type": "http.response.start", "status": 503, "headers": _HEADERS})
-            await send({"type": "http.response.body", "body": _LIMIT_PROBLEM, "more_body": False})
 
-        return serve
+        return probes_only(app, 503, _LIMIT_PROBLEM, (b"retry-after", b"1"), rejected=count)
 
     def _warn(self) -> None:
         now_s = time.monotonic()
@@ -198,7 +214,4 @@ class UpgradeOffers:
 
 def _may_be_offer(line: bytes) -> bool:
     """Return whether an incomplete line could be the start of an Upgrade header."""
-    if not 0 < len(line) <= _KEPT_BYTES_MAX:
-        return False
-    beginning = line[: len(_NAME)].lower()
-    return _NAME.startswith(beginning)
+    return 0 < len(line) <= _KEPT_BYTES_MAX and _NAME.startswith(line[: len(_NAME)].lower())

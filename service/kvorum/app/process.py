@@ -16,12 +16,12 @@ import signal
 import socket
 import sys
 from asyncio import Event, Task, TaskGroup
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from importlib.metadata import version
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import uvloop
 from prometheus_client import CollectorRegistry, disable_created_metrics
@@ -51,18 +51,16 @@ from kvorum.etcd.metrics import EtcdAliasRegistry
 from kvorum.listen import bind
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit import Audit
-from kvorum.node.ports import HostSample, Origin, origin_of
+from kvorum.node.ports import HostSample, origin_of
 from kvorum.node.snapshots import load_state
 from kvorum.node.status import Assignment
 from kvorum.rest.api import create_api
-from kvorum.rest.app import RestApp, create_app
+from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
-from kvorum.rest.types import RestOptions
 from kvorum.settings import Settings, split_address
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.snapshot_store import Snapshots, snapshot_path
-from kvorum.storage.wal import Wal
+from kvorum.storage.snapshot_store import snapshot_path
 from kvorum.storage.worker import SpaceReclaimer, ThreadWorker
 from kvorum.telemetry.audit import AuditLog
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
@@ -75,32 +73,20 @@ if TYPE_CHECKING:
 # --- Host resources -------------------------------------------------------------------------------
 
 
-class DiskUsage:
-    """Disk metrics, read from the file system at each scrape. Unavailable values are None."""
-
-    def __init__(self, directory: DataDirectory, log: Wal, snapshots: Snapshots) -> None:
-        self._directory = directory
-        self._log = log
-        self._snapshots = snapshots
-
-    def sample(self) -> DiskSample:
-        free_bytes, size_bytes = _space(self._directory.path)
-        newest = self._snapshots.newest
-        return DiskSample(
-            wal_size_bytes=self._log.size_bytes,
-            data_free_bytes=free_bytes,
-            data_size_bytes=size_bytes,
-            snapshot_last_index=None if newest is None else newest.last.index,
-            snapshot_last_timestamp_seconds=(
-                None
-                if newest is None
-                else _modified_s(snapshot_path(self._directory.snapshots_path, newest))
-            ),
-        )
-
-    def free_bytes(self) -> int | None:
-        """Return the free space that an unprivileged user can write to."""
-        return _space(self._directory.path)[0]
+def disk_sample(directory: DataDirectory, storage: Storage[StateMachine]) -> DiskSample:
+    """Read the disk metrics from the file system. Unavailable values are None."""
+    free_bytes, size_bytes = _space(directory.path)
+    newest, modified_s = storage.snapshots.newest, None
+    if newest is not None:
+        with suppress(OSError):  # a newer snapshot may have just replaced it
+            modified_s = snapshot_path(directory.snapshots_path, newest).stat().st_mtime
+    return DiskSample(
+        wal_size_bytes=storage.log.size_bytes,
+        data_free_bytes=free_bytes,
+        data_size_bytes=size_bytes,
+        snapshot_last_index=None if newest is None else newest.last.index,
+        snapshot_last_timestamp_seconds=modified_s,
+    )
 
 
 def _space(path: Path) -> tuple[int, int] | tuple[None, None]:
@@ -112,36 +98,19 @@ def _space(path: Path) -> tuple[int, int] | tuple[None, None]:
     return found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize
 
 
-def _modified_s(path: Path) -> float | None:
-    """Return the file's modification time, or None if a newer snapshot has just replaced it."""
-    try:
-        return path.stat().st_mtime
-    except OSError:
-        return None
-
-
-_STATM = Path("/proc/self/statm")
-
-
-def host_sample(release: str, url: str, disk: DiskUsage, metrics: DiskMetrics) -> HostSample:
+def host_sample(settings: Settings, directory: DataDirectory, metrics: DiskMetrics) -> HostSample:
     """Sample this machine for the node's status. Unavailable values are None."""
-    sync_s = metrics.sync_s
+    sync_s, memory_bytes = metrics.sync_s, None
+    with suppress(OSError):  # there may be no /proc
+        resident_pages = int(Path("/proc/self/statm").read_text().split()[1])
+        memory_bytes = resident_pages * os.sysconf("SC_PAGE_SIZE")
     return HostSample(
-        release=release,
-        url=url,
+        release=_RELEASE,
+        url=settings.rest_url,
         sync_ms=None if sync_s is None else round(sync_s * 1000, 3),
-        memory_bytes=_resident_bytes(),
-        disk_free_bytes=disk.free_bytes(),
+        memory_bytes=memory_bytes,
+        disk_free_bytes=_space(directory.path)[0],
     )
-
-
-def _resident_bytes() -> int | None:
-    """Return the resident memory of this process, or None if it is unavailable."""
-    try:
-        pages = int(_STATM.read_text().split()[1])
-    except OSError:
-        return None  # there is no /proc
-    return pages * os.sysconf("SC_PAGE_SIZE")
 
 
 def trim_memory() -> None:
@@ -171,18 +140,13 @@ _WRONG_FIRST_MEMBERS = (
 
 _REQUESTS_END_S = 0.5
 """How long requests may keep running after a stop signal."""
-
 _GRACE_S = 1.0
 """The total time that a server waits for requests during shutdown."""
-
 _SETTLED_S = 5.0
 """How long after becoming ready the node releases the memory that recovery used."""
-
 _UID_BYTES = 8
-
 _MIDDLE_COLLECTIONS_PER_FULL = 1000
 """The threshold for full garbage collections: about seven million net allocations."""
-
 _SWITCH_INTERVAL_S = 0.0005
 """How long the WAL thread may wait for the GIL after an fsync. The default 5 ms is many fsyncs."""
 
@@ -203,43 +167,30 @@ def run(settings: Settings) -> int:
         code, assignment = _run_once(settings)
         if assignment is None:
             return code
-        _log.info(
-            "joining the cluster",
-            extra={"member": assignment.member_id, "cluster": assignment.cluster_id},
-        )
+        extra = {"member": assignment.member_id, "cluster": assignment.cluster_id}
+        _log.info("joining the cluster", extra=extra)
         gc.unfreeze()  # otherwise the previous store would stay in memory
         gc.collect()
 
 
 def _run_once(settings: Settings) -> tuple[int, Assignment | None]:
-    sockets = _Sockets(settings)
-    try:
-        with closing(_open_directory(settings)) as directory:
-            process = _Process(settings, directory, sockets)
-            code = uvloop.run(process.run())
-            if process.assignment is not None:
-                _apply_assignment(directory, process.assignment, settings)
-            return code, None if process.is_signalled else process.assignment
-    finally:
-        sockets.close()
-
-
-class _Sockets:
-    """The bound client sockets. ``etcd`` is empty unless ETCD_ADDRESS is set."""
-
-    def __init__(self, settings: Settings) -> None:
-        self.rest = bind(*split_address(settings.rest_address))
-        self.etcd: list[socket.socket] = []
+    with ExitStack() as stack:
+        rest = [stack.enter_context(one) for one in bind(*split_address(settings.rest_address))]
+        etcd: list[socket.socket] = []
         if settings.etcd_address:
-            try:
-                self.etcd = bind(*split_address(settings.etcd_address), variable="ETCD_ADDRESS")
-            except StartError:
-                self.close()
-                raise
+            bound = bind(*split_address(settings.etcd_address), variable="ETCD_ADDRESS")
+            etcd += map(stack.enter_context, bound)
+        directory = stack.enter_context(closing(_open_directory(settings)))
+        process = _Process(settings, directory, _Sockets(rest, etcd))
+        code = uvloop.run(process.run())
+        if process.assignment is not None:
+            _apply_assignment(directory, process.assignment, settings)
+    return code, None if process.is_signalled else process.assignment
 
-    def close(self) -> None:
-        for listening in (*self.rest, *self.etcd):
-            listening.close()
+
+class _Sockets(NamedTuple):
+    rest: list[socket.socket]
+    etcd: list[socket.socket]  # empty unless ETCD_ADDRESS is set
 
 
 def _apply_assignment(directory: DataDirectory, assignment: Assignment, settings: Settings) -> None:
@@ -298,35 +249,30 @@ class _Process:
     async def run(self) -> int:
         self._tracing = open_tracing(self._settings, _RELEASE, self._metrics.spans)
         self._audit = _open_audit(self._settings, self._metrics)
-        workers = ThreadWorker("log"), ThreadWorker("snapshots")
+        log_worker, snapshot_worker = ThreadWorker("log"), ThreadWorker("snapshots")
         try:
             with _sighup_handler(self._on_sighup):
-                storage = await self._open_storage(*workers)
+                storage = await open_storage(
+                    OsFileSystem(),
+                    self._directory,
+                    load_state,
+                    log_worker=log_worker,
+                    snapshot_worker=snapshot_worker,
+                    segment_bytes=self._settings.wal_segment_bytes,
+                    observe=self._metrics.disk.synced,
+                    reclaimer=SpaceReclaimer(),
+                )
                 try:
                     return await self._run_node(storage)
                 finally:
                     await storage.close()
         finally:
-            for worker in workers:
-                await worker.close()
+            await log_worker.close()
+            await snapshot_worker.close()
             if self._audit is not None:
                 await asyncio.to_thread(self._audit.close)
             if self._tracing is not None:
                 await asyncio.to_thread(self._tracing.close)
-
-    async def _open_storage(
-        self, log_worker: ThreadWorker, snapshot_worker: ThreadWorker
-    ) -> Storage[StateMachine]:
-        return await open_storage(
-            OsFileSystem(),
-            self._directory,
-            load_state,
-            log_worker=log_worker,
-            snapshot_worker=snapshot_worker,
-            segment_bytes=self._settings.wal_segment_bytes,
-            observe=self._metrics.disk.synced,
-            reclaimer=SpaceReclaimer(),
-        )
 
     async def _run_node(self, storage: Storage[StateMachine]) -> int:
         for warning in storage.warnings:
@@ -343,10 +289,13 @@ class _Process:
         origin = origin_of(
             members, storage.snapshot, storage.state, found.hard_state, found.entries
         )
-        watch = DiskUsage(self._directory, storage.log, storage.snapshots)
-        self._metrics.disk.sample_from(watch.sample)
-        host = partial(host_sample, _RELEASE, self._settings.rest_url, watch, self._metrics.disk)
+        self._metrics.disk.sample_from(partial(disk_sample, self._directory, storage))
+        host = partial(host_sample, self._settings, self._directory, self._metrics.disk)
         authenticator = self._tls.authenticator()
+        audit = None
+        if self._audit is not None:
+            trace_id = str if self._tracing is None else self._tracing.current_id
+            audit = Audit(self._audit.tell, trace_id, self._settings.audit_reads)
         node = Node(
             node_options(self._settings, self._identity, has_open_peers=authenticator.is_open),
             origin,
@@ -366,18 +315,22 @@ class _Process:
             spans=self._tracing,
             connector=self._tls.connector(),
             authenticator=authenticator,
-            audit=self._auditing(),
+            audit=audit,
         )
         await node.transport.start()
-        self._log_start(origin)
+        extra = {
+            "node_id": self._identity.node_id,
+            "member": self._identity.member_id,
+            "cluster": self._identity.cluster_id,
+            "rest": self._settings.rest_address,
+            "term": origin.hard_state.term,
+            "snapshot": origin.base.index,
+            "entries": len(origin.entries),
+            "compiled": is_compiled(),
+        }
+        _log.info("started", extra=extra)
         found.entries.clear()  # the core has its own list, which it compacts
         return await self._serve(node)
-
-    def _auditing(self) -> Audit | None:
-        if self._audit is None:
-            return None
-        trace_id = str if self._tracing is None else self._tracing.current_id
-        return Audit(self._audit.tell, trace_id, self._settings.audit_reads)
 
     def _on_assigned(self, assignment: Assignment) -> None:
         self.assignment = assignment
@@ -388,39 +341,16 @@ class _Process:
         self._stop.set()
 
     def _on_sighup(self) -> None:
-        self._tls.reload_soon()
+        for certificates in self._tls.certificates:
+            certificates.reload_soon()
         self._terminal.stop_if_closed(self._on_signal)
-
-    def _log_start(self, origin: Origin) -> None:
-        _log.info(
-            "started",
-            extra={
-                "node_id": self._identity.node_id,
-                "member": self._identity.member_id,
-                "cluster": self._identity.cluster_id,
-                "rest": self._settings.rest_address,
-                "term": origin.hard_state.term,
-                "snapshot": origin.base.index,
-                "entries": len(origin.entries),
-                "compiled": is_compiled(),
-            },
-        )
 
     async def _serve(self, node: Node) -> int:
         """Serve until a stop signal arrives or a task fails. Return the exit code."""
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._on_signal)
-        has_open_peers = node.member.auth.has_open_peers
-        options = rest_options(self._settings, _RELEASE, has_open_peers=has_open_peers)
-        rest = create_app(
-            node.member.auth,
-            options,
-            registry=self._registry,
-            observer=self._metrics.rest,
-            spans=self._tracing,
-        )
-        web = self._web(node, rest, options)
+        web = self._web(node)
         etcd = EtcdServer(
             node,
             self._settings,
@@ -447,10 +377,8 @@ class _Process:
             async with TaskGroup() as tasks:
                 serving = tasks.create_task(web.serve(sockets=self._sockets.rest), name="rest")
                 await etcd.start()
-                others = self._background(node, tasks)
-                others += self._auth_tasks(node, web, tasks)
-                others.append(tasks.create_task(etcd.run(), name="etcd"))
-                others.append(tasks.create_task(_trim_when_settled(node), name="trim memory"))
+                background = self._background(node, web, etcd)
+                others = [tasks.create_task(work, name=name) for name, work in background]
                 await self._stop.wait()
                 _log.info("stopping")
                 await _stop(web, serving, etcd, node, others)
@@ -465,9 +393,11 @@ class _Process:
         _log.info("stopped")
         return code
 
-    def _web(self, node: Node, rest: RestApp, options: RestOptions) -> WebServer:
-        tracing, call_soon = self._tracing, asyncio.get_running_loop().call_soon
-        fast_path = FastPath(node.member.auth, options, self._metrics.rest, call_soon, tracing)
+    def _web(self, node: Node) -> WebServer:
+        auth, tracing, metrics = node.member.auth, self._tracing, self._metrics.rest
+        options = rest_options(self._settings, _RELEASE, has_open_peers=auth.has_open_peers)
+        rest = create_app(auth, options, registry=self._registry, observer=metrics, spans=tracing)
+        fast_path = FastPath(auth, options, metrics, asyncio.get_running_loop().call_soon, tracing)
         web = WebServer(
             rest,
             connections_max=self._connections_max,
@@ -478,33 +408,32 @@ class _Process:
         node.member.fence.when_raised(web.shed_clients)  # idle clients reconnect to another node
         return web
 
-    def _background(self, node: Node, tasks: TaskGroup) -> list[Task[None]]:
-        return [
-            *(tasks.create_task(each, name="certificates") for each in self._tls.renewals()),
-            tasks.create_task(node.member.run(), name="member"),
-            tasks.create_task(node.transport.run(), name="transport"),
-            tasks.create_task(node.report_readiness(), name="readiness"),
-            tasks.create_task(self._terminal.watch_detach(), name="terminal"),
-            tasks.create_task(self._metrics.loop_lag.run(), name="loop lag"),
-        ]
-
-    def _auth_tasks(self, node: Node, web: WebServer, tasks: TaskGroup) -> list[Task[None]]:
-        auth, requires_certificate = node.member.auth, self._settings.tls_client_cert_required
+    def _background(
+        self, node: Node, web: WebServer, etcd: EtcdServer
+    ) -> Iterator[tuple[str, Coroutine[Any, Any, None]]]:
+        """Yield the name and coroutine of each task that runs beside the REST server."""
+        settings, auth = self._settings, node.member.auth
+        requires_certificate = settings.tls_client_cert_required
+        for certificates in self._tls.certificates:
+            yield "certificates", certificates.run()
+        yield "member", node.member.run()
+        yield "transport", node.transport.run()
+        yield "readiness", node.report_readiness()
+        yield "terminal", self._terminal.watch_detach()
+        yield "loop lag", self._metrics.loop_lag.run()
+        protocol = partial(web.protocol, is_admin_socket=True)
         admin = serve_admin_socket(
-            self._settings.data_dir,
-            lambda: web.protocol(is_admin_socket=True),
-            lambda: requires_certificate or auth.has_users,
+            settings.data_dir, protocol, lambda: requires_certificate or auth.has_users
         )
-        directory = self._settings.auth_setup_dir
-        setup = [] if directory is None else [set_up_users(auth, partial(read_users, directory))]
+        yield "admin socket", admin
+        if settings.auth_setup_dir is not None:
+            yield "auth set-up", set_up_users(auth, partial(read_users, settings.auth_setup_dir))
         if auth.has_open_peers:
-            setup.append(warn_of_open_peers(auth, requires_certificate=requires_certificate))
-        if self._settings.tls_client_ca_file is not None and not requires_certificate:
-            setup.append(warn_of_anonymous_access(auth, node.has_been_ready))
-        return [
-            tasks.create_task(admin, name="admin socket"),
-            *(tasks.create_task(one, name="auth set-up") for one in setup),
-        ]
+            yield "auth set-up", warn_of_open_peers(auth, requires_certificate=requires_certificate)
+        if settings.tls_client_ca_file is not None and not requires_certificate:
+            yield "auth set-up", warn_of_anonymous_access(auth, node.has_been_ready)
+        yield "etcd", etcd.run()
+        yield "trim memory", _trim_when_settled(node)
 
 
 @contextmanager

@@ -13,14 +13,14 @@ import re
 import socket
 import ssl
 import time
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Sequence
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, Final, Literal, cast
+from typing import Final, Literal
 
 from kvorum.addresses import ADMIN_SOCKET, socket_path, split_address
-from kvorum.app.http_limits import PROBES, error_response
-from kvorum.asgi import ASGIApp, HTTPScope, Receive, Scope, Send
+from kvorum.app.http_limits import error_response, probes_only
+from kvorum.asgi import ASGIApp
 from kvorum.errors import (
     Conflict,
     InvalidRequest,
@@ -63,35 +63,27 @@ _NO_CERTIFICATE: Final = (
 
 
 class NodeTls:
-    """The node's certificates and cluster secrets.
-
-    The constructor reads all files, and raises ``StartError`` if one is invalid.
-    """
+    """The node's certificates and secrets. Creating it raises ``StartError`` for a bad file."""
 
     def __init__(self, settings: Settings, metrics: TlsMetrics) -> None:
         self._settings = settings
         self._metrics = metrics
+        self.certificates: list[Certificates] = []
         self._clients = self._peers = None
         if settings.tls_mode != "off":
-            self._clients = Certificates(_client_files(settings), (_REST, _ETCD))
-            metrics.sample_from("clients", _sampled(self._clients))
+            self._clients = self._load("clients", _client_files(settings), _REST, _ETCD)
         if settings.peer_tls_mode != "off":
-            self._peers = Certificates(_peer_files(settings), (_PEERS,))
-            metrics.sample_from("peers", _sampled(self._peers))
+            self._peers = self._load("peers", _peer_files(settings), _PEERS)
         self._secrets = _secrets(settings.cluster_secret_file)
         self._handshakes: Handshakes | None = None
 
-    @property
-    def _all(self) -> list[Certificates]:
-        return [each for each in (self._clients, self._peers) if each is not None]
-
-    def renewals(self) -> list[Coroutine[Any, Any, None]]:
-        """Return the coroutines that reload certificates when they change. They run forever."""
-        return [each.run() for each in self._all]
-
-    def reload_soon(self) -> None:
-        for each in self._all:
-            each.reload_soon()
+    def _load(self, use: str, files: Files, *protocols: Sequence[str]) -> Certificates:
+        loaded = Certificates(files, protocols)
+        self.certificates.append(loaded)
+        self._metrics.sample_from(
+            use, lambda: CertificateSample(loaded.left_s, loaded.lifetime_s, loaded.failures)
+        )
+        return loaded
 
     def gate(self, port: Literal["rest", "etcd"], free: Callable[[], int]) -> Gate | None:
         """Return the TLS acceptor for a client port, or None if TLS is disabled.
@@ -121,10 +113,7 @@ class NodeTls:
         return Gate(rules, self._handshakes, free)
 
     def connector(self) -> PeerConnector:
-        """Return the factory of peer connections, with the node's peer TLS settings.
-
-        Peers' TLS handshakes never queue behind those of clients.
-        """
+        """Return the factory of peer connections, whose handshakes never queue behind clients'."""
         certificates = self._peers
         if certificates is None:
             return PeerConnector()
@@ -143,53 +132,22 @@ class NodeTls:
 
 def without_certificate(app: ASGIApp) -> ASGIApp:
     """Restrict ``app`` to probes and metrics, for a client that lacks the required certificate."""
-    headers = [
-        (b"content-type", b"application/problem+json"),
-        (b"content-length", b"%d" % len(_NO_CERTIFICATE)),
-        (b"cache-control", b"no-store"),
-        (b"connection", b"close"),
-    ]
-
-    async def serve(scope: Scope, receive: Receive, send: Send) -> None:
-        if cast("HTTPScope", scope)["path"] in PROBES:
-            await app(scope, receive, send)
-            return
-        await send({"type": "http.response.start", "status": 403, "headers": headers})
-        await send({"type": "http.response.body", "body": _NO_CERTIFICATE, "more_body": False})
-
-    return serve
+    return probes_only(app, 403, _NO_CERTIFICATE)
 
 
 def _handshakes() -> Handshakes:
     return Handshakes(asyncio.get_running_loop().call_later, time.perf_counter)
 
 
-def _sampled(certificates: Certificates) -> Callable[[], CertificateSample]:
-    return lambda: CertificateSample(
-        certificates.left_s, certificates.lifetime_s, certificates.failures
-    )
-
-
 def _client_files(settings: Settings) -> Files:
-    return Files(
-        prefix="TLS",
-        certificate=_required(settings.tls_cert_file),
-        key=_required(settings.tls_key_file),
-        ca_file=settings.tls_client_ca_file,
-        ca_variable="TLS_CLIENT_CA_FILE",
-    )
+    pair = _required(settings.tls_cert_file), _required(settings.tls_key_file)
+    return Files("TLS", *pair, settings.tls_client_ca_file, "TLS_CLIENT_CA_FILE")
 
 
 def _peer_files(settings: Settings) -> Files:
-    return Files(
-        prefix="PEER_TLS",
-        certificate=_required(settings.peer_tls_cert_file),
-        key=_required(settings.peer_tls_key_file),
-        ca_file=_required(settings.peer_tls_ca_file),
-        ca_variable="PEER_TLS_CA_FILE",
-        mutual=True,
-        host=split_address(settings.self_address)[0],
-    )
+    pair = _required(settings.peer_tls_cert_file), _required(settings.peer_tls_key_file)
+    ca_file, host = _required(settings.peer_tls_ca_file), split_address(settings.self_address)[0]
+    return Files("PEER_TLS", *pair, ca_file, "PEER_TLS_CA_FILE", mutual=True, host=host)
 
 
 def _required(path: Path | None) -> Path:
@@ -207,13 +165,12 @@ def _secrets(path: Path | None) -> tuple[str, ...]:
         raise StartError(f"{name} cannot be read: {error.strerror}") from error
     except UnicodeDecodeError:
         lines = [""]
-    secrets = tuple(lines)
-    if not secrets or any(not _SECRET.fullmatch(x) for x in secrets if x != WITHOUT_SECRET):
+    if not lines or any(not _SECRET.fullmatch(x) for x in lines if x != WITHOUT_SECRET):
         raise StartError(
             f"{name} must contain one secret of at least 16 characters per line; generate one with "
             "`openssl rand -hex 32`"
         )
-    return secrets
+    return tuple(lines)
 
 
 # --- Initial users --------------------------------------------------------------------------------
@@ -324,13 +281,12 @@ async def set_up_users(auth: Authenticator, read: Callable[[], Sequence[NewUser]
         except (Rejected, OutcomeUnknown) as error:
             _log.debug("users are not set up yet: %s", error)
         else:
-            _log_auth_mode(auth, users)
-            _warn_of_short_passwords(users)
+            _log_set_up(auth, users)
             return
         await asyncio.sleep(_PAUSE_S)
 
 
-def _log_auth_mode(auth: Authenticator, users: Sequence[NewUser]) -> None:
+def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:
     extra = {"users": [one.name for one in users]}
     if auth.allows_anonymous:
         _log.warning(
@@ -341,9 +297,6 @@ def _log_auth_mode(auth: Authenticator, users: Sequence[NewUser]) -> None:
         )
     else:
         _log.info("authentication is enabled", extra=extra)
-
-
-def _warn_of_short_passwords(users: Sequence[NewUser]) -> None:
     short = [one.name for one in users if 0 < len(one.password) < PASSWORD_CHARACTERS_MIN]
     if short:
         _log.warning(
@@ -362,10 +315,7 @@ _ADMIN_SOCKET_POLL_S = 0.5
 async def serve_admin_socket(
     directory: Path, protocol: Callable[[], asyncio.Protocol], is_needed: Callable[[], bool]
 ) -> None:
-    """Serve the admin socket from when ``is_needed`` returns true, until cancelled.
-
-    If the socket cannot be created, log a warning and return.
-    """
+    """Serve the admin socket once ``is_needed`` returns true. Warn if it cannot be created."""
     while not is_needed():  # noqa: ASYNC110 - changes once in a cluster's lifetime
         await asyncio.sleep(_ADMIN_SOCKET_POLL_S)
     path = directory / ADMIN_SOCKET
@@ -382,10 +332,7 @@ async def serve_admin_socket(
 
 
 def _bind(path: Path) -> socket.socket:
-    """Bind the admin Unix socket with mode 0600.
-
-    An existing socket file is stale, since the data directory is locked.
-    """
+    """Bind the admin socket with mode 0600. An existing file is stale: DATA_DIR is locked."""
     path.unlink(missing_ok=True)
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:

@@ -115,10 +115,7 @@ class WebServer(uvicorn.Server):
             self._exit.clear()
 
     async def main_loop(self) -> None:
-        """Update the cached Date header periodically, until shutdown.
-
-        This replaces uvicorn's loop, which wakes ten times a second.
-        """
+        """Update the Date header until shutdown. uvicorn's own loop wakes ten times a second."""
         while not await self.on_tick(0):
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._exit.wait(), _DATE_S)

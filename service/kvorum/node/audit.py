@@ -5,8 +5,8 @@ logs the event when the result arrives.
 """
 
 from asyncio import CancelledError, Future
-from collections.abc import Awaitable, Callable, Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from typing import Final, Generic, NamedTuple, TypeVar
 
@@ -14,42 +14,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import OutcomeUnknown, PermissionDenied
-from kvorum.mvcc.commands import (
-    Access,
-    AddToken,
-    AddUser,
-    Change,
-    ChangeUsers,
-    Command,
-    Compact,
-    CompareAndSet,
-    Delete,
-    EtcdTxn,
-    GrantPermission,
-    GrantRole,
-    Increment,
-    KeyCommand,
-    LeaseGrant,
-    LeaseKeepAlive,
-    LeaseRevoke,
-    Put,
-    RevokePermission,
-    RevokeRole,
-    RevokeTokens,
-    RotateToken,
-    SetAlarm,
-    SetMode,
-    SetUp,
-    Txn,
-)
+from kvorum.mvcc import commands
+from kvorum.mvcc.commands import Access, Change, Command
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
 from kvorum.node.access import Permissions, needs_of
 from kvorum.node.txn_results import Get, Transaction, branch_taken
-from kvorum.node.types import (
-    ADDRESS,
-    Action,
-    Waiter,
-)
+from kvorum.node.types import ADDRESS, Action, Waiter
 from kvorum.security import NAME_CHARACTERS_MAX
 from kvorum.telemetry.audit import Event, Kind
 
@@ -59,19 +29,21 @@ LOGGED_KEY_BYTES_MAX: Final = 4096
 """Longer keys are truncated. Range bounds and the keys of rejected requests have no other limit."""
 
 _OPERATIONS: Final = {
-    Put: "put",
-    CompareAndSet: "compareAndSet",
-    Delete: "delete",
-    Increment: "increment",
-    Txn: "txn",
-    EtcdTxn: "txn",
-    LeaseGrant: "grantLease",
-    LeaseRevoke: "revokeLease",
-    LeaseKeepAlive: "renewLease",
-    Compact: "compact",
-    SetAlarm: "setAlarm",
+    commands.Put: "put",
+    commands.CompareAndSet: "compareAndSet",
+    commands.Delete: "delete",
+    commands.Increment: "increment",
+    commands.Txn: "txn",
+    commands.EtcdTxn: "txn",
+    commands.LeaseGrant: "grantLease",
+    commands.LeaseRevoke: "revokeLease",
+    commands.LeaseKeepAlive: "renewLease",
+    commands.Compact: "compact",
+    commands.SetAlarm: "setAlarm",
 }
 
+_AdminCommand = commands.ChangeUsers | commands.Compact | commands.SetAlarm
+_LeaseCommand = commands.LeaseGrant | commands.LeaseRevoke | commands.LeaseKeepAlive
 _Result = TypeVar("_Result")
 _Callback = Callable[[_Result | None, BaseException | None], None]
 """Receives either the result of a request or its error."""
@@ -91,6 +63,22 @@ class _Source(NamedTuple):
     address: str
     trace_id: str
 
+    def event(
+        self, kind: Kind, operation: str, user: str, via: str, error: BaseException | None
+    ) -> Event:
+        """Build the event for a request that succeeded, or ended with ``error``."""
+        status, reason = _status_of(error)
+        return Event(
+            kind=kind,
+            operation=operation,
+            user=user,
+            via=via,
+            address=self.address,
+            status=status,
+            reason=reason,
+            trace_id=self.trace_id,
+        )
+
 
 class Auditor:
     """Writes the requests of one caller to the audit log."""
@@ -107,8 +95,8 @@ class Auditor:
 
         ``txn`` is the request of a ``Txn`` command; it names the reads that the command omits.
         """
-        if type(command) is LeaseKeepAlive and not self.has_reads:  # Frequent, and changes no key.
-            return waiter
+        if type(command) is commands.LeaseKeepAlive and not self.has_reads:
+            return waiter  # Renewals are frequent, and change no key.
         return _observe(waiter, partial(self._write_done, command, txn, self._source()))
 
     def follow_read(
@@ -121,19 +109,15 @@ class Auditor:
         """Log a read that succeeded just now, if reads are audited."""
         self._read_done(operation, keys, self._source(), None, None)
 
-    @contextmanager
-    def administration(self, action: Action) -> Iterator[None]:
+    def administration(self, action: Action) -> AbstractContextManager[None]:
         """Log the result of the enclosed operation on members, leadership or backups."""
-        error: BaseException | None = None
-        try:
-            yield
-        except BaseException as raised:
-            error = raised
-            raise
-        finally:
+
+        def done(error: BaseException | None) -> None:
             if not isinstance(error, PermissionDenied):  # AuthAuditor has logged that.
                 event = self._event(Kind.ADMINISTRATION, action.operation, self._source(), error)
                 self._audit.record(replace(event, subject=action.subject))
+
+        return on_exit(done)
 
     def _source(self) -> _Source:
         return _Source(ADDRESS.get() or "", self._audit.trace_id())
@@ -149,7 +133,7 @@ class Auditor:
         operation = _OPERATIONS.get(type(command), "other")
         event = replace(
             self._event(_kind_of(command), operation, source, error, _written_keys(command)),
-            subject=_lease_of(command),
+            subject=command.lease if isinstance(command, _LeaseCommand) else "",
             request_id=command.request_id.removeprefix(self._permissions.prefix),
         )
         if outcome is not None:
@@ -159,7 +143,7 @@ class Auditor:
                 reason="" if outcome.status is Status.SUCCESS else outcome.message,
                 revision=outcome.revision,
             )
-        if isinstance(command, ChangeUsers):
+        if isinstance(command, commands.ChangeUsers):
             event = _with_change(event, command.change)
         self._audit.record(event)
         if self.has_reads and txn is not None and outcome is not None:
@@ -188,19 +172,8 @@ class Auditor:
         error: BaseException | None,
         keys: tuple[str, ...] = (),
     ) -> Event:
-        status, reason = _status_of(error)
-        return Event(
-            kind=kind,
-            operation=operation,
-            user=self._permissions.user,
-            via=self._permissions.via,
-            address=source.address,
-            keys=keys[:KEYS_MAX],
-            more=max(0, len(keys) - KEYS_MAX),
-            status=status,
-            reason=reason,
-            trace_id=source.trace_id,
-        )
+        event = source.event(kind, operation, self._permissions.user, self._permissions.via, error)
+        return replace(event, keys=keys[:KEYS_MAX], more=max(0, len(keys) - KEYS_MAX))
 
 
 class AuthAuditor:
@@ -211,7 +184,9 @@ class AuthAuditor:
 
     def authentication_failed(self, user: str, via: str, address: str, error: Exception) -> None:
         """Log a request without valid credentials, under the identity that it claimed."""
-        self._record(Kind.REFUSALS, "signIn", (user, via), address, error)
+        if (audit := self._audit) is not None:
+            source = _Source(address, audit.trace_id())
+            audit.record(source.event(Kind.REFUSALS, "signIn", user, via, error))
 
     def login(self, user: str, address: str, token: str, error: BaseException | None) -> None:
         """Add a login attempt to the audit log. ``token`` is the requested token's id, if any.
@@ -220,7 +195,9 @@ class AuthAuditor:
         """
         may_exist = token and _status_of(error)[0] != "refused"
         via = f"token {token}" if may_exist else "password"
-        self._record(Kind.LOGINS, "login", (user[:NAME_CHARACTERS_MAX], via), address, error)
+        if (audit := self._audit) is not None:
+            source = _Source(address, audit.trace_id())
+            audit.record(source.event(Kind.LOGINS, "login", user[:NAME_CHARACTERS_MAX], via, error))
 
     def permission_denied(self, permissions: Permissions, reason: str, action: Action) -> None:
         """Log that a user lacks the permission for ``action``."""
@@ -231,48 +208,14 @@ class AuthAuditor:
         # its outcome, unless it is a read and reads are not audited.
         if address is None and (audit.has_reads or action.operation != "read"):
             return
-        event = Event(
-            kind=Kind.REFUSALS,
-            operation="ask",
-            asked=action.operation,
-            user=permissions.user,
-            via=permissions.via,
-            address=address or "",
-            subject=action.subject,
-            keys=() if action.keys is None else (_range_text(action.keys),),
-            status="refused",
-            reason=reason,
-            trace_id=audit.trace_id(),
-        )
+        source, error = _Source(address or "", audit.trace_id()), PermissionDenied(reason)
+        event = source.event(Kind.REFUSALS, "ask", permissions.user, permissions.via, error)
+        keys = () if action.keys is None else (_range_text(action.keys),)
+        event = replace(event, asked=action.operation, subject=action.subject, keys=keys)
         if action.change is not None:
             changed = _with_change(event, action.change)
             event = replace(changed, operation="ask", asked=changed.operation)
         audit.record(event)
-
-    def _record(
-        self,
-        kind: Kind,
-        operation: str,
-        identity: tuple[str, str],
-        address: str,
-        error: BaseException | None,
-    ) -> None:
-        if self._audit is None:
-            return
-        user, via = identity
-        status, reason = _status_of(error)
-        self._audit.record(
-            Event(
-                kind=kind,
-                operation=operation,
-                user=user,
-                via=via,
-                address=address,
-                status=status,
-                reason=reason,
-                trace_id=self._audit.trace_id(),
-            )
-        )
 
 
 # --- Observing completion -------------------------------------------------------------
@@ -316,17 +259,15 @@ class _ObservedWaiter(Generic[_Result]):
         self._waiter.set_exception(error)
 
 
-async def audited(
-    work: Awaitable[_Result], on_done: Callable[[BaseException | None], None]
-) -> _Result:
-    """Await ``work``, then call ``on_done`` with its error or None, even after cancellation."""
+@contextmanager
+def on_exit(callback: Callable[[BaseException | None], None]) -> Iterator[None]:
+    """Call ``callback`` with the enclosed block's error or None, even after cancellation."""
     try:
-        result = await work
+        yield
     except BaseException as error:
-        on_done(error)
+        callback(error)
         raise
-    on_done(None)
-    return result
+    callback(None)
 
 
 # --- Event fields ---------------------------------------------------------------------
@@ -341,24 +282,14 @@ def _status_of(error: BaseException | None) -> tuple[str, str]:
 
 
 def _kind_of(command: Command) -> Kind:
-    match command:
-        case ChangeUsers() | Compact() | SetAlarm():
-            return Kind.ADMINISTRATION
-        case LeaseKeepAlive():
-            return Kind.READS
-    return Kind.WRITES
-
-
-def _lease_of(command: Command) -> str:
-    match command:
-        case LeaseGrant(_, lease) | LeaseRevoke(_, lease) | LeaseKeepAlive(_, lease):
-            return lease
-    return ""
+    if isinstance(command, _AdminCommand):
+        return Kind.ADMINISTRATION
+    return Kind.READS if isinstance(command, commands.LeaseKeepAlive) else Kind.WRITES
 
 
 def _written_keys(command: Command) -> tuple[str, ...]:
     """Return the keys and ranges that a command may write, in either branch."""
-    if not isinstance(command, KeyCommand):
+    if not isinstance(command, commands.KeyCommand):
         return ()
     written = (keys for access, keys in needs_of(command) if access is Access.WRITE)
     return tuple(dict.fromkeys(map(_range_text, written)))
@@ -381,24 +312,24 @@ def _with_change(event: Event, change: Change) -> Event:
     """Return the audit ``event`` with the names and ids from an auth change, but no secrets."""
     fields: dict[str, object]
     match change:
-        case SetMode(mode):
+        case commands.SetMode(mode):
             fields = {"subject": mode.name}
-        case SetUp(users, roles):
+        case commands.SetUp(users, roles):
             fields = {"subject": ", ".join(user.name for user in users), "roles": roles}
-        case AddUser(name, _, roles):
+        case commands.AddUser(name, _, roles):
             fields = {"subject": name, "roles": roles}
-        case GrantRole(user, role) | RevokeRole(user, role):
+        case commands.GrantRole(user, role) | commands.RevokeRole(user, role):
             fields = {"subject": user, "roles": (role,)}
-        case GrantPermission(role, permission):
+        case commands.GrantPermission(role, permission):
             access, keys = permission.access.name.lower(), permission.keys
             fields = {"subject": role, "access": access, "keys": (_range_text(keys),)}
-        case RevokePermission(role, keys):
+        case commands.RevokePermission(role, keys):
             fields = {"subject": role, "keys": (_range_text(keys),)}
-        case AddToken(token, user, _, name):
+        case commands.AddToken(token, user, _, name):
             fields = {"subject": user, "tokens": (token,), "name": name}
-        case RotateToken(token):
+        case commands.RotateToken(token):
             fields = {"subject": token, "tokens": (token,)}
-        case RevokeTokens(tokens):
+        case commands.RevokeTokens(tokens):
             fields = {"tokens": tokens[:KEYS_MAX]}
         case _:
             fields = {"subject": str(getattr(change, "user", "") or getattr(change, "name", ""))}

@@ -37,7 +37,7 @@ from kvorum.mvcc.auth import LOGINS_MAX, ROOT, User
 from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.access import UNRESTRICTED, Permissions
-from kvorum.node.audit import AuthAuditor, audited
+from kvorum.node.audit import AuthAuditor, on_exit
 from kvorum.node.auth.admin import NewToken, new_secret
 from kvorum.node.auth.login import (
     PASSWORD_CACHE_S,
@@ -160,10 +160,7 @@ class RateLimiter:
         return wait_s
 
     def reserve(self, user: int) -> float:
-        """Queue a request under the user's rate limit, and return the seconds that it must wait.
-
-        The result is at most ``WAIT_S_MAX``.
-        """
+        """Queue a request, and return the seconds that it must wait, at most ``WAIT_S_MAX``."""
         now_s = self._clock.monotonic_s()
         wait_s = self._wait_s(user, now_s)
         if wait_s < WAIT_S_MAX:  # beyond that, stop extending the queue
@@ -190,12 +187,8 @@ class LoginLimitWarning:
     """Logs a warning when a user has so many logins that new ones evict active ones."""
 
     def __init__(self, machine: StateMachine, now_ms: Callable[[], int]) -> None:
-        """Create the check that warns when a new login token will evict an active one.
-
-        ``now_ms`` returns the current log time.
-        """
         self._machine = machine
-        self._now_ms = now_ms
+        self._now_ms = now_ms  # the log time
         self._quiet_until_ms = 0
 
     def check(self, user: User) -> None:
@@ -240,11 +233,9 @@ class Authenticator:
         machine, clock = context.machine, context.clock
         self._new_service = partial(KvService, context, components)
         self.internal = self._new_service(UNRESTRICTED)
-        """The unrestricted service for a front end's own work, such as probes. Never for callers.
-        """
+        """The unrestricted service for a front end's own work, such as probes, not for callers."""
         self.anonymous = self._new_service(AnonymousPermissions(machine))
-        """The service for all callers while authentication is disabled. Otherwise it rejects them.
-        """
+        """Serves all callers while authentication is disabled, and otherwise rejects them."""
         self._optional = self._new_service(AnonymousPermissions(machine, Mode.OPTIONAL))
         self.bootstrap = self._new_service(Permissions(via="AUTH_SETUP_DIR"))
         """The service that creates the initial users of a new cluster."""
@@ -258,6 +249,7 @@ class Authenticator:
         self._auditor = AuthAuditor(components.audit)
         self._options = context.options
         self.cluster_id = self._options.cluster_id
+        self.has_open_peers = self._options.has_open_peers
         per_s = self._options.user_requests_per_s_max
         self._rates = RateLimiter(per_s, clock) if per_s else None
         self._metrics = context.metrics.users
@@ -289,11 +281,6 @@ class Authenticator:
     @property
     def has_users(self) -> bool:
         return bool(self._machine.users.users)
-
-    @property
-    def has_open_peers(self) -> bool:
-        """Whether the peer port accepts any connection as a member, bypassing authentication."""
-        return self._options.has_open_peers
 
     @property
     def allows_anonymous(self) -> bool:
@@ -393,10 +380,7 @@ class Authenticator:
         return session
 
     def _allow_if_optional(self, caller: Caller, reason: str) -> KvService | None:
-        """Return an anonymous service for an unauthenticated caller, and record that caller.
-
-        Return None instead if authentication is required.
-        """
+        """Record an unauthenticated caller and return its service, or None if it is rejected."""
         if self._machine.users.mode is Mode.ON:
             return None
         self.unauthenticated.record(asserted_identity(caller).user, caller.address, reason)
@@ -415,8 +399,8 @@ class Authenticator:
         token_id, secret, digest = new_secret()
         idle_ms = self._options.token_ttl_s * 1000 + LOGIN_SLACK_MS
         token = AddToken(token_id, user, digest, name, 0, idle_ms, found.generation)
-        on_done = partial(self._auditor.login, user, address, token_id)
-        await audited(self.internal.users.change(token), on_done)
+        with on_exit(partial(self._auditor.login, user, address, token_id)):
+            await self.internal.users.change(token)
         return NewToken(token_id, token_text(token_id, self._machine.applied_index, secret))
 
     async def service_for_password(self, user: str, password: str, address: str) -> KvService:
@@ -425,9 +409,8 @@ class Authenticator:
         Raises ``Unauthenticated`` if the password is wrong, and ``Overloaded`` if it is throttled.
         """
         found = await self._verify_login(user, password, address)
-        return self._new_service(
-            self._permissions_of(Identity(found.number, found.generation), address)
-        )
+        identity = Identity(found.number, found.generation)
+        return self._new_service(self._permissions_of(identity, address))
 
     async def _verify_login(self, user: str, password: str, address: str) -> User:
         """Return the user with this password. A failure is written to the audit log."""

@@ -15,11 +15,12 @@ from collections.abc import Callable, Hashable
 from functools import partial
 from typing import Final
 
-from msgspec import Struct, field
+from msgspec import Struct
 
 from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected, Stopped
 from kvorum.mvcc.format_level import MOVES_LEVEL
 from kvorum.node.context import NodeContext
+from kvorum.node.types import complete
 from kvorum.raft.membership import (
     AddLearner,
     Change,
@@ -50,10 +51,7 @@ class RecurrenceTracker:
         self._times: dict[Hashable, tuple[float, float]] = {}  # first and last occurrence
 
     def is_new(self, key: Hashable) -> bool:
-        """Return whether the condition ``key`` has not occurred in the last ``BREAK_S`` seconds.
-
-        Call this before :meth:`is_long`.
-        """
+        """Return whether ``key`` has not occurred for ``BREAK_S``. Call it before ``is_long``."""
         _, last_s = self._times.get(key, (0.0, float("-inf")))
         return self._clock_s() - last_s > BREAK_S
 
@@ -90,14 +88,19 @@ class _PendingChange(Struct, eq=False):
 
     change: Change
     deadline_s: float
-    future: "Future[None]" = field(
-        default_factory=lambda: asyncio.get_running_loop().create_future()
-    )
+    future: "Future[None]"
     proposed_s: float = 0.0
     entry: EntryId | None = None
     is_applied: bool = False
     unsure: bool = False
     rejection: str = ""
+
+    def time_out(self) -> None:
+        """Fail the change with ``OutcomeUnknown``, because it may have been appended."""
+        what = "the membership change was proposed, but did not complete in time"
+        if self.rejection:
+            what += f"; the leader rejected a retry: {self.rejection}"
+        complete(self.future, OutcomeUnknown(what, request_id=""))
 
 
 class MembershipChanges:
@@ -164,7 +167,7 @@ class MembershipChanges:
 
     def _start(self, change: Change) -> "Future[None]":
         deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
-        pending = _PendingChange(change, deadline_s)
+        pending = _PendingChange(change, deadline_s, asyncio.get_running_loop().create_future())
         self._propose(pending)
         return pending.future
 
@@ -177,10 +180,7 @@ class MembershipChanges:
         self._wake()
 
     def on_receipt(self, receipt: Receipt) -> None:
-        """Handle the leader's report of whether it appended a proposed membership change.
-
-        Receipts of other proposals are ignored.
-        """
+        """Handle the leader's receipt for a proposal, if it is for a membership change."""
         pending = self.pending.get(receipt.ticket)
         if pending is None:
             return
@@ -192,7 +192,7 @@ class MembershipChanges:
             return
         del self.pending[receipt.ticket]
         if receipt.refusal:
-            _fail(pending, Conflict(receipt.refusal))
+            complete(pending.future, Conflict(receipt.refusal))
         else:
             self._retries.append(pending)  # The leader is new, or is transferring leadership.
 
@@ -206,8 +206,7 @@ class MembershipChanges:
                 self._check_entry(ticket, pending, pending.entry)
             if is_final and (pending.is_applied or _has_taken_effect(pending, membership)):
                 self.pending.pop(ticket, None)
-                if not pending.future.done():
-                    pending.future.set_result(None)
+                complete(pending.future)
 
     def _check_entry(self, ticket: Ticket, pending: _PendingChange, entry: EntryId) -> None:
         """Check whether the change's entry was applied, or overwritten by a later leader.
@@ -223,7 +222,8 @@ class MembershipChanges:
             pending.entry, pending.unsure = None, True
         else:
             del self.pending[ticket]
-            _fail(pending, Rejected("the leader changed and the change was not made; try again"))
+            why = "the leader changed and the change was not made; try again"
+            complete(pending.future, Rejected(why))
 
     def expire(self) -> None:
         """Retry membership changes that the leader did not accept or confirm; fail overdue ones."""
@@ -234,15 +234,15 @@ class MembershipChanges:
             if pending.deadline_s > now_s:
                 self._propose(pending)
             elif pending.unsure:
-                _fail_as_unknown(pending)
+                pending.time_out()
             else:
-                _fail(pending, NoLeader(self._leadership.no_leader_message()))
+                complete(pending.future, NoLeader(self._leadership.no_leader_message()))
         if not self.pending:
             return
         latency = self._leadership.latency
         late_s = now_s - latency.extra_request_s()
         for ticket in [t for t, pending in self.pending.items() if pending.deadline_s <= late_s]:
-            _fail_as_unknown(self.pending.pop(ticket))
+            self.pending.pop(ticket).time_out()
         overdue_s = now_s - self._options.election_timeout_s_max - latency.extra_silence_s()
         for ticket, pending in list(self.pending.items()):
             if pending.entry is None and not pending.rejection and pending.proposed_s < overdue_s:
@@ -252,11 +252,9 @@ class MembershipChanges:
 
     def close(self) -> None:
         """Fail all pending changes with ``OutcomeUnknown``, because the node is stopping."""
+        why = "this node stopped before the change was complete"
         for pending in (*self.pending.values(), *self._retries):
-            _fail(
-                pending,
-                OutcomeUnknown("this node stopped before the change was complete", request_id=""),
-            )
+            complete(pending.future, OutcomeUnknown(why, request_id=""))
         self.pending.clear()
         self._retries.clear()
 
@@ -267,9 +265,8 @@ class MembershipChanges:
         _log.warning("a member returned with an empty disk: replacing it", extra={"peer": member})
 
         def failed(error: BaseException) -> None:
-            _log.warning(
-                "cannot replace a lost member yet", extra={"peer": member, "why": str(error)}
-            )
+            extra = {"peer": member, "why": str(error)}
+            _log.warning("cannot replace a lost member yet", extra=extra)
 
         done = "replaced a lost member with a learner"
         self._propose_internally(Replace(member), member, done, failed)
@@ -281,25 +278,18 @@ class MembershipChanges:
         is_long = self._replicas.is_long(address)
 
         def failed(error: BaseException) -> None:
-            """Log a failure to add the read replica, if it persists and the replica is missing.
-
-            Usually another node has just added the replica.
-            """
+            # Usually another node has just added the replica, so log only lasting failures.
             if is_long and self._core.membership.at_address(address) is None:
                 self._replicas.restart(address)
-                _log.warning(
-                    "cannot add a read replica", extra={"peer": address, "why": str(error)}
-                )
+                extra = {"peer": address, "why": str(error)}
+                _log.warning("cannot add a read replica", extra=extra)
 
         if self._leadership.leader is not None and self._may_propose_for(address):
             done = "a read replica was added"
             self._propose_internally(AddLearner(address), address, done, failed)
 
     def _may_propose_for(self, peer: str) -> bool:
-        """Return whether an automatic membership change for ``peer`` may be proposed now.
-
-        One is allowed per peer and election timeout, and this call counts as that one.
-        """
+        """Allow one automatic membership change per peer and election timeout, and count it."""
         now_s = self._clock.monotonic_s()
         self._asked = {one: at_s for one, at_s in self._asked.items() if at_s > now_s}
         if peer in self._asked:
@@ -310,10 +300,7 @@ class MembershipChanges:
     def _propose_internally(
         self, change: Change, peer: str, done: str, failed: Callable[[BaseException], None]
     ) -> None:
-        """Propose a membership change on the node's own behalf.
-
-        Log the message ``done`` if it succeeds, and call ``failed`` with the error otherwise.
-        """
+        """Propose a change of the node's own. Log ``done``, or call ``failed`` with the error."""
 
         def log_result(future: "Future[None]") -> None:
             error = None if future.cancelled() else future.exception()
@@ -338,19 +325,6 @@ def _has_taken_effect(pending: _PendingChange, membership: Membership) -> bool:
             return node not in membership.members
         case Move(node, address):
             return membership.peer_address(node) == address
-
-
-def _fail_as_unknown(pending: _PendingChange) -> None:
-    """Fail a timed-out membership change with ``OutcomeUnknown``: it may have been appended."""
-    what = "the membership change was proposed, but did not complete in time"
-    if pending.rejection:
-        what += f"; the leader rejected a retry: {pending.rejection}"
-    _fail(pending, OutcomeUnknown(what, request_id=""))
-
-
-def _fail(pending: _PendingChange, error: Exception) -> None:
-    if not pending.future.done():
-        pending.future.set_exception(error)
 
 
 # --- Leadership transfer --------------------------------------------------------------
@@ -397,56 +371,30 @@ class LeadershipTransfer:
 
     def settle(self) -> None:
         """Resolve the transfer's future if the leader has changed or the transfer has failed."""
-        waiting = self.waiting
-        if waiting is None:
+        if self.waiting is None:
             return
-        leader, state = self._leadership.leader, self._core.state
+        leader, state, latency = self._leadership.leader, self._core.state, self._leadership.latency
+        deadline_s = self._deadline_s + latency.extra_request_s() + 3 * latency.extra_election_s()
         if leader is not None and leader != self._from:
-            self._end(self._wrong_leader_error(leader))
+            # A follower is not notified when the leader rejects its request in favour of a transfer
+            # that is already in progress, so the new leader may be another one.
+            why = (
+                f"{leader} became the leader, not {self._target}: another transfer or an election "
+                "came first. Try again if necessary"
+            )
+            self._end(None if self._target in (None, leader) else Rejected(why))
         elif leader == state.node and state.transfer is None:
-            self._end(
-                Rejected("the leadership transfer failed; try again, or choose another voter")
-            )
-        elif (
-            state.transfer is None
-            and self._clock.monotonic_s() >= self._deadline_s + self._extra_s()
-        ):
-            self._end(
-                Rejected(
-                    f"{self._from} is still the leader: the transfer timed out. "
-                    "Check which members are active, and try again"
-                )
-            )
-
-    def _extra_s(self) -> float:
-        """Return the seconds added to the transfer's timeout while the cluster is slow."""
-        latency = self._leadership.latency
-        return latency.extra_request_s() + 3 * latency.extra_election_s()
-
-    def _wrong_leader_error(self, leader: NodeId) -> Rejected | None:
-        """Return an error if the new leader is not the requested one.
-
-        This can happen because a follower is not notified when the leader rejects its request in
-        favour of a transfer that is already in progress.
-        """
-        if self._target in (None, leader):
-            return None
-        return Rejected(
-            f"{leader} became the leader, not {self._target}: another transfer or an election "
-            "came first. Try again if necessary"
-        )
+            why = "the leadership transfer failed; try again, or choose another voter"
+            self._end(Rejected(why))
+        elif state.transfer is None and self._clock.monotonic_s() >= deadline_s:
+            why = f"{self._from} is still the leader: the transfer timed out"
+            self._end(Rejected(f"{why}. Check which members are active, and try again"))
 
     def close(self) -> None:
         """Fail a pending transfer, because the node is stopping."""
-        if self.waiting is not None:
-            self._end(Stopped("this node is stopping; try another node"))
+        self._end(Stopped("this node is stopping; try another node"))
 
     def _end(self, error: Exception | None) -> None:
         waiting, self.waiting = self.waiting, None
-        assert waiting is not None, "a transfer must be pending"
-        if waiting.done():
-            return
-        if error is None:
-            waiting.set_result(None)
-        else:
-            waiting.set_exception(error)
+        if waiting is not None:
+            complete(waiting, error)

@@ -10,7 +10,8 @@ import asyncio
 import logging
 from asyncio import Future
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
 
 import msgspec
 from msgspec import Struct
@@ -25,9 +26,10 @@ from kvorum.node.health import StateComparison
 from kvorum.node.latency import StallDetector
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.status import MembersView, MemberView
+from kvorum.node.types import complete
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.state import State
-from kvorum.raft.types import NodeId, Role, Term
+from kvorum.raft.types import NodeId, Role
 
 # --- This node's report ---------------------------------------------------------------
 
@@ -41,22 +43,15 @@ class RoleHistory:
         self._state = state
         self._clock = clock
         self._role = state.role
-        self._changes: deque[tuple[Role, Term, float]] = deque(maxlen=CHANGES_KEPT)
-        self._note()
+        self._changes = deque([(state.role, state.term, clock.monotonic_s())], CHANGES_KEPT)
 
     def update(self) -> None:
         if self._state.role is not self._role:
             self._role = self._state.role
-            self._note()
-
-    def _note(self) -> None:
-        self._changes.append((self._role, self._state.term, self._clock.monotonic_s()))
+            self._changes.append((self._role, self._state.term, self._clock.monotonic_s()))
 
     def recent(self) -> tuple[RoleChangeItem, ...]:
-        """Return this node's recent Raft role changes, newest first.
-
-        They carry ages, so clocks need not be synchronized.
-        """
+        """Return the role changes, newest first. They carry ages, since clocks may differ."""
         now_s = self._clock.monotonic_s()
         return tuple(
             RoleChangeItem(role, term, round((now_s - since_s) * 1000))
@@ -110,32 +105,26 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     allows_anonymous: bool = False
 
 
+@dataclass
 class OwnReport:
     """Builds this node's ``MemberReport``."""
 
-    def __init__(
-        self,
-        context: NodeContext,
-        roles: RoleHistory,
-        stall: StallDetector,
-        state_check: StateComparison,
-        host: Callable[[], HostSample],
-    ) -> None:
-        self._context = context
-        self._roles = roles
-        self._stall = stall
-        self._state_check = state_check
-        self._clock = context.clock
-        self._host = host
-        self._started_s = context.clock.monotonic_s()
+    _context: NodeContext
+    _roles: RoleHistory
+    _stall: StallDetector
+    _state_check: StateComparison
+    _host: Callable[[], HostSample]
+
+    def __post_init__(self) -> None:
+        self._started_s = self._context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
         """Build this node's status report, querying the host for memory use and free disk space."""
         context, host = self._context, self._host()
-        state = context.core.state
-        applied, committed = context.machine.applied_index, state.log.commit
-        options = context.options
-        is_secured = options.requires_client_certificate or context.machine.users.mode is Mode.ON
+        state, machine, options = context.core.state, context.machine, context.options
+        applied, committed = machine.applied_index, state.log.commit
+        is_secured = options.requires_client_certificate or machine.users.mode is Mode.ON
+        usage = machine.key_count, machine.size_bytes, options.quota_bytes, machine.is_full
         return MemberReport(
             state=state.role,
             term=state.term,
@@ -143,10 +132,10 @@ class OwnReport:
             last_applied=applied,
             last_index=state.log.last_index,
             lag=max(0, max(state.leader_commit, committed) - applied),
-            up_ms=round((self._clock.monotonic_s() - self._started_s) * 1000),
+            up_ms=round((context.clock.monotonic_s() - self._started_s) * 1000),
             recent=self._roles.recent(),
             followers=self._followers(),
-            store=self._store(),
+            store=MemberStoreItem(*usage),
             refusal=context.fence.reason or "",
             mismatches=self._state_check.mismatches,
             release=host.release,
@@ -170,10 +159,6 @@ class OwnReport:
             )
             for follower, progress in state.progress.items()
         )
-
-    def _store(self) -> MemberStoreItem:
-        machine, quota_bytes = self._context.machine, self._context.options.quota_bytes
-        return MemberStoreItem(machine.key_count, machine.size_bytes, quota_bytes, machine.is_full)
 
 
 # --- Collecting reports ---------------------------------------------------------------
@@ -209,24 +194,16 @@ class Reports:
         """The member id of this node."""
         return self._core.state.node
 
-    def last_of(self, member: NodeId) -> tuple[MemberReport, int] | None:
-        """Return a member's latest status report and its age in ms, or None if there is none."""
-        heard = self._latest.get(member)
-        return None if heard is None else (heard[0], self._age_ms(heard[1]))
-
-    def all(self) -> Iterator[tuple[MemberReport, int]]:
-        """Yield each peer's latest status report and its age in milliseconds."""
-        for report, heard_s in self._latest.values():
-            yield report, self._age_ms(heard_s)
-
-    def _age_ms(self, heard_s: float) -> int:
-        return round((self._clock.monotonic_s() - heard_s) * 1000)
+    def latest(self) -> dict[str, tuple[MemberReport, int]]:
+        """Return each peer's latest status report and its age in milliseconds."""
+        now_s = self._clock.monotonic_s()
+        return {
+            peer: (report, round((now_s - heard_s) * 1000))
+            for peer, (report, heard_s) in self._latest.items()
+        }
 
     def heard(self, note: StatusNote) -> None:
-        """Respond to a peer's request for this node's status, or store the status that it sent.
-
-        An unreadable report is ignored.
-        """
+        """Respond to a peer's request for this node's status, or store the report that it sent."""
         if not note.report:
             self._send(note.sender, _encode(self.own.make()))
             return
@@ -255,14 +232,13 @@ class Reports:
         self._committed = max(state.leader_commit, state.log.commit, *known)
         self._started_s = self._clock.monotonic_s()
         self._late = self._awaited
-        connected = [peer for peer in peers if self.is_connected(peer)]
-        asked = [peer for peer in connected if not self.runs_old_release(peer)]
+        asked = [peer for peer in peers if self.is_connected(peer) and self._peers.release_of(peer)]
         self._awaited = set(asked)
         for peer in asked:
             self._send(peer)
         loop = asyncio.get_running_loop()
         self._round = loop.create_future()
-        loop.call_later(RESPONSE_TIMEOUT_S, _end, self._round)
+        loop.call_later(RESPONSE_TIMEOUT_S, complete, self._round)
         self._settle()
 
     def is_connected(self, peer: NodeId) -> bool:
@@ -274,17 +250,11 @@ class Reports:
 
     def _settle(self) -> None:
         if self._round is not None and self._awaited <= self._late:
-            _end(self._round)
+            complete(self._round)
 
     def _send(self, to: NodeId, report: bytes = b"") -> None:
         state = self._core.state
-        note = StatusNote(to=to, sender=state.node, term=state.term, report=report)
-        self._peers.send((note,))
-
-
-def _end(waited_for: "Future[None]") -> None:
-    if not waited_for.done():
-        waited_for.set_result(None)
+        self._peers.send((StatusNote(to=to, sender=state.node, term=state.term, report=report),))
 
 
 # --- Cluster status -------------------------------------------------------------------
@@ -314,24 +284,28 @@ class Overviews:
         """Return the cluster status, after waiting up to ``RESPONSE_TIMEOUT_S`` for reports."""
         await self._reports.refresh()
         membership, own = self._membership(), self._reports.own.make()
-        followers = self._followers(own)
-        found = [self._status(view, own, followers.get(view.member)) for view in membership.members]
+        latest = self._reports.latest()
+        leader = own  # The newest leader knows the replication status of the followers.
+        for report, age_ms in latest.values():
+            is_newer = report.term > leader.term or leader.state != Role.LEADER
+            if age_ms < FRESH_MS and report.state == Role.LEADER and is_newer:
+                leader = report
+        followers = {each.member: each for each in leader.followers}
+        found = [
+            self._status(view, own, followers.get(view.member), latest.get(view.member))
+            for view in membership.members
+        ]
         members = tuple(status for status, _ in found)
         reports = [(status, report) for status, report in found if report is not None]
         issues = self._issues(membership, members, reports)
         return Overview(membership, members, tuple(worst_first(issues)))
 
-    def _followers(self, own: MemberReport) -> Mapping[str, FollowerReport]:
-        """Return each follower's replication status by member id, from the newest leader."""
-        newest = own
-        for report, age_ms in self._reports.all():
-            is_newer = report.term > newest.term or newest.state != Role.LEADER
-            if age_ms < FRESH_MS and report.state == Role.LEADER and is_newer:
-                newest = report
-        return {each.member: each for each in newest.followers}
-
     def _status(
-        self, view: MemberView, own: MemberReport, follower: FollowerReport | None
+        self,
+        view: MemberView,
+        own: MemberReport,
+        follower: FollowerReport | None,
+        last: tuple[MemberReport, int] | None,
     ) -> tuple[MemberStatusItem, MemberReport | None]:
         """Return a member's row of the cluster status, and its own report if that is recent."""
         member = NodeId(view.member)
@@ -345,7 +319,6 @@ class Overviews:
         else:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
-        last = self._reports.last_of(member)
         if last is None:
             return status, None
         report, age_ms = last
@@ -371,12 +344,10 @@ class Overviews:
         )
         yield from health_issues.check_members(health)
         yield from health_issues.check_margin(health)
-        yield from health_issues.check_peers(
-            [each.name or each.id for each, report in reports if report.has_open_peers]
-        )
-        yield from health_issues.check_anonymous_access(
-            [each.name or each.id for each, report in reports if report.allows_anonymous]
-        )
+        open_peers = [each.name or each.id for each, report in reports if report.has_open_peers]
+        anonymous = [each.name or each.id for each, report in reports if report.allows_anonymous]
+        yield from health_issues.check_peers(open_peers)
+        yield from health_issues.check_anonymous_access(anonymous)
         releases = (self._release(each) for each in members if each.answers)
         yield from health_issues.check_releases([each for each in releases if each])
 

@@ -30,18 +30,15 @@ class LogStore(Protocol):
         The caller must wait for one append before it starts the next. After a failure the process
         must exit, because the page cache may have dropped the unwritten data.
         """
-        ...
 
     def release(self, index: Index) -> "Future[None]":
         """Delete the log storage that holds only entries up to ``index``."""
-        ...
 
     def use_level(self, level: int) -> "Future[None]":
         """Declare that later writes may use format version ``level``.
 
         The data directory records this before any further write, so that older releases reject it.
         """
-        ...
 
 
 class SnapshotSink(Protocol):
@@ -49,15 +46,12 @@ class SnapshotSink(Protocol):
 
     def write(self, block: bytes) -> "Future[None]":
         """Append one block to the snapshot. Await it before the next. Fails with ``OSError``."""
-        ...
 
     def finish(self) -> "Future[Snapshot]":
         """Make the snapshot durable, and delete all but the two newest snapshots."""
-        ...
 
     def abort(self) -> "Future[None]":
         """Delete the partly written snapshot. This does nothing after ``finish`` has completed."""
-        ...
 
 
 class SnapshotStore(Protocol):
@@ -76,7 +70,6 @@ class SnapshotStore(Protocol):
 
         It is None while there are fewer than two; no log entries may be released then.
         """
-        ...
 
     def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> SnapshotSink:
         """Start writing a snapshot that ends at entry ``last``. Only one may be open.
@@ -84,7 +77,6 @@ class SnapshotStore(Protocol):
         The disk is not touched before the first block. With ``keep=False`` the snapshot is
         temporary, as for a backup: ``finish`` verifies it, and ``release_snapshot`` deletes it.
         """
-        ...
 
     def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
         """Yield the blocks of a retained or completely received snapshot, in order.
@@ -92,7 +84,6 @@ class SnapshotStore(Protocol):
         The data is verified only once the iteration has ended. A snapshot that raises
         ``SnapshotDamaged`` is dropped from the store.
         """
-        ...
 
     def check(self, snapshot: Snapshot) -> "Future[None]":
         """Verify a snapshot before sending it, and keep it readable until ``release_snapshot``.
@@ -100,25 +91,18 @@ class SnapshotStore(Protocol):
         Each successful check needs its own release. Fails with ``SnapshotDamaged`` if the file
         is corrupt, or with ``OSError``, which is ENOSPC if the log urgently needs the space.
         """
-        ...
 
     def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> "Future[bytes]":
         """Read a byte range of a snapshot file that ``check`` opened, even if it was superseded.
 
         Fails if the file had to be removed to make space for the log.
         """
-        ...
 
     def release_snapshot(self, snapshot: Snapshot) -> None:
         """Release a snapshot file that ``check`` kept readable, so that it can be deleted."""
-        ...
 
     def received(self, snapshot: Snapshot) -> "Future[int]":
-        """Return how many bytes of an incoming snapshot are already stored.
-
-        After a restart, only the valid ones count.
-        """
-        ...
+        """Return the bytes stored of an incoming snapshot; after a restart, the valid ones."""
 
     def receive(self, snapshot: Snapshot, offset: int, data: bytes) -> "Future[int]":
         """Store a chunk of an incoming snapshot, and return the total bytes received so far.
@@ -126,29 +110,24 @@ class SnapshotStore(Protocol):
         The chunk is ignored unless ``offset`` continues those bytes. Only one snapshot is received
         at a time; the first bytes of another one discard it.
         """
-        ...
 
     def complete(self, snapshot: Snapshot) -> "Future[None]":
         """Sync and verify a fully received snapshot, so that it can be loaded.
 
         On ``SnapshotDamaged`` or ``OSError``, the received bytes are discarded.
         """
-        ...
 
     def adopt(self, snapshot: Snapshot) -> "Future[bool]":
         """Durably retain a received snapshot that was loaded, and delete all but the two newest.
 
         Return False if it is gone, because this node took a newer one or the log needed the space.
         """
-        ...
 
     def discard(self, snapshot: Snapshot) -> "Future[None]":
         """Delete the received bytes of a snapshot that is no longer needed."""
-        ...
 
     def mark_corrupt(self, snapshot: Snapshot) -> "Future[None]":
         """Drop a snapshot that turned out to be corrupt."""
-        ...
 
 
 class StateMark(Protocol):
@@ -157,14 +136,9 @@ class StateMark(Protocol):
     @property
     def wrong_at(self) -> Index | None:
         """The log index at which this node's state diverged, as read at start-up, or None."""
-        ...
 
     def keep(self, wrong_at: Index | None) -> "Future[None]":
-        """Durably record the log index at which this node's state diverged; None clears it.
-
-        Fails with ``OSError``.
-        """
-        ...
+        """Durably set ``wrong_at``, or clear it with None. Fails with ``OSError``."""
 
 
 class Peers(Protocol):
@@ -175,19 +149,15 @@ class Peers(Protocol):
 
         This never blocks or raises. Messages that do not fit are dropped, and Raft resends them.
         """
-        ...
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
         """Connect to ``members``, the membership in effect since log index ``index``."""
-        ...
 
     def level_max_of(self, member: NodeId) -> int:
         """Return the newest format version that a member supports, or 0 if it is disconnected."""
-        ...
 
     def release_of(self, member: NodeId) -> str:
         """Return a member's kvorum version, or "" if it never connected or does not report one."""
-        ...
 
 
 class Clock(Protocol):

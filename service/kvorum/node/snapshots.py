@@ -20,6 +20,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequen
 from contextlib import aclosing
 from typing import Final
 
+from msgspec import Struct
+
 from kvorum.errors import Rejected, SnapshotDamaged, Stopped
 from kvorum.mvcc.changes import encode_batch
 from kvorum.mvcc.history import NOT_HELD
@@ -49,10 +51,27 @@ IDLE_S: Final = 200e-6
 """The event loop counts as idle if one iteration takes less than this."""
 
 
+class _Component:
+    """The parts of the node that the components of this module use. ``_wake`` wakes ``run``."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self._core = context.core
+        self._machine = context.machine
+        self._store = context.snapshots
+        self._peers = context.peers
+        self._clock = context.clock
+        self._metrics = context.metrics.state
+        self._wake = asyncio.Event()
+
+    def _failed(self, message: str, **fields: object) -> None:
+        self._metrics.snapshot_failures.inc()
+        _log.error(message, extra=fields)
+
+
 # --- Taking snapshots -------------------------------------------------------------------------
 
 
-class SnapshotTaker:
+class SnapshotTaker(_Component):
     """Takes a snapshot when the log has grown enough, and calls ``taken`` once it is durable.
 
     An idle node takes one early. That speeds up a restart, because loading a snapshot takes about a
@@ -62,15 +81,10 @@ class SnapshotTaker:
     def __init__(
         self, context: NodeContext, *, taken: Callable[[Snapshot], None], state_lock: asyncio.Lock
     ) -> None:
+        super().__init__(context)
         self._options = context.options
-        self._core = context.core
-        self._machine = context.machine
-        self._store = context.snapshots
-        self._clock = context.clock
-        self._metrics = context.metrics.state
         self._taken = taken
         self._state_lock = state_lock
-        self._wanted = asyncio.Event()
         self._log_bytes = 0  # applied since the last snapshot
         self._retry_s = 0.0  # no snapshot starts before this time
         self._last_attempted = Index(0)  # the index of the last attempt, even if it failed
@@ -82,7 +96,7 @@ class SnapshotTaker:
         entries = index - newest.last.index if newest else index
         is_long = entries >= options.snapshot_entries or self._log_bytes >= options.snapshot_bytes
         if is_long and self._is_due():
-            self._wanted.set()
+            self._wake.set()
 
     def restored(self) -> None:
         """Reset the count of log bytes since the last snapshot, after installing the leader's."""
@@ -91,15 +105,14 @@ class SnapshotTaker:
     def request_snapshot(self, min_index: Index) -> None:
         """Start a snapshot now, because one that covers ``min_index`` is needed.
 
-        If an earlier one covered it, that one was unusable. Retry at most once per ``RETRY_S``
-        then.
+        If an earlier one covered it but was unusable, retry at most once per ``RETRY_S``.
         """
         if min_index <= self._last_attempted:
             now_s = self._clock.monotonic_s()
             if now_s < self._retry_s:
                 return
             self._retry_s = now_s + RETRY_S
-        self._wanted.set()
+        self._wake.set()
 
     def _is_due(self, *, early: bool = False) -> bool:
         """Return whether a snapshot is due, because the log has reached its entry or size limit.
@@ -127,14 +140,14 @@ class SnapshotTaker:
             async with self._state_lock:
                 await _between_entries(self._machine)
                 await self._take()
-            self._wanted.clear()
+            self._wake.clear()
 
     async def _until_due(self) -> None:
-        while not self._wanted.is_set():
+        while not self._wake.is_set():
             applied_index = self._machine.applied_index
             try:
                 async with asyncio.timeout(QUIET_S):
-                    await self._wanted.wait()
+                    await self._wake.wait()
             except TimeoutError:
                 is_quiet = self._machine.applied_index - applied_index < QUIET_ENTRIES
                 if is_quiet and self._is_due(early=True):
@@ -148,23 +161,14 @@ class SnapshotTaker:
             snapshot = await self._write(last)
         except OSError as error:
             self._retry_s = self._clock.monotonic_s() + RETRY_S
-            self._metrics.snapshot_failures.inc()
-            _log.error(
-                "cannot write a snapshot; the log is not trimmed until one succeeds",
-                extra={"why": str(error), "retry_s": RETRY_S},
-            )
+            message = "cannot write a snapshot; the log is not trimmed until one succeeds"
+            self._failed(message, why=str(error), retry_s=RETRY_S)
             return
         seconds = self._clock.monotonic_s() - started_s
         self._log_bytes -= min(log_bytes, self._log_bytes)
         self._metrics.snapshot_taken(seconds, snapshot.size_bytes)
-        _log.info(
-            "took a snapshot",
-            extra={
-                "index": last.index,
-                "bytes": snapshot.size_bytes,
-                "seconds": round(seconds, 3),
-            },
-        )
+        extra = {"index": last.index, "bytes": snapshot.size_bytes, "seconds": round(seconds, 3)}
+        _log.info("took a snapshot", extra=extra)
         self._taken(snapshot)
 
     async def _write(self, last: EntryId) -> Snapshot:
@@ -223,7 +227,7 @@ CHUNK_BYTES = 256 << 10
 """The smallest chunk size. The core chooses the multiple to send."""
 
 
-class SnapshotSender:
+class SnapshotSender(_Component):
     """Reads and sends the snapshot chunks that the leader's core requests, one per follower.
 
     The whole file is verified before its first chunk is sent, and again if a follower restarts a
@@ -232,13 +236,9 @@ class SnapshotSender:
     """
 
     def __init__(self, context: NodeContext, *, request_snapshot: Callable[[Index], None]) -> None:
-        self._core = context.core
-        self._store = context.snapshots
-        self._peers = context.peers
-        self._metrics = context.metrics.state
+        super().__init__(context)
         self._request_snapshot = request_snapshot
         self._wanted: dict[NodeId, ChunkWanted] = {}
-        self._wake = asyncio.Event()
         self._reading: list[Snapshot] = []  # verified, and held open
         self._fully_sent: dict[NodeId, Snapshot] = {}  # followers that were sent the last chunk
         self._unusable: list[Snapshot] = []  # not yet withdrawn from the core
@@ -317,11 +317,8 @@ class SnapshotSender:
 
     async def _discard(self, snapshot: Snapshot, error: Exception) -> None:
         """Stop using a snapshot that cannot be read."""
-        self._metrics.snapshot_failures.inc()
-        _log.error(
-            "cannot read the snapshot to send to a follower; taking a new one",
-            extra={"index": snapshot.last.index, "why": str(error)},
-        )
+        message = "cannot read the snapshot to send to a follower; taking a new one"
+        self._failed(message, index=snapshot.last.index, why=str(error))
         self._unusable.append(snapshot)
         if snapshot in self._reading:
             self._reading.remove(snapshot)
@@ -346,7 +343,7 @@ async def load_state(snapshot: Snapshot, blocks: AsyncIterator[bytes]) -> StateM
     return machine
 
 
-class SnapshotReceiver:
+class SnapshotReceiver(_Component):
     """Receives a snapshot from the leader on a follower, and installs it.
 
     The order of the steps matters:
@@ -366,26 +363,17 @@ class SnapshotReceiver:
         install: Callable[[Snapshot, StateMachine], Awaitable[None]],
         state_lock: asyncio.Lock,
     ) -> None:
-        self._core = context.core
-        self._machine = context.machine
+        super().__init__(context)
         self._log = context.log
-        self._store = context.snapshots
-        self._peers = context.peers
-        self._clock = context.clock
-        self._metrics = context.metrics.state
         self._install = install
         self._state_lock = state_lock
         self._unreadable: Snapshot | None = None  # intact, but this release cannot load it
         self._retry_s = 0.0  # chunks are ignored until this time
         self._logged_s = -RETRY_S  # when a disk error was last logged
         self._chunk: InstallSnapshot | None = None  # the queued chunk
-        self._wake = asyncio.Event()
 
     def collect(self, chunk: InstallSnapshot) -> None:
-        """Queue a snapshot chunk from the leader for storing, replacing any queued one.
-
-        A leader sends only one at a time.
-        """
+        """Queue a chunk for storing. It replaces any queued one: a leader sends one at a time."""
         self._chunk = chunk
         self._wake.set()
 
@@ -415,26 +403,16 @@ class SnapshotReceiver:
                 return
         except SnapshotDamaged as error:
             received = 0
-            self._metrics.snapshot_failures.inc()
-            _log.error(
-                "a snapshot from the leader arrived damaged; fetching it again",
-                extra={"why": str(error)},
-            )
+            message = "a snapshot from the leader arrived damaged; fetching it again"
+            self._failed(message, why=str(error))
         except OSError as error:
-            self._cannot_store(error)
+            self._metrics.snapshot_failures.inc()
+            if (now_s := self._clock.monotonic_s()) >= self._logged_s + RETRY_S:
+                self._logged_s = now_s
+                message = "cannot store a snapshot from the leader; the leader will retry"
+                _log.error(message, extra={"why": str(error)})
             return
         self._respond(chunk, received)
-
-    def _cannot_store(self, error: OSError) -> None:
-        """Count a failure to store the leader's snapshot; log at most once per ``RETRY_S``."""
-        now_s = self._clock.monotonic_s()
-        self._metrics.snapshot_failures.inc()
-        if now_s >= self._logged_s + RETRY_S:
-            self._logged_s = now_s
-            _log.error(
-                "cannot store a snapshot from the leader; the leader will retry",
-                extra={"why": str(error)},
-            )
 
     def _respond(self, chunk: InstallSnapshot, received: int) -> None:
         """Report to the leader how many bytes of the snapshot have been received."""
@@ -457,10 +435,8 @@ class SnapshotReceiver:
         if machine is None:
             return False
         self._metrics.snapshots_installed.inc()
-        _log.info(
-            "loaded a snapshot from the leader",
-            extra={"index": snapshot.last.index, "bytes": snapshot.size_bytes},
-        )
+        extra = {"index": snapshot.last.index, "bytes": snapshot.size_bytes}
+        _log.info("loaded a snapshot from the leader", extra=extra)
         try:
             await self._install_snapshot(snapshot, machine)
         except OSError:
@@ -494,16 +470,13 @@ class SnapshotReceiver:
                 raise  # the bytes have changed since they were verified
             self._unreadable = snapshot
             self._retry_s = self._clock.monotonic_s() + RETRY_S
-            self._metrics.snapshot_failures.inc()
-            _log.error(
+            self._failed(
                 "a snapshot from the leader is intact but cannot be loaded by this release; "
                 "upgrade this node to the leader's release",
-                extra={
-                    "leader": chunk.sender,
-                    "index": snapshot.last.index,
-                    "why": str(error),
-                    "retry_s": RETRY_S,
-                },
+                leader=chunk.sender,
+                index=snapshot.last.index,
+                why=str(error),
+                retry_s=RETRY_S,
             )
             return None
 
@@ -516,20 +489,16 @@ HOLD_S = 10.0
 _HOLDS_MAX = 16
 
 
-class _SharedFile:
+class _SharedFile(Struct, eq=False):
     """A reference-counted backup file. Its creator holds the first reference."""
 
-    def __init__(self, store: SnapshotStore, snapshot: Snapshot) -> None:
-        self.store = store
-        self.snapshot = snapshot
-        self._readers = 1
-
-    def acquire(self) -> None:
-        self._readers += 1
+    store: SnapshotStore
+    snapshot: Snapshot
+    readers: int = 1
 
     def release(self) -> None:
-        self._readers -= 1
-        if not self._readers:
+        self.readers -= 1
+        if not self.readers:
             self.store.release_snapshot(self.snapshot)
 
 
@@ -541,15 +510,8 @@ class Backup:
         self._is_open = True
         self.revision = revision
         """The store's revision when the backup was requested. The file has at least that."""
-
-    @property
-    def name(self) -> str:
-        """The suggested file name for the downloaded backup."""
-        return f"kvorum-{self._file.snapshot.last.index}.snapshot"
-
-    @property
-    def size_bytes(self) -> int:
-        return self._file.snapshot.size_bytes
+        self.name = f"kvorum-{file.snapshot.last.index}.snapshot"  # suggested for the download
+        self.size_bytes = file.snapshot.size_bytes
 
     async def read(self, offset: int, size_bytes: int) -> bytes:
         """Read bytes at ``offset``, fewer only at the end of the file. Raises ``OSError``."""
@@ -561,7 +523,7 @@ class Backup:
             self._file.release()
 
 
-class Backups:
+class Backups(_Component):
     """Creates backups one at a time. Requests that arrive before one starts share it.
 
     A backup is written separately instead of reusing the latest snapshot. A snapshot includes the
@@ -569,13 +531,9 @@ class Backups:
     """
 
     def __init__(self, context: NodeContext, *, state_lock: asyncio.Lock) -> None:
-        self._core = context.core
-        self._machine = context.machine
-        self._store = context.snapshots
-        self._clock = context.clock
+        super().__init__(context)
         self._state_lock = state_lock
         self._waiters: list[Future[_SharedFile]] = []
-        self._wake = asyncio.Event()
         self._is_stopped = False
         self._cluster_id = context.options.cluster_id
         self._holds: list[tuple[int, asyncio.TimerHandle]] = []  # revisions, oldest first
@@ -664,7 +622,7 @@ class Backups:
         file = _SharedFile(self._store, snapshot)
         for one in waiters:
             if not one.done():
-                file.acquire()
+                file.readers += 1
                 one.set_result(file)
         file.release()
 

@@ -4,7 +4,8 @@ The views describe the Raft state, the store, the membership and the log. They u
 so they work without a leader. The status of the whole cluster is in :mod:`kvorum.node.overview`.
 """
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
 from typing import Protocol
 
 from msgspec import Struct
@@ -149,37 +150,29 @@ def members_view(
     core: Core, *, cluster_id: str, leader: NodeId | None, name_of: Callable[[str], str]
 ) -> MembersView:
     """Describe the latest membership in this node's log, whether or not it is committed (§4.1)."""
-    membership = core.membership
-    views = tuple(
-        _member_view(core, member, leader=leader, name=name_of(member))
-        for member in membership.members
-    )
-    return MembersView(cluster_id, core.state.memberships.latest_index, membership.is_joint, views)
+    membership, state = core.membership, core.state
 
+    def view(member: NodeId) -> MemberView:
+        active, match, lag = None, None, None  # Only the leader tracks progress.
+        if member == leader == state.node:
+            active, match, lag = True, state.log.last_index, 0
+        elif leader == state.node and (progress := state.progress.get(member)) is not None:
+            active = progress.is_active(state.options.election_ticks_max)
+            match, lag = progress.match, progress.lag
+        return MemberView(
+            member=member,
+            name="" if name_of(member) == member else name_of(member),
+            address=membership.peer_address(member),
+            role=role_of(membership, member),
+            is_leader=member == leader,
+            active=active,
+            match_index=match,
+            lag=lag,
+            will_vote=member in membership.heirs,
+        )
 
-def _member_view(core: Core, member: NodeId, *, leader: NodeId | None, name: str) -> MemberView:
-    state = core.state
-    active: bool | None = None
-    match: int | None = None
-    lag: int | None = None
-    if member == state.node:
-        active, match, lag = True, state.log.last_index, 0
-    elif member in state.progress:
-        progress = state.progress[member]
-        active = progress.is_active(state.options.election_ticks_max)
-        match, lag = progress.match, progress.lag
-    is_known = leader == state.node  # Only the leader tracks progress.
-    return MemberView(
-        member=member,
-        name="" if name == member else name,
-        address=core.membership.peer_address(member),
-        role=role_of(core.membership, member),
-        is_leader=member == leader,
-        active=active if is_known else None,
-        match_index=match if is_known else None,
-        lag=lag if is_known else None,
-        will_vote=member in core.membership.heirs,
-    )
+    views = tuple(map(view, membership.members))
+    return MembersView(cluster_id, state.memberships.latest_index, membership.is_joint, views)
 
 
 def role_of(membership: Membership, member: NodeId) -> str:
@@ -192,20 +185,12 @@ def role_of(membership: Membership, member: NodeId) -> str:
 def uids_in(entries: Iterable[Entry], member: NodeId) -> set[str]:
     """Return the data directory ids that ``member`` registers for itself in these log entries."""
     sought = member.encode()  # Only decode the few entries that contain the id.
-    commands = (
-        command
-        for entry in entries
-        if entry.kind is EntryKind.COMMANDS and sought in entry.data
-        for command in _commands_of(entry)
-    )
+    commands: list[Command] = []
+    for entry in entries:
+        if entry.kind is EntryKind.COMMANDS and sought in entry.data:
+            with suppress(ValueError):  # The applier handles an unreadable entry that is committed.
+                commands += decode_batch(entry.data)[1]
     return {each.uid for each in commands if isinstance(each, Introduce) and each.member == member}
-
-
-def _commands_of(entry: Entry) -> Sequence[Command]:
-    try:
-        return decode_batch(entry.data)[1]
-    except ValueError:
-        return ()  # If an unreadable entry is committed, the applier handles it.
 
 
 # --- Log ------------------------------------------------------------------------------
@@ -305,11 +290,7 @@ class LocalNodeState:
     member: Parts
 
     def __init__(self, assigned: Callable[[Assignment], None]) -> None:
-        """Create the object through which the peer transport queries and notifies this node.
-
-        ``assigned`` is called to restart the node under another member id.
-        """
-        self._assigned = assigned
+        self._assigned = assigned  # restarts the node under another member id
 
     def has_empty_log(self) -> bool:
         """Return whether the log is empty, so that no commit can depend on this node's disk.
@@ -339,17 +320,11 @@ class LocalNodeState:
         return self.member.core.state.log.commit
 
     def is_caught_up(self) -> bool:
-        """Return whether all entries known to be committed are applied.
-
-        Until then, ``uid_of`` may be outdated.
-        """
+        """Return whether all known commits are applied. If not, ``uid_of`` may be outdated."""
         return self.member.machine.applied_index >= self.commit_index()
 
     def unapplied_uids(self, member: NodeId) -> Collection[str]:
-        """Return the data directory ids that ``member`` registers in log entries not yet applied.
-
-        The result of ``uid_of`` may later change to one of them.
-        """
+        """Return the data directory ids that entries not yet applied register for ``member``."""
         log = self.member.core.state.log
         first = Index(self.member.machine.applied_index + 1)
         return uids_in(log.page(first, log.last_index), member)

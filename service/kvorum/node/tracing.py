@@ -20,9 +20,10 @@ wait on a future are traced; other waiters do not run in their request's context
 
 from asyncio import Future
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import Any
+from itertools import takewhile
+from typing import Any, TypeVar
 
 from msgspec import Struct
 
@@ -66,17 +67,21 @@ TIMEOUT = "timeout"
 """Values of the ``error.type`` attribute."""
 
 
-def overdue(items: Iterable[tuple[Any, Any]], at_ns: int) -> list[Any]:
-    """Return the keys of the (key, trace state) pairs older than ``AGE_NS_MAX`` at ``at_ns``.
+class _Timed(Struct, eq=False):
+    at_ns: int
 
-    ``items`` must be oldest first.
-    """
-    found = []
-    for key, value in items:
-        if at_ns - value.at_ns <= AGE_NS_MAX:
-            break
-        found.append(key)
-    return found
+
+class _Open(_Timed):
+    span: Span
+
+
+_Traced = TypeVar("_Traced", bound=_Timed)
+
+
+def pop_overdue(table: dict[Any, _Traced], at_ns: int) -> list[_Traced]:
+    """Remove and return the values older than ``AGE_NS_MAX`` from a table that is oldest first."""
+    overdue = takewhile(lambda key: at_ns - table[key].at_ns > AGE_NS_MAX, table)
+    return [table.pop(key) for key in list(overdue)]
 
 
 def failure_of(future: "Future[Any]") -> str:
@@ -90,79 +95,61 @@ def failure_of(future: "Future[Any]") -> str:
 # --- Replication ----------------------------------------------------------------------
 
 
-class _Sent(Struct, eq=False):
-    id: EntryId
-    span: Span
-    at_ns: int
-
-
 class ReplicationTraces:
     """The ``kvorum.replicate`` spans, from first sending an entry until it is acknowledged."""
 
     def __init__(self, spans: Spans, name_of: Callable[[str], str]) -> None:
         self._spans = spans
         self._name_of = name_of
-        self._waiting: dict[NodeId, deque[_Sent]] = {}  # by index
-        self._contexts: dict[tuple[NodeId, EntryId], SpanContext] = {}
+        self._waiting: dict[NodeId, dict[EntryId, _Open]] = {}  # oldest first
 
     @property
     def is_idle(self) -> bool:
         return not self._waiting
 
     def sent(self, peer: NodeId, entry: EntryId, append: SpanContext, at_ns: int) -> None:
-        if (peer, entry) in self._contexts or len(self._contexts) >= OPEN_MAX:
-            return
-        span = self._spans.start(
-            "kvorum.replicate",
-            append,
-            at_ns,
-            kind=Kind.CLIENT,
-            attributes={"kvorum.peer": self._name_of(peer)},
-        )
-        self._contexts[peer, entry] = span.context
-        self._waiting.setdefault(peer, deque()).append(_Sent(entry, span, at_ns))
+        if self.context(peer, entry) is None and sum(map(len, self._waiting.values())) < OPEN_MAX:
+            named = {"kvorum.peer": self._name_of(peer)}
+            span = self._spans.start(
+                "kvorum.replicate", append, at_ns, kind=Kind.CLIENT, attributes=named
+            )
+            self._waiting.setdefault(peer, {})[entry] = _Open(at_ns, span)
 
     def context(self, peer: NodeId, entry: EntryId) -> SpanContext | None:
         """Return the span context to send to ``peer`` with an entry, if that is traced."""
-        return self._contexts.get((peer, entry))
+        sent = self._waiting.get(peer, {}).get(entry)
+        return None if sent is None else sent.span.context
 
     def acknowledged(self, response: AppendResponse, at_ns: int) -> None:
         """End the spans of the entries that a follower's response acknowledges."""
-        peer = response.sender
-        waiting = self._waiting.get(peer)
-        while waiting and waiting[0].id <= EntryId(response.term, response.match):
-            self._end_first(peer, at_ns)
-            waiting = self._waiting.get(peer)
+        waiting = self._waiting.get(response.sender, {})
+        last = EntryId(response.term, response.match)
+        covered = list(takewhile(lambda entry: entry <= last, waiting))
+        self._end(response.sender, [waiting.pop(entry) for entry in covered], at_ns)
 
     def end_all(self, at_ns: int, error: str) -> None:
         for peer in list(self._waiting):
-            while peer in self._waiting:
-                self._end_first(peer, at_ns, error)
+            self._end(peer, self._waiting.pop(peer).values(), at_ns, error)
 
     def expire(self, at_ns: int) -> None:
         """End, as timed out, the replication spans of followers that are unreachable or removed."""
-        for peer in list(self._waiting):
-            while peer in self._waiting and at_ns - self._waiting[peer][0].at_ns > AGE_NS_MAX:
-                self._end_first(peer, at_ns, TIMEOUT)
+        for peer, waiting in list(self._waiting.items()):
+            self._end(peer, pop_overdue(waiting, at_ns), at_ns, TIMEOUT)
 
-    def _end_first(self, peer: NodeId, at_ns: int, error: str = "") -> None:
-        waiting = self._waiting[peer]
-        sent = waiting.popleft()
-        sent.span.end(at_ns, error)
-        del self._contexts[peer, sent.id]
-        if not waiting:
-            del self._waiting[peer]
+    def _end(self, peer: NodeId, removed: Iterable[_Open], at_ns: int, error: str = "") -> None:
+        for sent in removed:
+            sent.span.end(at_ns, error)
+        if not self._waiting.get(peer):
+            self._waiting.pop(peer, None)
 
 
 # --- Log entries ----------------------------------------------------------------------
 
 
-class TracedEntry(Struct, eq=False):
+class TracedEntry(_Open):
     """The open spans of a log entry. ``commit`` is set only on the leader."""
 
     id: EntryId
-    span: Span
-    at_ns: int
     commit: Span | None = None
     sync: Span | None = None
     is_durable: bool = False
@@ -210,8 +197,6 @@ class EntryTraces:
         entry = self._entries.get(index)
         return entry if entry is not None and entry.id.term == term else None
 
-    # --- Starting spans ----------------------------------------------------------------
-
     def lead(
         self, entry: EntryId, parents: Sequence[SpanContext], at_ns: int, attributes: Attributes
     ) -> SpanContext | None:
@@ -221,15 +206,12 @@ class EntryTraces:
         """
         if max(len(self._entries), len(self._unsaved)) >= OPEN_MAX:
             return None
+        attributes = {**_place(entry), **attributes}
         span = self._spans.start(
-            "kvorum.append",
-            parents[0],
-            at_ns,
-            links=parents[1:],
-            attributes={**_place(entry), **attributes},
+            "kvorum.append", parents[0], at_ns, links=parents[1:], attributes=attributes
         )
         commit = self._spans.start("kvorum.commit", span.context, at_ns)
-        traced = TracedEntry(entry, span, at_ns, commit)
+        traced = TracedEntry(at_ns, span, entry, commit)
         self._replace(traced)
         self._uncommitted.append(traced)
         self._led_term = entry.term
@@ -247,7 +229,7 @@ class EntryTraces:
         span = self._spans.start(
             "kvorum.follow", context, at_ns, kind=Kind.SERVER, attributes=_place(entry)
         )
-        traced = TracedEntry(entry, span, at_ns)
+        traced = TracedEntry(at_ns, span, entry)
         self._replace(traced)
         waiting.append(traced)
 
@@ -256,8 +238,6 @@ class EntryTraces:
         if former is not None:  # It was overwritten.
             former.fail(traced.at_ns, ABANDONED)
         self._entries[traced.id.index] = self._unsaved[traced.id.index] = traced
-
-    # --- Log writes --------------------------------------------------------------------
 
     def saving(self, entries: Sequence[Entry], at_ns: int) -> list[TracedEntry]:
         """Start a ``kvorum.fsync`` span for each traced entry of a log write, and return those."""
@@ -275,8 +255,6 @@ class EntryTraces:
             traced.end_sync(at_ns, error)
             traced.is_durable = not error
             traced.settle(at_ns)
-
-    # --- Replication and commit --------------------------------------------------------
 
     def sent(self, append: AppendEntries, at_ns: int) -> None:
         """Start replication spans for the traced entries of an outgoing message."""
@@ -313,8 +291,6 @@ class EntryTraces:
             self._unsaved.pop(index, None)
         self._replication.end_all(at_ns, LEADERSHIP_LOST)
 
-    # --- Applying ----------------------------------------------------------------------
-
     def applied(self, entry: Entry, start_ns: int, at_ns: int) -> None:
         traced = self._entries.pop(entry.index, None)
         if traced is None:
@@ -322,13 +298,9 @@ class EntryTraces:
         if traced.id.term != entry.term:
             traced.fail(at_ns, ABANDONED)
             return
-        attributes: dict[str, str | int] = {
-            **_place(entry.id),
-            "kvorum.batch.bytes": len(entry.data),
-        }
-        self._spans.start("kvorum.apply", traced.span.context, start_ns, attributes=attributes).end(
-            at_ns
-        )
+        attributes = {**_place(entry.id), "kvorum.batch.bytes": len(entry.data)}
+        parent = traced.span.context
+        self._spans.start("kvorum.apply", parent, start_ns, attributes=attributes).end(at_ns)
 
     def reached(self, index: Index) -> None:
         """Record the last applied log index, without starting or ending a span."""
@@ -343,10 +315,9 @@ class EntryTraces:
             del self._unsaved[each]
 
     def expire(self, at_ns: int) -> None:
-        for index in overdue(self._entries.items(), at_ns):
-            self._entries.pop(index).fail(at_ns, TIMEOUT)
-        for index in overdue(self._unsaved.items(), at_ns):
-            del self._unsaved[index]
+        for traced in pop_overdue(self._entries, at_ns):
+            traced.fail(at_ns, TIMEOUT)
+        pop_overdue(self._unsaved, at_ns)
         for waiting in (self._uncommitted, self._unacknowledged):
             while waiting and at_ns - waiting[0].at_ns > AGE_NS_MAX:
                 waiting.popleft().fail(at_ns, TIMEOUT)
@@ -359,35 +330,11 @@ def _place(entry: EntryId) -> dict[str, int]:
 # --- Reads ----------------------------------------------------------------------------
 
 
-class TracedRead:
-    """The open spans of one sampled read."""
+class TracedRead(Struct, eq=False):
+    """The spans of a sampled read. ``read`` covers waiting for the index to apply, and reading."""
 
-    def __init__(self, spans: Spans, request: SpanContext) -> None:
-        self._spans = spans
-        self._read: Span | None = None
-        self._index = spans.start("kvorum.read_index", request, spans.now_ns())
-
-    @property
-    def context(self) -> SpanContext:
-        return self._index.context
-
-    def link(self, other: SpanContext) -> None:
-        self._index.link(other)
-
-    def confirmed(self, index: Index, at_ns: int) -> None:
-        """End a traced read's ReadIndex span, and start its ``kvorum.read`` span.
-
-        The latter covers waiting for ``index`` to be applied, and reading.
-        """
-        self._index.set("kvorum.index", index)
-        self._index.end(at_ns)
-        self._read = self._spans.start("kvorum.read", self._index.context, at_ns)
-
-    def on_done(self, future: "Future[Any]") -> None:
-        at_ns, error = self._spans.now_ns(), failure_of(future)
-        self._index.end(at_ns, error)
-        if self._read is not None:
-            self._read.end(at_ns, error)
+    index: Span
+    read: Span | None = None
 
 
 class ReadTraces:
@@ -406,37 +353,38 @@ class ReadTraces:
         request = self._spans.current()
         if request is None or len(self._next) >= OPEN_MAX:
             return
-        read = TracedRead(self._spans, request.context)
-        self._next.append(read)
-        waiter.add_done_callback(read.on_done)
+        span = self._spans.start("kvorum.read_index", request.context, self._spans.now_ns())
+        self._next.append(traced := TracedRead(span))
+        waiter.add_done_callback(partial(self._on_done, traced))
+
+    def _on_done(self, traced: TracedRead, future: "Future[Any]") -> None:
+        at_ns, error = self._spans.now_ns(), failure_of(future)
+        traced.index.end(at_ns, error)
+        if traced.read is not None:
+            traced.read.end(at_ns, error)
 
     def asked(self, ticket: Ticket, *, is_new: bool) -> None:
-        """Associate the traced reads of a batch with the ReadIndex request ``ticket``.
-
-        ``is_new`` means the batch's first attempt, not a retry.
-        """
+        """Associate a batch's reads with a ReadIndex request. ``is_new`` is false for a retry."""
         if is_new:
             self._in_flight, self._next = self._next, []
             for other in self._in_flight[1 : LINKS_MAX + 1]:
-                self._in_flight[0].link(other.context)
-                other.link(self._in_flight[0].context)
+                self._in_flight[0].index.link(other.index.context)
+                other.index.link(self._in_flight[0].index.context)
         self._ticket = ticket
 
     def context(self, ticket: Ticket) -> SpanContext | None:
         """Return the span context to send to the leader with the ReadIndex request ``ticket``."""
-        return self._in_flight[0].context if self._in_flight and ticket == self._ticket else None
+        is_traced = self._in_flight and ticket == self._ticket
+        return self._in_flight[0].index.context if is_traced else None
 
     def confirmed(self, index: Index) -> None:
         if self._in_flight:
             at_ns = self._spans.now_ns()
-            for read in self._in_flight:
-                read.confirmed(index, at_ns)
+            for traced in self._in_flight:
+                traced.index.set("kvorum.index", index)
+                traced.index.end(at_ns)
+                traced.read = self._spans.start("kvorum.read", traced.index.context, at_ns)
             self._in_flight = []
-
-
-class _Confirm(Struct, eq=False):
-    span: Span
-    at_ns: int
 
 
 class ConfirmTraces:
@@ -444,7 +392,7 @@ class ConfirmTraces:
 
     def __init__(self, spans: Spans) -> None:
         self._spans = spans
-        self._open: dict[tuple[NodeId, Ticket], _Confirm] = {}  # oldest first
+        self._open: dict[tuple[NodeId, Ticket], _Open] = {}  # oldest first
 
     @property
     def is_idle(self) -> bool:
@@ -453,7 +401,7 @@ class ConfirmTraces:
     def asked(self, peer: NodeId, ticket: Ticket, context: SpanContext, at_ns: int) -> None:
         if len(self._open) < OPEN_MAX and (peer, ticket) not in self._open:
             span = self._spans.start("kvorum.confirm", context, at_ns, kind=Kind.SERVER)
-            self._open[peer, ticket] = _Confirm(span, at_ns)
+            self._open[peer, ticket] = _Open(at_ns, span)
 
     def answered(self, peer: NodeId, ticket: Ticket, index: Index | None, at_ns: int) -> None:
         confirm = self._open.pop((peer, ticket), None)
@@ -465,36 +413,30 @@ class ConfirmTraces:
 
     def expire(self, at_ns: int) -> None:
         """End, as timed out, the spans of followers' ReadIndex requests that were never handled."""
-        for key in overdue(self._open.items(), at_ns):
-            self._open.pop(key).span.end(at_ns, TIMEOUT)
+        for confirm in pop_overdue(self._open, at_ns):
+            confirm.span.end(at_ns, TIMEOUT)
 
 
 # --- Writes ---------------------------------------------------------------------------
 
 
-class TakenBatch(Struct, eq=False):
+class TakenBatch(_Timed):
     """The spans of the sampled writes that share one log entry."""
 
     spans: list[Span]
-    commands: int
-    size_bytes: int
-    at_ns: int
+    attributes: Attributes
 
     @property
     def contexts(self) -> list[SpanContext]:
         return [span.context for span in self.spans[: LINKS_MAX + 1]]
 
-    def placed(self, entry: EntryId) -> None:
-        """Tag the spans of this batch's writes with the index and term of their log entry."""
+    def tag(self, attributes: Attributes) -> None:
         for span in self.spans:
-            span.set("kvorum.index", entry.index)
-            span.set("kvorum.term", entry.term)
+            for name, value in attributes.items():
+                span.set(name, value)
 
     def link_others(self, context: SpanContext) -> None:
-        """Link the spans of this batch's writes, except the first, to the batch's span ``context``.
-
-        The batch's span is already a child of the first.
-        """
+        """Link the writes to their batch's span, except the first, which is its parent."""
         for span in self.spans[1:]:
             span.link(context)
 
@@ -540,40 +482,29 @@ class WriteTraces:
         if len(self._taken) >= OPEN_MAX:
             return
         spans = [span for each in request_ids for span in self._open.get(each, ())]
-        if not spans:
-            return
-        commands = len(request_ids)
-        self._taken[ticket] = TakenBatch(spans, commands, size_bytes, self._spans.now_ns())
-        for span in spans:
-            span.set("kvorum.batch.commands", commands)
-            span.set("kvorum.batch.bytes", size_bytes)
+        if spans:
+            sizes = {"kvorum.batch.commands": len(request_ids), "kvorum.batch.bytes": size_bytes}
+            self._taken[ticket] = TakenBatch(self._spans.now_ns(), spans, sizes)
+            self._taken[ticket].tag(sizes)
 
     def find(self, ticket: Ticket) -> TakenBatch | None:
         return self._taken.get(ticket)
 
     def settle(self, ticket: Ticket) -> TakenBatch | None:
-        """Remove and return the spans of the write batch ``ticket``, or None if it is not traced.
-
-        Call this when its receipt has arrived.
-        """
+        """Remove and return the traced write batch whose receipt has arrived, if there is one."""
         return self._taken.pop(ticket, None)
 
     def expire(self, at_ns: int) -> None:
-        """Stop tracking traced write batches that the leader never acknowledged.
-
-        Their writes are retried under new tickets.
-        """
-        for ticket in overdue(self._taken.items(), at_ns):
-            del self._taken[ticket]
+        """Drop the batches that got no receipt. Their writes are retried under new tickets."""
+        pop_overdue(self._taken, at_ns)
 
 
 # --- The interface to the node --------------------------------------------------------
 
 
-class _Proposed(Struct, eq=False):
+class _Proposed(_Timed):
     """The span contexts of a forwarded batch: first the follower's, then the leader's append."""
 
-    at_ns: int
     contexts: list[SpanContext] = []
 
 
@@ -611,10 +542,7 @@ class NodeTracing:
     # --- From the driver ---------------------------------------------------------------
 
     def ready(self, ready: Ready, state: State) -> None:
-        """Start and end trace spans for the receipts, messages and commits in a Raft ``Ready``.
-
-        Call this just before the driver processes it.
-        """
+        """Start and end the spans for a Raft ``Ready``, just before the driver processes it."""
         if self.is_idle:
             return
         at_ns = self.spans.now_ns()
@@ -630,14 +558,10 @@ class NodeTracing:
         batch, entry = self.writes.settle(receipt.ticket), receipt.entry
         if batch is None or entry is None:
             return
-        batch.placed(entry)
+        batch.tag(_place(entry))
         if state.role is not Role.LEADER or entry.term != state.term:
             return
-        attributes = {
-            "kvorum.batch.commands": batch.commands,
-            "kvorum.batch.bytes": batch.size_bytes,
-        }
-        context = self.entries.lead(entry, batch.contexts, batch.at_ns, attributes)
+        context = self.entries.lead(entry, batch.contexts, batch.at_ns, batch.attributes)
         if context is not None:
             batch.link_others(context)
 
@@ -652,8 +576,6 @@ class NodeTracing:
                 self._on_propose_response(message, at_ns)
             case ReadIndexResponse():
                 self._confirms.answered(message.to, message.ticket, message.index, at_ns)
-            case _:
-                pass
 
     def _on_propose_response(self, response: ProposeResponse, at_ns: int) -> None:
         key = response.to, response.ticket
@@ -667,9 +589,8 @@ class NodeTracing:
     def _expire(self, at_ns: int) -> None:
         for traces in (self.writes, self.entries, self._replication, self._confirms):
             traces.expire(at_ns)
-        for table in (self._proposed, self._responding):
-            for key in overdue(table.items(), at_ns):
-                del table[key]
+        pop_overdue(self._proposed, at_ns)
+        pop_overdue(self._responding, at_ns)
 
     # --- From the log, the applier and peers -------------------------------------------
 
@@ -724,31 +645,20 @@ class NodeTracing:
                     contexts = batch.contexts if batch is not None else ()
                     notes += (TraceNote(Subject.PROPOSAL, ticket, 0, each) for each in contexts)
                 case ProposeResponse(ticket=ticket):
-                    responding = self._responding.pop((peer, ticket), None)
-                    if responding is not None:
-                        [context] = responding.contexts
-                        notes.append(TraceNote(Subject.RECEIPT, ticket, 0, context))
+                    if responding := self._responding.pop((peer, ticket), None):
+                        notes.append(TraceNote(Subject.RECEIPT, ticket, 0, responding.contexts[0]))
                 case ReadIndex(ticket=ticket):
-                    asking = self.reads.context(ticket)
-                    if asking is not None:
+                    if asking := self.reads.context(ticket):
                         notes.append(TraceNote(Subject.READ, ticket, 0, asking))
-                case _:
-                    pass
         return notes[:NOTES_MAX]
 
-    def _entry_notes(self, peer: NodeId, entries: Sequence[Entry]) -> list[TraceNote]:
-        found = ((entry, self._replication.context(peer, entry.id)) for entry in entries)
-        return [
-            TraceNote(Subject.ENTRY, entry.index, entry.term, context)
-            for entry, context in found
-            if context is not None
-        ]
+    def _entry_notes(self, peer: NodeId, entries: Sequence[Entry]) -> Iterator[TraceNote]:
+        for entry in entries:
+            if (context := self._replication.context(peer, entry.id)) is not None:
+                yield TraceNote(Subject.ENTRY, entry.index, entry.term, context)
 
     def incoming(self, peer: NodeId, notes: Sequence[TraceNote]) -> None:
-        """Continue the traces whose contexts ``peer`` sent along with its Raft messages.
-
-        Call this before those messages are delivered.
-        """
+        """Continue the traces that ``peer`` sent, before its Raft messages are delivered."""
         at_ns = self.spans.now_ns()
         for note in notes[:NOTES_MAX]:
             if self.spans.accepts(note.context):

@@ -147,11 +147,20 @@ class Waiter(Protocol[T_contra]):
 
     def done(self) -> bool:
         """Return whether the request has a result, or its client has gone away."""
-        ...
 
     def set_result(self, result: T_contra, /) -> None: ...
 
     def set_exception(self, error: Exception, /) -> None: ...
+
+
+def complete(future: "Future[None]", error: Exception | None = None) -> None:
+    """Complete ``future``, or fail it with ``error``, unless it is already done."""
+    if future.done():
+        return
+    if error is None:
+        future.set_result(None)
+    else:
+        future.set_exception(error)
 
 
 # --- Queries --------------------------------------------------------------------------
@@ -235,7 +244,6 @@ class Leadership(Protocol):
     @property
     def leader_id(self) -> str:
         """The leader's name, or "" if none is known."""
-        ...
 
 
 class Store(Protocol):

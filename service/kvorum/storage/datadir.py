@@ -8,8 +8,8 @@ in it that they are in progress, and clear that mark last. After a crash, the ne
 the operation or, for a restore, refuses to start.
 """
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
-from contextlib import aclosing, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Sequence
+from contextlib import aclosing, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Generic, TypeVar
 
@@ -59,33 +59,6 @@ from kvorum.storage.worker import SpaceReclaimer, Worker
 FORMER = "former-"
 """The name prefix of the subdirectory that archives a former member's data."""
 
-_PARTS = (WAL, SNAPSHOTS)
-
-
-def reinitialize(
-    fs: FileSystem, path: Path, identity: Identity, new: Identity, *, segment_bytes: int
-) -> Identity:
-    """Archive a removed member's data, reuse the directory for ``new``, and return its identity.
-
-    This is for a node that was removed from the cluster and whose address was added again. The old
-    member ID is never reused, so its votes and entries are no longer needed (thesis §3.8). Like an
-    empty directory, the result may take the ID of a learner that has never voted.
-
-    The old data stays in ``former-<member>``, a complete data directory, until the next archive
-    replaces it. The caller must hold the lock. Raises DataDirectoryError or OSError.
-    """
-    archive = path / f"{FORMER}{identity.member_id}"
-    make_directory_synced(fs, archive)
-    if fs.exists(archive / WAL):
-        raise DataDirectoryError(
-            f"{archive} already holds data, so the data of {identity.member_id} cannot go there. "
-            "Move it away, and start this node again."
-        )
-    write_identity(fs, archive, identity)
-    pending = replace(new, putting_aside=PendingArchive(identity.member_id))
-    write_identity(fs, path, pending)
-    return finish_reinitialize(fs, path, pending, segment_bytes=segment_bytes)
-
 
 def finish_reinitialize(
     fs: FileSystem, path: Path, identity: Identity, *, segment_bytes: int
@@ -98,7 +71,7 @@ def finish_reinitialize(
     assert pending is not None, "no archiving is in progress"
     archive = path / f"{FORMER}{pending.member_id}"
     if not pending.is_done:
-        for part in _PARTS:
+        for part in (WAL, SNAPSHOTS):
             _move(fs, path / part, archive / part)
         identity = replace(identity, putting_aside=replace(pending, is_done=True))
         write_identity(fs, path, identity)  # From here on, the WAL is the new member's.
@@ -151,17 +124,11 @@ class DataDirectory:
 
     def __init__(self, fs: FileSystem, path: Path, identity: Identity, lock: File) -> None:
         self.path = path
+        self.wal_path = path / WAL
+        self.snapshots_path = path / SNAPSHOTS
         self.identity = identity
         self._fs = fs
         self._lock = lock
-
-    @property
-    def wal_path(self) -> Path:
-        return self.path / WAL
-
-    @property
-    def snapshots_path(self) -> Path:
-        return self.path / SNAPSHOTS
 
     @classmethod
     def open(
@@ -183,7 +150,7 @@ class DataDirectory:
         CorruptLog if there is a damaged log without an identity.
         """
         given = Identity(FORMAT_VERSION, node_id, address, uid, cluster_id, tuple(members))
-        try:
+        with _explain_errors(path):
             make_directories(fs, path)
             lock = lock_directory(fs, path)
             try:
@@ -191,8 +158,6 @@ class DataDirectory:
             except BaseException:
                 lock.close()
                 raise
-        except OSError as cause:
-            raise _unusable(path, cause) from cause
 
     def adopt(self, member_id: str, cluster_id: str) -> None:
         """Record the member ID and cluster ID that this node was assigned when it joined.
@@ -203,7 +168,7 @@ class DataDirectory:
             raise DataDirectoryError(
                 f"{self.path} belongs to {self.identity.member_id}, it cannot become {member_id}"
             )
-        try:
+        with _explain_errors(self.path):
             if recover(self._fs, self.wal_path).entries:
                 raise DataDirectoryError(
                     f"{self.path} already has a log, so it cannot be used for {member_id} in "
@@ -213,22 +178,32 @@ class DataDirectory:
                 self.identity, member_id=member_id, cluster_id=cluster_id, members=()
             )
             write_identity(self._fs, self.path, identity)
-        except OSError as cause:
-            raise _unusable(self.path, cause) from cause
         self.identity = identity
 
     def reinitialize(self, member_id: str, uid: str, *, segment_bytes: int = SEGMENT_BYTES) -> None:
         """Archive the data of a removed member, and start empty as the new member ``member_id``.
 
-        Raises DataDirectoryError.
+        This is for a node that was removed from the cluster and whose address was added again. The
+        old member ID is never reused, so its votes and entries are no longer needed (thesis §3.8).
+        Like an empty directory, the result may take the ID of a learner that has never voted.
+
+        The old data stays in ``former-<member>``, a complete data directory, until the next archive
+        replaces it. Raises DataDirectoryError.
         """
+        fs, path, former = self._fs, self.path, self.identity.member_id
+        archive = path / f"{FORMER}{former}"
         new = replace(self.identity, member_id=member_id, uid=uid, members=())
-        try:
-            self.identity = reinitialize(
-                self._fs, self.path, self.identity, new, segment_bytes=segment_bytes
-            )
-        except OSError as cause:
-            raise _unusable(self.path, cause) from cause
+        with _explain_errors(path):
+            make_directory_synced(fs, archive)
+            if fs.exists(archive / WAL):
+                raise DataDirectoryError(
+                    f"{archive} already holds data, so the data of {former} cannot go there. "
+                    "Move it away, and start this node again."
+                )
+            write_identity(fs, archive, self.identity)
+            pending = replace(new, putting_aside=PendingArchive(former))
+            write_identity(fs, path, pending)
+            self.identity = finish_reinitialize(fs, path, pending, segment_bytes=segment_bytes)
 
     def use_level(self, level: int) -> None:
         """Durably record that the directory may hold data of this format level.
@@ -274,7 +249,11 @@ def _settle(fs: FileSystem, path: Path, given: Identity, segment_bytes: int) -> 
         write_identity(fs, path, given)
         return given
     recorded = read_identity(fs, path)
-    _check_node(path, recorded.node_id, given)
+    if recorded.node_id != given.node_id:
+        raise DataDirectoryError(
+            f"{path} belongs to node {recorded.node_id!r}, but this node is {given.node_id!r}. "
+            "Set SELF_ID back, or give this node its own DATA_DIR."
+        )
     if isinstance(recorded, FormerIdentity):
         _check_address(path, recorded.members, given)
         upgraded = replace(given, cluster_id=recorded.cluster_id, members=recorded.members)
@@ -310,14 +289,6 @@ def _prepare_log(fs: FileSystem, path: Path, segment_bytes: int) -> None:
         )
 
 
-def _check_node(path: Path, recorded: str, given: Identity) -> None:
-    if recorded != given.node_id:
-        raise DataDirectoryError(
-            f"{path} belongs to node {recorded!r}, but this node is {given.node_id!r}. "
-            "Set SELF_ID back, or give this node its own DATA_DIR."
-        )
-
-
 def _check_address(path: Path, possible: Sequence[str], given: Identity) -> None:
     if given.member_id not in possible:
         raise DataDirectoryError(
@@ -330,28 +301,29 @@ def _check_address(path: Path, possible: Sequence[str], given: Identity) -> None
         )
 
 
-def _unusable(path: Path, cause: OSError) -> DataDirectoryError:
-    match cause:
-        case PermissionError():
-            advice = "Give this process's user write permission"
-        case NotADirectoryError() | FileExistsError():
-            advice = "It, or one of its parents, is a file. Remove that file"
-        case _:
-            advice = "Repair it"
-    where = cause.filename or path
-    return DataDirectoryError(
-        f"{path} cannot be the data directory: {where}: {cause.strerror}. "
-        f"{advice}, or choose another DATA_DIR."
-    )
+@contextmanager
+def _explain_errors(path: Path) -> Iterator[None]:
+    """Convert an OSError to a DataDirectoryError that says what to do."""
+    try:
+        yield
+    except OSError as cause:
+        match cause:
+            case PermissionError():
+                advice = "Give this process's user write permission"
+            case NotADirectoryError() | FileExistsError():
+                advice = "It, or one of its parents, is a file. Remove that file"
+            case _:
+                advice = "Repair it"
+        raise DataDirectoryError(
+            f"{path} cannot be the data directory: {cause.filename or path}: {cause.strerror}. "
+            f"{advice}, or choose another DATA_DIR."
+        ) from cause
 
 
 # --- Restoring a backup -------------------------------------------------------------------
 
 _IGNORED_NAMES = frozenset({LOCK, IDENTITY + TEMPORARY_SUFFIX, "lost+found"})
-"""Names that a directory may contain and still count as empty.
-
-Every new ext4 volume has ``lost+found``.
-"""
+"""A directory with only these names is empty. Every new ext4 volume has ``lost+found``."""
 
 
 def restore_directory(
@@ -371,18 +343,18 @@ def restore_directory(
     try:
         check_empty(fs, path)
         make_directories(fs, path)
-        lock = lock_directory(fs, path)
-        try:
+        with closing(lock_directory(fs, path)):
             write_identity(fs, path, replace(identity, restoring=True))
             for directory in (path / SNAPSHOTS, path / WAL):
                 make_empty(fs, directory)
             files = SnapshotFiles(fs, path / SNAPSHOTS, head.cluster_id)
             snapshot = files.write(head, blocks)
-            _write_log(fs, path / WAL, snapshot, segment_bytes)
+            create_log(fs, path / WAL, segment_bytes=segment_bytes)
+            recovered = recover(fs, path / WAL, snapshot.last)
+            assert recovered.void, "an empty log does not continue a snapshot"
+            continue_log(fs, recovered, segment_bytes=segment_bytes).close()
             write_identity(fs, path, identity)
             return snapshot
-        finally:
-            lock.close()
     except OSError as cause:
         raise DataDirectoryError(
             f"{cause.filename or path}: {cause.strerror}. Fix the error, then restore again."
@@ -394,27 +366,14 @@ def check_empty(fs: FileSystem, path: Path) -> None:
     if not fs.exists(path):
         return
     occupants = sorted(set(fs.names(path)) - _IGNORED_NAMES)
-    if not occupants or _is_unfinished(fs, path):
+    identity = read_identity(fs, path) if IDENTITY in occupants else None
+    if not occupants or (isinstance(identity, Identity) and identity.restoring):
         return
     raise DataDirectoryError(
         f"{path} is not empty, it holds {occupants[0]}: a backup is only restored into an empty "
         "directory. Move it away (do not merge it: it belongs to the former cluster), or choose "
         "another one."
     )
-
-
-def _is_unfinished(fs: FileSystem, path: Path) -> bool:
-    if not fs.exists(path / IDENTITY):
-        return False
-    identity = read_identity(fs, path)
-    return isinstance(identity, Identity) and identity.restoring
-
-
-def _write_log(fs: FileSystem, directory: Path, snapshot: Snapshot, segment_bytes: int) -> None:
-    create_log(fs, directory, segment_bytes=segment_bytes)
-    recovered = recover(fs, directory, snapshot.last)
-    assert recovered.void, "an empty log does not continue a snapshot"
-    continue_log(fs, recovered, segment_bytes=segment_bytes).close()
 
 
 # --- Loading the snapshot and the log -----------------------------------------------------

@@ -8,7 +8,7 @@ The node may be running, so files can change, appear and disappear while they ar
 """
 
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 
 from msgspec import Struct
@@ -115,15 +115,11 @@ class _SegmentInspection:
     """A diagnostic pass over one WAL segment, which continues after damage."""
 
     def __init__(self, path: Path, data: bytes, first: int, checksum: int | None) -> None:
-        """Start inspecting a WAL segment whose first record has sequence number ``first``.
-
-        ``checksum`` is that of the preceding record, or None if it is unknown.
-        """
         self._path = path
         self._data = data
         self._offset = RECORDS_OFFSET
-        self.sequence = first
-        self.checksum = checksum
+        self.sequence = first  # of the next record
+        self.checksum = checksum  # of the preceding record, or None if it is unknown
 
     def found(self) -> Iterator[Found]:
         yield from self._head()
@@ -190,20 +186,11 @@ class _SegmentInspection:
         self.checksum = None
         self._offset += ALIGNMENT
         while self._offset < end:
-            header = self._valid_header()
+            _, header = self._next()
             if header is not None and header.sequence >= self.sequence:
                 self.sequence = header.sequence
                 return
             self._offset += ALIGNMENT
-
-    def _valid_header(self) -> Header | None:
-        try:
-            header = decode_header(self._data, self._offset)
-        except BadRecord:
-            return None
-        if header is None or crc32c(self._payload(header)) != header.payload_crc:
-            return None
-        return header
 
 
 def read_snapshots(fs: FileSystem, directory: Path) -> Iterator[FoundSnapshot]:
@@ -217,39 +204,27 @@ def read_snapshots(fs: FileSystem, directory: Path) -> Iterator[FoundSnapshot]:
 
 def _read_snapshot(fs: FileSystem, path: Path) -> FoundSnapshot:
     """Verify one snapshot file. Raises FileNotFoundError if it has been removed."""
-    size, head, blocks = 0, None, 0
+    size, head, blocks, reason = 0, None, 0, ""
     try:
-        reader = fs.open_to_read(path)
-        size = reader.size_bytes()
-        reader.close()
-        scan = SnapshotScan(fs, path, None)
-        try:
+        with closing(fs.open_to_read(path)) as reader:
+            size = reader.size_bytes()
+        with closing(SnapshotScan(fs, path, None)) as scan:
             head = scan.head
             while scan.next_block() is not None:
                 blocks += 1
-            _compare_name(path, scan)
-        finally:
-            scan.close()
+        if parse_name(path.name.removesuffix(SUFFIX)) != (head.last, scan.checksum):
+            reason = f"{path}: its content is valid, but does not match its name"
     except SnapshotDamaged as damage:
-        return FoundSnapshot(path, size, head, blocks, str(damage))
+        reason = str(damage)
     except FileNotFoundError:
         raise
     except OSError as error:
         reason = f"{path}: cannot be read: {error.strerror}"
-        return FoundSnapshot(path, size, head, blocks, reason)
-    return FoundSnapshot(path, size, head, blocks, "")
-
-
-def _compare_name(path: Path, scan: SnapshotScan) -> None:
-    if parse_name(path.name.removesuffix(SUFFIX)) != (scan.head.last, scan.checksum):
-        raise SnapshotDamaged(f"{path}: its content is valid, but does not match its name")
+    return FoundSnapshot(path, size, head, blocks, reason)
 
 
 def predict_start(
-    fs: FileSystem,
-    path: Path,
-    snapshots: list[FoundSnapshot],
-    identity: Identity | FormerIdentity,
+    fs: FileSystem, path: Path, snapshots: list[FoundSnapshot], identity: Identity | FormerIdentity
 ) -> Verdict:
     """Predict whether a node would start from the data directory ``path``.
 
@@ -295,10 +270,8 @@ def _predict_once(
                     damage[file] = _read_snapshot(fs, file).damage
                 if not damage[file]:
                     base = kept.last
-        recovered = recover(
-            _FrozenLog(fs), log, base, is_last_copy=is_last_copy or rescue is not None
-        )
-        return Verdict(recovered, base)
+        is_last_copy = is_last_copy or rescue is not None
+        return Verdict(recover(_FrozenLog(fs), log, base, is_last_copy=is_last_copy), base)
     except FileNotFoundError as gone:
         return Verdict(None, base, f"{gone.filename} is missing")
     except ForeignFile as foreign:

@@ -27,10 +27,7 @@ LOCK = "LOCK"
 
 
 def lock_directory(fs: FileSystem, path: Path) -> File:
-    """Lock the data directory until the returned file is closed.
-
-    Raises DataDirectoryError if another process holds the lock.
-    """
+    """Lock the directory until the file is closed. Raises DataDirectoryError if it is in use."""
     lock_path = path / LOCK
     lock = fs.lock(lock_path)
     if lock is None:
@@ -172,10 +169,7 @@ class StateMark:
     """
 
     def __init__(self, fs: FileSystem, path: Path, member_id: str, worker: Worker) -> None:
-        """Load the marker file, if any, that says the state of ``member_id`` has diverged.
-
-        ``path`` is the data directory. Blocks; raises OSError.
-        """
+        """Load the marker file, if any, from the data directory. Blocks; raises OSError."""
         self.wrong_at = read_diverged_index(fs, path, member_id)
         self._fs = fs
         self._file = path / MISMATCH

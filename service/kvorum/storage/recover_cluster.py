@@ -8,6 +8,7 @@ so that members of the old cluster are rejected if they come back.
 follows, the next process that opens the directory finishes the remaining steps.
 """
 
+from contextlib import closing
 from pathlib import Path
 
 from msgspec import Struct
@@ -62,11 +63,8 @@ def force_new_cluster(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) 
     try:
         if not fs.exists(path / IDENTITY):
             raise DataDirectoryError(f"{path} is not a data directory: {IDENTITY} is missing")
-        lock = lock_directory(fs, path)
-        try:
+        with closing(lock_directory(fs, path)):
             return _recover_locked(fs, path, cluster_id, uid)
-        finally:
-            lock.close()
     except OSError as cause:
         raise DataDirectoryError(
             f"{cause.filename or path}: {cause.strerror}. Fix the error, then try again."
@@ -153,19 +151,17 @@ class _SurvivingData:
 
     def report(self, identity: Identity) -> RecoveryReport:
         """Summarize the log and snapshot that ``kvorum recover`` keeps, for the operator."""
-        last, commit = self._last_id(), self._log.hard_state.commit
-        return RecoveryReport(
-            identity.cluster_id,
-            identity.member_id,
-            last,
-            self._snapshot,
-            max(0, last.index - commit),
-            self._warnings,
-        )
+        last = self._last_id()
+        unconfirmed = max(0, last.index - self._log.hard_state.commit)
+        ids = identity.cluster_id, identity.member_id
+        return RecoveryReport(*ids, last, self._snapshot, unconfirmed, self._warnings)
 
     def append_membership(self, segment_bytes: int) -> None:
         """Append the single-voter membership entry to the log, unless it is already there."""
-        entry, log = self._entry(), self._log
+        rescue, member, log = self._identity.rescue, NodeId(self._identity.member_id), self._log
+        assert rescue is not None, "a recovery is in progress"
+        membership = encode_membership(Membership((member,)))
+        entry = Entry(Term(rescue.term), Index(rescue.index), EntryKind.MEMBERSHIP, membership)
         if log.entries and log.entries[-1] == entry:
             return
         if self._last_id().index + 1 != entry.index:
@@ -173,12 +169,9 @@ class _SurvivingData:
                 f"{self._path}: the log changed during recovery and now ends with entry "
                 f"{self._last_id().index}. Restore the directory from a copy and try again."
             )
-        state = HardState(entry.term, NodeId(self._identity.member_id), log.hard_state.commit)
-        writer = continue_log(self._fs, log, segment_bytes=segment_bytes)
-        try:
+        state = HardState(entry.term, member, log.hard_state.commit)
+        with closing(continue_log(self._fs, log, segment_bytes=segment_bytes)) as writer:
             writer.write(writer.frame(state, [entry]))
-        finally:
-            writer.close()
 
     def rename_snapshots(self) -> None:
         """Rewrite the kept snapshots with the new cluster ID, and remove all others.
@@ -228,24 +221,10 @@ class _SurvivingData:
         kept = [e for e in self._log.entries[-2:] if rescue is None or e.index < rescue.index]
         return kept[-1].id if kept else self._log.base
 
-    def _entry(self) -> Entry:
-        identity = self._identity
-        assert identity.rescue is not None, "a recovery is in progress"
-        membership = Membership((NodeId(identity.member_id),))
-        return Entry(
-            Term(identity.rescue.term),
-            Index(identity.rescue.index),
-            EntryKind.MEMBERSHIP,
-            encode_membership(membership),
-        )
-
 
 def _rename(files: SnapshotFiles, snapshot: Snapshot) -> None:
-    scan = files.scan(snapshot)
-    try:
+    with closing(files.scan(snapshot)) as scan:
         if scan.head.cluster_id != files.cluster_id:
             files.mark_corrupt(snapshot)
             head = replace(scan.head, cluster_id=files.cluster_id)
             files.write(head, iter(scan.next_block, None))
-    finally:
-        scan.close()

@@ -57,10 +57,9 @@ from kvorum.storage.segment import (
 
 
 class FileContent:
-    """A view of a file that can be sliced like ``bytes``. Sequential access is the fastest."""
+    """A view of an open file that can be sliced like ``bytes``. Sequential access is fastest."""
 
     def __init__(self, reader: Reader) -> None:
-        """Create a sliceable view of the file in ``reader``, which must stay open."""
         self._reader = reader
         self._size_bytes = reader.size_bytes()
 
@@ -160,14 +159,10 @@ class SegmentScan:
             yield found
 
     def require(self, following: int) -> None:
-        """Raise CorruptLog unless the scan has read all records of this WAL segment.
-
-        ``following`` is the sequence number at which the next segment starts.
-        """
+        """Raise CorruptLog unless the scan reached ``following``, where the next segment starts."""
         if self.sequence != following:
-            raise self._damage(
-                f"record {self.sequence} is damaged or missing, or a segment is missing"
-            )
+            reason = f"record {self.sequence} is damaged or missing, or a segment is missing"
+            raise self._damage(reason)
 
     def check_unsealed(self) -> None:
         """Raise CorruptLog if the last segment found records a successor, which must be lost."""
@@ -525,7 +520,8 @@ def recover(
         void = replay.settle(path, scan.offset)
         _repair(fs, directory, scan, [name for name in names if name.endswith(TEMPORARY_SUFFIX)])
     if not sealed:
-        _seal(fs, segment_path(directory, firsts[-2]), firsts[-1])
+        with closing(fs.open(segment_path(directory, firsts[-2]))) as file:
+            seal_segment(file, firsts[-1])
     tail = Tail(path, scan.offset, scan.header.size_bytes, scan.sequence, scan.checksum)
     return Recovered(
         base, replay.hard_state, replay.entries, scan.warnings, tail, void, replay.usage
@@ -535,10 +531,7 @@ def recover(
 def _replay_full(
     fs: FileSystem, path: Path, checksum: int | None, following: int, replay: Replay
 ) -> tuple[int, bool]:
-    """Replay a WAL segment other than the newest.
-
-    Return its last checksum, and whether it is sealed (records that it has a successor).
-    """
+    """Replay an older WAL segment. Return its last checksum, and whether it is sealed."""
     with closing(fs.open_to_read(path)) as reader:
         scan = SegmentScan(path, FileContent(reader), checksum)
         replay.apply(path, scan.header.size_bytes, scan.batches(following))
@@ -561,12 +554,8 @@ def _is_whole(directory: Path, firsts: list[int], base: EntryId) -> bool:
     """
     whole = bool(firsts) and firsts[0] == FIRST_SEQUENCE
     if not firsts or not (whole or base.index):
-        missing = segment_path(directory, FIRST_SEQUENCE)
-        raise CorruptLog(
-            str(missing),
-            0,
-            "the first segment of the log is missing, and there is no snapshot in its place",
-        )
+        reason = "the first segment of the log is missing, and there is no snapshot in its place"
+        raise CorruptLog(str(segment_path(directory, FIRST_SEQUENCE)), 0, reason)
     return whole
 
 
@@ -576,8 +565,7 @@ def _repair(fs: FileSystem, directory: Path, scan: SegmentScan, leftovers: list[
     The sync is needed even if nothing changed. The process may have died between a write or rename
     and its sync, so what was read may exist only in memory.
     """
-    file = fs.open(scan.path)
-    try:
+    with closing(fs.open(scan.path)) as file:
         if cleared_bytes := file.clear_failed_writes():
             scan.warnings.append(
                 f"{scan.path}: cleared {cleared_bytes} bytes that a failed write had left "
@@ -591,8 +579,6 @@ def _repair(fs: FileSystem, directory: Path, scan: SegmentScan, leftovers: list[
         for offset in range(scan.offset, scan.used, len(_ZEROS)):
             file.write_durably([_ZEROS[: scan.used - offset]], offset)
         file.sync()
-    finally:
-        file.close()
     fs.sync_directory(directory)
 
 
@@ -609,18 +595,7 @@ def _check_page_cache(file: File, scan: SegmentScan) -> None:
         raise OSError(errno.EBUSY, reason, str(scan.path))
 
 
-def _seal(fs: FileSystem, path: Path, following: int) -> None:
-    file = fs.open(path)
-    try:
-        seal_segment(file, following)
-    finally:
-        file.close()
-
-
 def is_empty(fs: FileSystem, directory: Path) -> bool:
-    """Return whether the WAL has never had a record.
-
-    Raises CorruptLog if its only segment is bad.
-    """
+    """Return whether the WAL has never had a record. Raises CorruptLog for a bad segment."""
     firsts = [first for name in fs.names(directory) if (first := first_sequence(name)) is not None]
     return firsts == [FIRST_SEQUENCE] and recover(fs, directory).tail.sequence == FIRST_SEQUENCE

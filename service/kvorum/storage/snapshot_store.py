@@ -8,12 +8,14 @@ the log.
 
 import asyncio
 import errno
-from abc import ABC, abstractmethod
 from asyncio import Future
+from collections import Counter
 from collections.abc import AsyncGenerator, Iterable, Sequence
+from contextlib import closing
+from dataclasses import dataclass
 from functools import partial
+from operator import attrgetter
 from pathlib import Path
-from typing import NamedTuple
 
 from kvorum.errors import SnapshotDamaged
 from kvorum.raft.membership import Membership
@@ -41,6 +43,7 @@ from kvorum.storage.worker import SpaceReclaimer, Worker
 SUFFIX = ".snap"
 PART_SUFFIX = ".part"
 KEPT = 2
+_last_entry = attrgetter("last")
 
 
 def snapshot_path(directory: Path, snapshot: Snapshot) -> Path:
@@ -66,11 +69,9 @@ class SnapshotFiles:
         self.directory = directory
         self.cluster_id = cluster_id
         self.cluster_ids = (cluster_id, *former_ids)
-        self.kept: tuple[Snapshot, ...] = ()
         self.warnings: list[str] = []
         found = (self._read_header(name) for name in sorted(fs.names(directory)))
-        valid = [snapshot for snapshot in found if snapshot is not None]
-        valid.sort(key=_last_entry)
+        valid = sorted((snapshot for snapshot in found if snapshot is not None), key=_last_entry)
         self.kept = tuple(valid[-KEPT:])
         self._surplus = valid[:-KEPT]
 
@@ -94,13 +95,10 @@ class SnapshotFiles:
     def write(self, head: Head, blocks: Iterable[bytes]) -> Snapshot:
         """Write and store a new snapshot file. Raises OSError, or any error from ``blocks``."""
         path = self.temporary_path(head.last)
-        writer = SnapshotWriter(self.fs, path, head)
-        try:
+        with closing(SnapshotWriter(self.fs, path, head)) as writer:
             for block in blocks:
                 writer.write(block)
             snapshot = writer.finish()
-        finally:
-            writer.close()
         self.adopt(path, snapshot)
         return snapshot
 
@@ -119,8 +117,7 @@ class SnapshotFiles:
     def tidy(self) -> None:
         """Remove temporary files, surplus snapshots, and all but the newest partial download.
 
-        Damaged files stay until the next snapshot is complete, so that an operator can inspect
-        them.
+        Damaged files stay for inspection until the next snapshot is complete.
         """
         self.drop_old_parts()
         names = self.fs.names(self.directory)
@@ -183,10 +180,6 @@ def _named(name: str) -> tuple[EntryId, int] | None:
     return parse_name(name.removesuffix(SUFFIX)) if name.endswith(SUFFIX) else None
 
 
-def _last_entry(snapshot: Snapshot) -> EntryId:
-    return snapshot.last
-
-
 AHEAD_BYTES = 1 << 20
 """Bytes read per worker job. A job per block would make the two threads wait for each other."""
 
@@ -221,8 +214,7 @@ class Snapshots:
         self._readers = _Readers(files)
         self._inbound = _Inbound(files, reclaimer)
         self._reclaimer = reclaimer
-        reclaim = partial(_reclaim, self._inbound, self._readers, reclaimer)
-        reclaimer.on_disk_full(partial(worker.submit, reclaim))
+        reclaimer.on_disk_full(partial(worker.submit, self._reclaim))
 
     @property
     def kept(self) -> Sequence[Snapshot]:
@@ -244,14 +236,10 @@ class Snapshots:
         """Messages for the operator about damaged snapshot files."""
         return self._files.warnings
 
-    def create(
-        self, last: EntryId, membership: Membership, *, keep: bool = True
-    ) -> "KeptSink | TemporarySink":
-        context = _SinkContext(self._files, self._worker, self._reclaimer)
+    def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> "_Sink":
         head = Head(self._files.cluster_id, last, membership)
-        if keep:
-            return KeptSink(context, head, self._inbound)
-        return TemporarySink(context, head, self._readers)
+        parts = self._files, self._worker, self._reclaimer, self._inbound, self._readers
+        return _Sink(*parts, head, keep)
 
     async def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
         """Yield a snapshot's blocks, reading ahead and letting other tasks run between blocks."""
@@ -313,6 +301,14 @@ class Snapshots:
 
     # --- Jobs that run on the worker ------------------------------------------------------
 
+    def _reclaim(self) -> None:
+        """Free disk space for the WAL: drop partially received snapshots and close deleted ones."""
+        try:
+            self._inbound.forget()
+            self._readers.close_removed()
+        finally:
+            self._reclaimer.release()
+
     def _check(self, snapshot: Snapshot) -> None:
         files = self._files
         path, check = files.path_of(snapshot), self._reclaimer.check
@@ -356,37 +352,27 @@ class _Loading:
             self._reclaimer.release()
 
 
-def _reclaim(inbound: "_Inbound", readers: "_Readers", reclaimer: SpaceReclaimer) -> None:
-    """Free disk space for the WAL: drop partially received snapshots and close deleted ones."""
-    try:
-        inbound.forget()
-        readers.close_removed()
-    finally:
-        reclaimer.release()
+@dataclass(eq=False)
+class _Sink:
+    """The on-disk ``SnapshotSink``."""
 
+    _files: SnapshotFiles
+    _worker: Worker
+    _reclaimer: SpaceReclaimer
+    _inbound: "_Inbound"
+    _readers: "_Readers"
+    _head: Head
+    _is_kept: bool
+    _writer: SnapshotWriter | None = None
 
-class _SinkContext(NamedTuple):
-    """The objects that every snapshot sink needs."""
-
-    files: SnapshotFiles
-    worker: Worker
-    reclaimer: SpaceReclaimer
-
-
-class _Sink(ABC):
-    """The common part of the ``SnapshotSink`` implementations."""
-
-    def __init__(self, context: _SinkContext, head: Head) -> None:
-        self._files, self._worker, self._reclaimer = context
-        self._head = head
-        self._path = self._files.temporary_path(head.last)
-        self._writer: SnapshotWriter | None = None
+    def __post_init__(self) -> None:
+        self._path = self._files.temporary_path(self._head.last)
 
     def write(self, block: bytes) -> "Future[None]":
-        return self._worker.submit(partial(self._write, block))
+        return self._worker.submit(lambda: self._open().write(block))
 
     def finish(self) -> "Future[Snapshot]":
-        return self._worker.submit(self._finish)
+        return self._worker.submit(self._finish_kept if self._is_kept else self._finish_temporary)
 
     def abort(self) -> "Future[None]":
         return self._worker.submit(self._abort)
@@ -404,12 +390,25 @@ class _Sink(ABC):
             self._writer = None
             self._reclaimer.release()
 
-    def _write(self, block: bytes) -> None:
-        self._open().write(block)
+    def _finish_kept(self) -> Snapshot:
+        """Finish the file, and let it replace the older of the two kept snapshots."""
+        snapshot = self._open().finish()
+        self._files.adopt(self._path, snapshot)
+        self._close()
+        self._inbound.drop_old()
+        return snapshot
 
-    @abstractmethod
-    def _finish(self) -> Snapshot:
-        """Finish writing the snapshot file and return its metadata. Runs on the worker thread."""
+    def _finish_temporary(self) -> Snapshot:
+        """Finish the file, and unlink it before it is read, so that a crash leaves nothing."""
+        files, path = self._files, self._path
+        snapshot = self._open().finish()
+        try:
+            verify(files.fs, path, snapshot, files.cluster_ids, self._reclaimer.check)
+            self._readers.add_open(snapshot, files.fs.open_to_read(path))
+        finally:
+            files.fs.remove(path)
+            self._close()
+        return snapshot
 
     def _abort(self) -> None:
         try:
@@ -421,52 +420,17 @@ class _Sink(ABC):
             self._close()
 
 
-class KeptSink(_Sink):
-    """A sink whose snapshot replaces the older of the two kept snapshots."""
-
-    def __init__(self, context: _SinkContext, head: Head, inbound: "_Inbound") -> None:
-        super().__init__(context, head)
-        self._inbound = inbound
-
-    def _finish(self) -> Snapshot:
-        snapshot = self._open().finish()
-        self._files.adopt(self._path, snapshot)
-        self._close()
-        self._inbound.drop_old()
-        return snapshot
-
-
-class TemporarySink(_Sink):
-    """A sink whose file is unlinked before it is read, so that a crash leaves nothing behind."""
-
-    def __init__(self, context: _SinkContext, head: Head, readers: "_Readers") -> None:
-        super().__init__(context, head)
-        self._readers = readers
-
-    def _finish(self) -> Snapshot:
-        files, path = self._files, self._path
-        snapshot = self._open().finish()
-        try:
-            verify(files.fs, path, snapshot, files.cluster_ids, self._reclaimer.check)
-            self._readers.add_open(snapshot, files.fs.open_to_read(path))
-        finally:
-            files.fs.remove(path)
-            self._close()
-        return snapshot
-
-
 class _Readers:
     """Reference-counted open files of snapshots that are being sent. Used only on the worker."""
 
     def __init__(self, files: SnapshotFiles) -> None:
         self._files = files
         self._open: dict[str, Reader] = {}
-        self._count: dict[str, int] = {}  # readers per snapshot
+        self._count: Counter[str] = Counter()  # readers per snapshot
 
     def join(self, snapshot: Snapshot) -> None:
         self.open(snapshot)
-        name = snapshot_name(snapshot)
-        self._count[name] = self._count.get(name, 0) + 1
+        self._count[snapshot_name(snapshot)] += 1
 
     def add_open(self, snapshot: Snapshot, reader: Reader) -> None:
         """Take ownership of a snapshot's open ``reader``, and increment its reference count."""
@@ -475,23 +439,19 @@ class _Readers:
             reader.close()  # The file that is already open has the same content.
         else:
             self._open[name] = reader
-        self._count[name] = self._count.get(name, 0) + 1
+        self._count[name] += 1
 
     def leave(self, snapshot: Snapshot) -> None:
         name = snapshot_name(snapshot)
-        left = self._count.get(name, 0) - 1
-        if left > 0:
-            self._count[name] = left
-        else:
+        self._count[name] -= 1
+        if self._count[name] <= 0:
             self.close(snapshot)
 
     def open(self, snapshot: Snapshot) -> Reader:
         name = snapshot_name(snapshot)
-        reader = self._open.get(name)
-        if reader is None:
-            reader = self._files.fs.open_to_read(self._files.path_of(snapshot))
-            self._open[name] = reader
-        return reader
+        if name not in self._open:
+            self._open[name] = self._files.fs.open_to_read(self._files.path_of(snapshot))
+        return self._open[name]
 
     def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> bytes:
         return self.open(snapshot).read(offset, size_bytes)

@@ -73,10 +73,7 @@ class Event(Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=Tru
     trace_id: str = ""
 
     def shortened(self) -> "Event":
-        """Return a copy with long texts truncated, since a rejected client can send anything.
-
-        Keys are left unchanged; the caller limits their length.
-        """
+        """Truncate all long texts except keys, since a rejected client can send anything."""
         return replace(
             self,
             user=_truncate(self.user),
@@ -116,7 +113,7 @@ class _Buffer:
     """A lock-free queue of lines for one producer and one consumer. Each counter has one writer."""
 
     def __init__(self) -> None:
-        self._lines: deque[bytes] = deque()
+        self.lines: deque[bytes] = deque()
         self._added_bytes = 0
         self._taken_bytes = 0
 
@@ -124,20 +121,16 @@ class _Buffer:
     def waiting_bytes(self) -> int:
         return self._added_bytes - self._taken_bytes
 
-    @property
-    def waiting_lines(self) -> int:
-        return len(self._lines)
-
     def add(self, line: bytes) -> None:
         self._added_bytes += len(line)
-        self._lines.append(line)
+        self.lines.append(line)
 
     def take(self) -> bytes:
         """Remove and return about 64 KiB of the oldest lines, or b"" if there are none."""
         taken: list[bytes] = []
         size_bytes = 0
-        while self._lines and size_bytes < _PIECE_BYTES:
-            taken.append(self._lines.popleft())
+        while self.lines and size_bytes < _PIECE_BYTES:
+            taken.append(self.lines.popleft())
             size_bytes += len(taken[-1])
         self._taken_bytes += size_bytes
         return b"".join(taken)
@@ -155,10 +148,7 @@ class AuditLog:
         now_s: Callable[[], float] = time.time,
         waiting_bytes_max: int = WAITING_BYTES_MAX,
     ) -> None:
-        """Open the audit log at ``target`` (a path, or "-" for stdout) and start its writer thread.
-
-        Raises ``OSError`` if the file cannot be opened.
-        """
+        """Open ``target`` (a path, or "-" for stdout) and start writing. Raises ``OSError``."""
         self._path = None if target == "-" else Path(target)
         self._fd = sys.stdout.fileno() if self._path is None else _open(self._path)
         self._is_cut = self._path is not None and _ends_within_line(self._path)
@@ -183,16 +173,11 @@ class AuditLog:
         now_s = self._now_s()
         stamp = time.strftime(_TIME, time.gmtime(now_s))
         lost = b',"lost":%d' % self._lost if self._lost else b""
-        head = b'{"time":"%b.%03dZ","node":%b%b,' % (
-            stamp.encode(),
-            int(now_s % 1 * 1000),
-            self._node,
-            lost,
-        )
+        head = b'{"time":"%b.%03dZ","node":' % (stamp.encode(), int(now_s % 1 * 1000))
         encoded = _encode(event)
         if len(encoded) > TEXT_CHARACTERS_MAX:
             encoded = _encode(event.shortened())
-        line = head + encoded[1:] + b"\n"
+        line = b"%b%b%b,%b\n" % (head, self._node, lost, encoded[1:])
         buffer = self._frequent if event.kind in _FREQUENT else self._others
         share = 2 if event.kind is Kind.READS else 1
         if buffer.waiting_bytes + len(line) > self._bytes_max // share:
@@ -210,7 +195,7 @@ class AuditLog:
         """Write the buffered lines, waiting at most two seconds. Log how many were lost."""
         self._stop.set()
         self._thread.join(_STOP_S)
-        waiting = self._others.waiting_lines + self._frequent.waiting_lines
+        waiting = len(self._others.lines) + len(self._frequent.lines)
         lost = self._lost + self._rest.count(b"\n") + waiting
         if lost:
             _log.error("the audit log could not be flushed; lines lost: %d", lost)
@@ -229,9 +214,8 @@ class AuditLog:
                 if self._is_cut:
                     os.write(self._fd, b"\n")
                     self._is_cut = False
-                written = self._partial_bytes + os.write(
-                    self._fd, self._rest[self._partial_bytes :]
-                )
+                written = self._partial_bytes
+                written += os.write(self._fd, self._rest[written:])
             except OSError as error:
                 if not self._has_failed:
                     _log.error("the audit log cannot be written; buffering lines: %s", error)
@@ -246,8 +230,7 @@ class AuditLog:
         if self._path is None:
             return
         with suppress(FileNotFoundError):
-            there, ours = self._path.stat(), os.fstat(self._fd)
-            if (there.st_dev, there.st_ino) == (ours.st_dev, ours.st_ino):
+            if os.path.samestat(self._path.stat(), os.fstat(self._fd)):
                 return
         old_fd, self._fd = self._fd, _open(self._path)
         os.close(old_fd)

@@ -43,13 +43,10 @@ def configure_logs(
     root.handlers[:] = [handler]
     root.setLevel(level.upper())
     for name, lowest in _LIBRARY_LEVELS.items():
-        _route_to_root(logging.getLogger(name), max(root.level, lowest))
-
-
-def _route_to_root(logger: logging.Logger, level: int) -> None:
-    logger.handlers.clear()
-    logger.propagate = True
-    logger.setLevel(level)
+        logger = logging.getLogger(name)
+        logger.handlers.clear()
+        logger.propagate = True
+        logger.setLevel(max(root.level, lowest))
 
 
 def extra_fields(record: logging.LogRecord) -> dict[str, object]:
@@ -70,9 +67,8 @@ class HumanFormatter(logging.Formatter):
         extra = extra_fields(record)
         extra.pop("span_id", None)  # The trace ID is enough for a lookup.
         fields = " ".join(f"{name}={_shown(value)}" for name, value in extra.items())
-        message = (
-            f"{record.getMessage():<{_MESSAGE_WIDTH}} {fields}" if fields else record.getMessage()
-        )
+        text = record.getMessage()
+        message = f"{text:<{_MESSAGE_WIDTH}} {fields}" if fields else text
         line = f"{time} {record.levelname.lower():<7} {part:<9} {message}"
         if self._colour and record.levelname in _COLOURS:
             line = f"\x1b[{_COLOURS[record.levelname]}m{line}\x1b[0m"

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from random import Random
 from time import monotonic, time_ns
-from typing import Final
+from typing import Final, NamedTuple
 
 from opentelemetry import context as context_api
 from opentelemetry import trace
@@ -19,7 +19,6 @@ from opentelemetry.context import Context
 from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
 from opentelemetry.sdk.resources import Resource
 from opentelemetry.sdk.trace import ReadableSpan, SpanProcessor, TracerProvider
-from opentelemetry.sdk.trace import Span as SdkSpan
 from opentelemetry.sdk.trace.export import SpanExporter, SpanExportResult
 from opentelemetry.sdk.trace.id_generator import RandomIdGenerator
 from opentelemetry.sdk.trace.sampling import (
@@ -124,9 +123,6 @@ class SpanQueue(SpanProcessor):
         self._thread = threading.Thread(target=self._run, name="traces", daemon=True)
         self._thread.start()
 
-    def on_start(self, span: SdkSpan, parent_context: Context | None = None) -> None:
-        """Do nothing: only finished spans are queued."""
-
     def on_end(self, span: ReadableSpan) -> None:
         if self._stopping.is_set() or len(self._queue) >= self._queue_max:
             self.counts["dropped"] += 1
@@ -136,25 +132,13 @@ class SpanQueue(SpanProcessor):
             self._awake.set()
 
     def close(self, timeout_s: float) -> None:
-        """Export the queued spans for at most ``timeout_s``, and drop the rest.
-
-        Does not wait at all if exports are already failing.
-        """
+        """Export queued spans for up to ``timeout_s``, unless exports fail. Drop the rest."""
         self._stopping.set()
         self._awake.set()
         self._thread.join(timeout_s if self._failure_logged_s is None else 0)
         self._exporter.shutdown()  # Aborts an export in progress.
         self.counts["dropped"] += len(self._queue)
         self._queue.clear()
-
-    def shutdown(self) -> None:
-        """Close the queue with the default timeout. The SDK calls this."""
-        self.close(DELAY_S)
-
-    def force_flush(self, timeout_millis: int = 30_000) -> bool:  # noqa: ARG002 - SDK signature
-        """Wake the export thread without waiting for it."""
-        self._awake.set()
-        return not self._queue
 
     # --- The export thread -------------------------------------------------------------------
 
@@ -209,11 +193,7 @@ class SpanQueue(SpanProcessor):
 STOP_S = 1.0
 """The time allowed for exporting the remaining spans at shutdown."""
 
-_KINDS = {
-    Kind.INTERNAL: trace.SpanKind.INTERNAL,
-    Kind.SERVER: trace.SpanKind.SERVER,
-    Kind.CLIENT: trace.SpanKind.CLIENT,
-}
+_KINDS = {kind: trace.SpanKind[kind.name] for kind in Kind}
 _SAMPLED = trace.TraceFlags(trace.TraceFlags.SAMPLED)
 _ERROR = trace.Status(trace.StatusCode.ERROR)
 _LOW_BITS = (1 << 64) - 1
@@ -254,36 +234,27 @@ class OtelSpan:
 
 
 class _Ids(RandomIdGenerator):
-    """An ID generator that allows a trace ID to be drawn before the first span is created."""
+    """An ID generator that gives the next root span a trace ID that was ``drawn`` in advance."""
 
-    def __init__(self, random: Random) -> None:
-        self._random = random
-        self._drawn = 0
-
-    def draw(self) -> int:
-        return self._random.getrandbits(128)
-
-    def use(self, trace_id: int) -> None:
-        """Set the trace ID of the next root span."""
-        self._drawn = trace_id
+    drawn = 0
 
     def generate_trace_id(self) -> int:
-        drawn, self._drawn = self._drawn, 0
+        drawn, self.drawn = self.drawn, 0
         return drawn or super().generate_trace_id()
 
 
-class _Admission:
+class _Admission(NamedTuple):
     """A sampled request, with either the client's trace context or a new trace ID."""
 
-    __slots__ = ("_parent", "_tracing", "trace_id")
-
-    def __init__(self, tracing: "Tracing", parent: Context, trace_id: int = 0) -> None:
-        self._tracing = tracing
-        self._parent = parent
-        self.trace_id = trace_id
+    tracer: trace.Tracer
+    ids: _Ids
+    parent: Context
+    trace_id: int = 0
 
     def start(self, name: str, attributes: Attributes) -> Span:
-        return self._tracing.start_request(name, self._parent, self.trace_id, attributes)
+        self.ids.drawn = self.trace_id
+        span = self.tracer.start_span(name, self.parent, trace.SpanKind.SERVER, attributes)
+        return OtelSpan(span)
 
 
 class Tracing:
@@ -299,12 +270,18 @@ class Tracing:
         """Set up an OpenTelemetry tracer. By default it exports to ``options.endpoint`` by OTLP."""
         self._sampler = sampler_of(options)
         self._bound = _bound_of(options)
-        self._ids = _Ids(random or Random())  # noqa: S311 - ids, not secrets
+        self._ids = _Ids()
+        self._random = random or Random()  # noqa: S311 - ids, not secrets
+        attributes = {
+            **options.attributes,
+            "service.name": options.service_name,
+            "service.version": options.service_version,
+            "service.instance.id": options.instance_id,
+            "telemetry.sdk.language": "python",
+            "telemetry.sdk.name": "opentelemetry",
+        }
         provider = TracerProvider(
-            sampler=self._sampler,
-            resource=_resource_of(options),
-            shutdown_on_exit=False,
-            id_generator=self._ids,
+            self._sampler, Resource(attributes), shutdown_on_exit=False, id_generator=self._ids
         )
         self._queue = SpanQueue(exporter or Exporter(options.endpoint))
         self.counts = self._queue.counts
@@ -332,8 +309,7 @@ class Tracing:
 
     def accepts(self, context: SpanContext) -> bool:
         """Return whether the sampler continues a trace with this remote parent."""
-        parent = _as_parent(context, is_remote=True)
-        return self._samples(parent, context.trace_id)
+        return self._samples(_as_parent(context, is_remote=True), context.trace_id)
 
     def start(
         self,
@@ -345,16 +321,10 @@ class Tracing:
         links: Sequence[SpanContext] = (),
         attributes: Attributes | None = None,
     ) -> Span:
-        return OtelSpan(
-            self._tracer.start_span(
-                name,
-                _as_parent(parent, is_remote=kind is Kind.SERVER),
-                _KINDS[kind],
-                attributes,
-                [trace.Link(_otel_context(link)) for link in links],
-                at_ns,
-            )
-        )
+        context = _as_parent(parent, is_remote=kind is Kind.SERVER)
+        linked = [trace.Link(_otel_context(link)) for link in links]
+        span = self._tracer.start_span(name, context, _KINDS[kind], attributes, linked, at_ns)
+        return OtelSpan(span)
 
     # --- Spans of client requests ------------------------------------------------------------
 
@@ -365,23 +335,16 @@ class Tracing:
                 parent = _extract(headers)
                 if parent is not None:
                     sampled = self._samples(parent, _context_in(parent).trace_id)
-                    return _Admission(self, parent) if sampled else None
+                    return _Admission(self._tracer, self._ids, parent) if sampled else None
                 break
-        trace_id = self._ids.draw()
+        trace_id = self._random.getrandbits(128)
         if trace_id & _LOW_BITS >= self._bound:
             return None
-        return _Admission(self, _NO_PARENT, trace_id)
+        return _Admission(self._tracer, self._ids, _NO_PARENT, trace_id)
 
     def _samples(self, parent: Context, trace_id: int) -> bool:
         result = self._sampler.should_sample(parent, trace_id, "")
         return result.decision is Decision.RECORD_AND_SAMPLE
-
-    def start_request(
-        self, name: str, parent: Context, trace_id: int, attributes: Attributes
-    ) -> Span:
-        """Start this node's first span of a request. A new trace gets ``trace_id``."""
-        self._ids.use(trace_id)
-        return OtelSpan(self._tracer.start_span(name, parent, trace.SpanKind.SERVER, attributes))
 
     @contextmanager
     def activate(self, span: Span) -> Iterator[None]:
@@ -410,19 +373,6 @@ def _bound_of(options: TracingOptions) -> int:
     if options.sampler.endswith("always_off"):
         return 0
     return TraceIdRatioBased.get_bound_for_rate(options.ratio)
-
-
-def _resource_of(options: TracingOptions) -> Resource:
-    return Resource(
-        {
-            **options.attributes,
-            "service.name": options.service_name,
-            "service.version": options.service_version,
-            "service.instance.id": options.instance_id,
-            "telemetry.sdk.language": "python",
-            "telemetry.sdk.name": "opentelemetry",
-        }
-    )
 
 
 def _extract(headers: Headers) -> Context | None:

@@ -65,15 +65,12 @@ class Span(Protocol):
 
     def link(self, context: SpanContext) -> None:
         """Link a related span that is not the parent."""
-        ...
 
     def fail(self, error: str) -> None:
         """Mark the span as failed, with ``error`` as its ``error.type``."""
-        ...
 
     def end(self, at_ns: int, error: str = "") -> None:
         """End the span, and mark it as failed if ``error`` is not empty."""
-        ...
 
 
 class Spans(Protocol):
@@ -83,11 +80,9 @@ class Spans(Protocol):
 
     def current(self) -> Span | None:
         """Return the span of the current request, or None if it is not sampled."""
-        ...
 
     def accepts(self, context: SpanContext) -> bool:
         """Return whether this node should add spans to a trace that another node started."""
-        ...
 
     def start(
         self,
@@ -114,11 +109,9 @@ class RequestSpans(Protocol):
 
     def admit(self, headers: Headers) -> Admission | None:
         """Decide whether to sample a request, by its trace headers or at random. None means no."""
-        ...
 
     def activate(self, span: Span) -> AbstractContextManager[None]:
         """Return a context manager that makes ``span`` the current span."""
-        ...
 
 
 class Subject(IntEnum):
@@ -144,11 +137,9 @@ class FrameTraces(Protocol):
 
     def outgoing(self, peer: NodeId, messages: Sequence[Message]) -> Sequence[TraceNote]:
         """Return the trace contexts to send to ``peer`` along with these Raft messages."""
-        ...
 
     def incoming(self, peer: NodeId, notes: Sequence[TraceNote]) -> None:
         """Accept the trace contexts that ``peer`` sent, just before its messages are delivered."""
-        ...
 
 
 # --- Options ---------------------------------------------------------------------------------

@@ -10,6 +10,7 @@ import logging
 import ssl
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -51,7 +52,6 @@ def _verify_in_memory(server: ssl.SSLContext, client: ssl.SSLContext) -> str:
 
 # --- Loading ------------------------------------------------------------------------------
 
-_MISMATCH: Final = "KEY_VALUES_MISMATCH"
 _SERVER_USE: Final = "1.3.6.1.5.5.7.3.1"
 _CLIENT_USE: Final = "1.3.6.1.5.5.7.3.2"
 _ANY_USE: Final = "2.5.29.37.0"
@@ -77,6 +77,18 @@ class Files(NamedTuple):
     ca_variable: str = ""
     mutual: bool = False
     host: str = ""
+
+    @property
+    def certificate_name(self) -> str:
+        return f"{self.prefix}_CERT_FILE {self.certificate}"
+
+    @property
+    def key_name(self) -> str:
+        return f"{self.prefix}_KEY_FILE {self.key}"
+
+    @property
+    def ca_name(self) -> str:
+        return f"{self.ca_variable} {self.ca_file}"
 
 
 class Credentials(NamedTuple):
@@ -108,20 +120,16 @@ class Credentials(NamedTuple):
 
 def contents_of(files: Files) -> tuple[bytes, ...]:
     """Read the certificate, key and CA files. Raises :class:`UnusableFiles`."""
-    named = [
-        (f"{files.prefix}_CERT_FILE", files.certificate),
-        (f"{files.prefix}_KEY_FILE", files.key),
-    ]
+    named = {files.certificate_name: files.certificate, files.key_name: files.key}
     if files.ca_file is not None:
-        named.append((files.ca_variable, files.ca_file))
-    return tuple(_read(variable, path) for variable, path in named)
-
-
-def _read(variable: str, path: Path) -> bytes:
-    try:
-        return path.read_bytes()
-    except OSError as error:
-        raise UnusableFiles(f"{variable} {path} cannot be read: {error.strerror}") from error
+        named[files.ca_name] = files.ca_file
+    contents = []
+    for name, path in named.items():
+        try:
+            contents.append(path.read_bytes())
+        except OSError as error:
+            raise UnusableFiles(f"{name} cannot be read: {error.strerror}") from error
+    return tuple(contents)
 
 
 def load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
@@ -140,7 +148,7 @@ def load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
 
 def _load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
     contents = contents_of(files)
-    name = f"{files.prefix}_CERT_FILE {files.certificate}"
+    name = files.certificate_name
     parsed = _read_certificates(name, contents[0])
     contexts = tuple(_server_context(files, offered) for offered in protocols)
     client = _client_context(files, protocols[0]) if files.mutual else None
@@ -183,12 +191,8 @@ def _read_certificates(name: str, pem: bytes) -> _Parsed:
             case x509.SubjectAlternativeName() as value:
                 names += value.get_values_for_type(x509.DNSName)
                 names += map(str, value.get_values_for_type(x509.IPAddress))
-    return _Parsed(
-        found,
-        (found[0].not_valid_before_utc.timestamp(), found[0].not_valid_after_utc.timestamp()),
-        uses,
-        tuple(names),
-    )
+    own_s = found[0].not_valid_before_utc.timestamp(), found[0].not_valid_after_utc.timestamp()
+    return _Parsed(found, own_s, uses, tuple(names))
 
 
 def _first_expiry(
@@ -254,7 +258,7 @@ def _trust_error(name: str, files: Files, server: ssl.SSLContext) -> str:
         return ""
     return (
         f"the certificate in {name} is not signed by a CA in "
-        f"{files.ca_variable} {files.ca_file} ({why}), so nodes that use the same "
+        f"{files.ca_name} ({why}), so nodes that use the same "
         "CA file will reject it. If its CA is missing, first add it to that file on all nodes. "
         "An intermediate CA belongs in the certificate's own file"
     )
@@ -279,38 +283,26 @@ def _client_context(files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
 def _configure(context: ssl.SSLContext, files: Files, protocols: Sequence[str]) -> ssl.SSLContext:
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
     context.set_alpn_protocols(list(protocols))
-    _load_pair(context, files)
+    key = files.key_name
+
+    def no_password() -> str:
+        raise UnusableFiles(f"{key} is encrypted: remove its password")
+
+    try:
+        context.load_cert_chain(files.certificate, files.key, password=no_password)
+    except ssl.SSLError as error:
+        if error.reason == "KEY_VALUES_MISMATCH":
+            why = f"{key} does not match the certificate in {files.certificate_name}"
+        else:
+            why = f"{key} holds no private key in PEM format, or the certificate is too weak"
+        raise UnusableFiles(f"{why} ({error.reason or error})") from error
     if files.ca_file is not None:
         try:
             context.load_verify_locations(files.ca_file)
         except ssl.SSLError as error:
-            name = f"{files.ca_variable} {files.ca_file}"
-            why = f"{name} holds no certificate in PEM format ({error.reason or error})"
+            why = f"{files.ca_name} holds no certificate in PEM format ({error.reason or error})"
             raise UnusableFiles(why) from error
     return context
-
-
-def _load_pair(context: ssl.SSLContext, files: Files) -> None:
-    key = f"{files.prefix}_KEY_FILE {files.key}"
-    try:
-        context.load_cert_chain(files.certificate, files.key, password=_no_password)
-    except _Encrypted as error:
-        raise UnusableFiles(f"{key} is encrypted: remove its password") from error
-    except ssl.SSLError as error:
-        if error.reason == _MISMATCH:
-            certificate = f"{files.prefix}_CERT_FILE {files.certificate}"
-            why = f"{key} does not match the certificate in {certificate}"
-        else:
-            why = f"{key} holds no private key in PEM format, or the certificate is too weak"
-        raise UnusableFiles(f"{why} ({error.reason or error})") from error
-
-
-class _Encrypted(Exception):
-    """OpenSSL asked for the password of a private key."""
-
-
-def _no_password() -> str:
-    raise _Encrypted
 
 
 # --- Reloading ----------------------------------------------------------------------------
@@ -327,10 +319,7 @@ class Certificates:
     """
 
     def __init__(self, files: Files, protocols: Sequence[Sequence[str]]) -> None:
-        """Load the TLS certificate, key and CA, with an SSL context for each ALPN protocol list.
-
-        Raises ``StartError``.
-        """
+        """Load the files, with an SSL context per ALPN protocol list. Raises ``StartError``."""
         self._files = files
         self._protocols = protocols
         self._wakeup = asyncio.Event()
@@ -372,11 +361,9 @@ class Certificates:
     async def run(self) -> None:
         """Reload the TLS files whenever they change, until cancelled."""
         while True:
-            try:
+            with suppress(TimeoutError):
                 async with asyncio.timeout(POLL_INTERVAL_S):
                     await self._wakeup.wait()
-            except TimeoutError:
-                pass
             self._wakeup.clear()
             await self.reload()
 
@@ -394,10 +381,8 @@ class Certificates:
         if found is not None:
             self._credentials = found
             self._has_warned = False
-            _log.info(
-                "reloaded the TLS certificate",
-                extra={"file": str(self._files.certificate), "until": _date(found.expires_s)},
-            )
+            extra = {"file": str(self._files.certificate), "until": _date(found.expires_s)}
+            _log.info("reloaded the TLS certificate", extra=extra)
             self._log_faults()
         self._warn_if_expired()
 
@@ -430,7 +415,7 @@ class Certificates:
         Other certificates in the file are ignored, because an expired CA there may be obsolete.
         """
         starts_s, expires_s = found.own_s
-        name = f"the certificate in {self._files.prefix}_CERT_FILE {self._files.certificate}"
+        name = f"the certificate in {self._files.certificate_name}"
         if expires_s <= time.time():
             return f"{name} expired on {_date(expires_s)}"
         if starts_s > time.time():
@@ -445,12 +430,10 @@ class Certificates:
         if self.left_s > 0 or self._has_warned:
             return
         self._has_warned = True
-        variable = f"{self._files.prefix}_CERT_FILE"
         _log.warning(
-            "the certificate in %s %s, or a CA that signed it, expired on %s and will be "
+            "the certificate in %s, or a CA that signed it, expired on %s and will be "
             "rejected. Replace the file; it is reloaded without a restart",
-            variable,
-            self._files.certificate,
+            self._files.certificate_name,
             _date(self._credentials.expires_s),
         )
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any, Final, NamedTuple, TypeVar, cast
 
-from kvorum.tls.peer_certificate import EXTRA, PeerCertificate, certificate_of, verified
+from kvorum.tls.peer_certificate import EXTRA, certificate_of, verified
 
 RECORD_BYTES: Final = 16 << 10
 """The maximum size of a TLS record (RFC 8446 §5.1)."""
@@ -40,18 +40,10 @@ class TlsTransport(asyncio.Transport):
         self.on_resume: Callable[[], None] = _do_nothing
         self._tls = tls
         self._outgoing = outgoing
-        self._certificate: PeerCertificate | None = verified(tls)
+        self._info = {"ssl_object": tls, "sslcontext": tls.context, EXTRA: verified(tls)}
 
     def get_extra_info(self, name: str, default: Any = None) -> Any:
-        match name:
-            case "ssl_object":
-                return self._tls
-            case "sslcontext":
-                return self._tls.context
-            case _ if name == EXTRA:
-                return self._certificate
-            case _:
-                return self.raw.get_extra_info(name, default)
+        return self._info[name] if name in self._info else self.raw.get_extra_info(name, default)
 
     def set_protocol(self, protocol: asyncio.BaseProtocol) -> None:
         self.inner = cast("asyncio.Protocol", protocol)
@@ -153,7 +145,8 @@ async def dial(
 class TlsProtocol(asyncio.Protocol):
     """Performs the TLS handshake, then passes plaintext to the protocol that ``make`` returns.
 
-    ``failed`` is called with the error if the handshake does not complete.
+    It is a client if ``server_name`` is given to verify, and otherwise a server. ``failed`` is
+    called with the error if the handshake does not complete.
     """
 
     def __init__(
@@ -164,17 +157,9 @@ class TlsProtocol(asyncio.Protocol):
         server_name: str | None = None,
         failed: Callable[[Exception], None] = lambda _: None,
     ) -> None:
-        """Create a TLS layer for one connection, below the protocol that ``make`` returns.
-
-        It is a client if ``server_name`` is given to verify, and otherwise a server.
-        """
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self._tls = context.wrap_bio(
-            self._incoming,
-            self._outgoing,
-            server_side=server_name is None,
-            server_hostname=server_name,
-        )
+        is_server = server_name is None
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, is_server, server_name)
         self._make = make
         self._failed = failed
         self._raw = cast("asyncio.Transport", None)  # set by connection_made
@@ -293,16 +278,10 @@ class Handshakes:
     """
 
     def __init__(
-        self,
-        call_later: Callable[[float, Callable[[], None]], object],
-        clock: Callable[[], float],
+        self, call_later: Callable[[float, Callable[[], None]], object], clock: Callable[[], float]
     ) -> None:
-        """Create a throttle that limits the event loop's time spent on TLS handshakes.
-
-        ``call_later`` is the event loop's, and ``clock`` returns seconds.
-        """
-        self._call_later = call_later
-        self._clock = clock
+        self._call_later = call_later  # the event loop's
+        self._clock = clock  # in seconds
         self._taken_s = 0.0  # time used in this interval
         self._is_counting = False  # The end of the interval is scheduled.
         self._waiting: dict[Callable[[], None], None] = {}
@@ -370,14 +349,10 @@ class Gate:
         *,
         date: Callable[[], float] = time.time,
     ) -> None:
-        """Create an acceptor that detects TLS or plaintext on each new connection.
-
-        ``free`` returns how many more connections the server can accept.
-        """
         self.date = date
         self.rules = rules
         self.handshakes = handshakes
-        self._free = free
+        self._free = free  # returns how many more connections the server can accept
         self._pending: dict[asyncio.Transport, asyncio.TimerHandle] = {}
 
     def before(self, make: MakeProtocol) -> asyncio.Protocol:

@@ -13,9 +13,7 @@ from math import inf
 from typing import Any, Final, NamedTuple, cast
 
 EXTRA: Final = "kvorum.peer_certificate"
-"""The key of the certificate in a transport's ``get_extra_info`` and an ASGI scope's
-``extensions``.
-"""
+"""The certificate's key in a transport's ``get_extra_info`` and an ASGI scope's ``extensions``."""
 
 
 class PeerCertificate(NamedTuple):

@@ -12,7 +12,7 @@ from typing import Any, cast
 import pytest
 
 from kvorum.app import process
-from kvorum.app.process import DiskUsage, _stop
+from kvorum.app.process import _stop, disk_sample
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.snapshots import load_state
 from kvorum.node.status import Assignment
@@ -192,14 +192,10 @@ async def take_snapshot(storage: Storage[StateMachine]) -> None:
     await sink.finish()
 
 
-def sample(directory: DataDirectory, storage: Storage[StateMachine]) -> DiskSample:
-    return DiskUsage(directory, storage.log, storage.snapshots).sample()
-
-
 async def test_free_and_total_space(
     directory: DataDirectory, storage: Storage[StateMachine]
 ) -> None:
-    told, known = sample(directory, storage), os.statvfs(directory.path)
+    told, known = disk_sample(directory, storage), os.statvfs(directory.path)
     assert told.wal_size_bytes == SEGMENT_BYTES
     assert told.data_size_bytes == known.f_blocks * known.f_frsize
     assert told.data_free_bytes is not None
@@ -209,12 +205,12 @@ async def test_free_and_total_space(
 async def test_the_newest_snapshot(
     directory: DataDirectory, storage: Storage[StateMachine]
 ) -> None:
-    told = sample(directory, storage)
+    told = disk_sample(directory, storage)
     assert (told.snapshot_last_index, told.snapshot_last_timestamp_seconds) == (None, None)
     await take_snapshot(storage)
     [file] = directory.snapshots_path.glob("*.snap")
     os.utime(file, (1_800_000_000, 1_800_000_000))
-    told = sample(directory, storage)
+    told = disk_sample(directory, storage)
     assert (told.snapshot_last_index, told.snapshot_last_timestamp_seconds) == (7, 1_800_000_000)
 
 
@@ -229,7 +225,7 @@ async def test_missing_files_have_no_metrics(
         raise OSError(5, "input/output error")
 
     monkeypatch.setattr(os, "statvfs", fail)
-    told = sample(directory, storage)
+    told = disk_sample(directory, storage)
     assert told == DiskSample(wal_size_bytes=SEGMENT_BYTES, snapshot_last_index=7)
 
 

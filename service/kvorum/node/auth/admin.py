@@ -9,13 +9,14 @@ import asyncio
 import secrets
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import Conflict, InvalidRequest, TooLarge, UserChangeRefused, UsersCountNow
-from kvorum.mvcc.auth import FIXED_ROLES, ROOT, AuthReason, Role, Token, Tokens, User, UsersTable
+from kvorum.mvcc.auth import FIXED_ROLES, ROOT, AuthReason, Role, Token, User, UsersTable
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -49,7 +50,7 @@ from kvorum.node.types import ADDRESS
 from kvorum.node.watches.hub import WatchHub
 from kvorum.node.writes import WriteService
 from kvorum.raft.core import Core
-from kvorum.raft.types import Index, NodeId
+from kvorum.raft.types import Index
 from kvorum.security import (
     ID_BYTES,
     SECRET_BYTES,
@@ -210,13 +211,6 @@ class AdminContext(Struct, frozen=True):
     wait_ms: int  # the write timeout
     key_bytes_max: int  # applies to new permissions only
 
-    async def check_format_version(self, catch_up: Callable[[], Awaitable[None]]) -> None:
-        """Raise ``Conflict`` if the cluster's format version does not support users yet."""
-        if self.machine.level < USERS_LEVEL:
-            await catch_up()  # a new member may not have seen the version yet
-        if self.machine.level < USERS_LEVEL:
-            raise Conflict(f"users are not supported yet: {self.upgrade_blocker()}")
-
 
 class NewUser(Struct, frozen=True):
     """An initial user of a cluster. An empty ``password`` means that it has none."""
@@ -226,6 +220,7 @@ class NewUser(Struct, frozen=True):
     roles: tuple[str, ...] = ()
 
 
+@dataclass(eq=False)
 class AuthAdmin:
     """Manages users, roles and tokens with the permissions of one caller.
 
@@ -235,17 +230,10 @@ class AuthAdmin:
     the errors of a write. Passing a ``request_id`` makes a change safe to retry.
     """
 
-    def __init__(
-        self,
-        context: AdminContext,
-        permissions: Permissions,
-        writes: WriteService,
-        catch_up: Callable[[], Awaitable[None]],
-    ) -> None:
-        self._context = context
-        self._permissions = permissions
-        self._writes = writes
-        self._catch_up = catch_up
+    _context: AdminContext
+    _permissions: Permissions
+    _writes: WriteService
+    _catch_up: Callable[[], Awaitable[None]]
 
     # --- Changes --------------------------------------------------------------------------
 
@@ -254,14 +242,9 @@ class AuthAdmin:
         self._permissions.check_change(change)
 
     async def change(self, change: Change, request_id: str = "") -> None:
-        """Validate and commit a change to users, roles or tokens.
-
-        Passwords and secrets in it must already be hashed.
-        """
-        _check_names(change)
-        if isinstance(change, GrantPermission):
-            _check_keys(change.permission.keys, self._context.key_bytes_max)
-        await self._context.check_format_version(self._catch_up)
+        """Validate and commit a change to users, roles or tokens, whose secrets are hashed."""
+        _validate(change, self._context.key_bytes_max)
+        await self._check_format_version()
         *others, last = await self._expand(change)
         for other in others:
             await self._propose(other, self._context.new_request_id())
@@ -284,20 +267,13 @@ class AuthAdmin:
         return (change,)
 
     async def _propose(self, change: Change, request_id: str) -> None:
-        if isinstance(change, AddToken | RotateToken) and self._permissions.end_ms(
-            self._context.now_ms()
-        ):
+        context, end_ms = self._context, self._permissions.end_ms
+        if isinstance(change, AddToken | RotateToken) and end_ms(context.now_ms()):
             await self._catch_up()  # after a restart, the log's clock lags until then
         if isinstance(change, _REVOKING):
-            await self._context.pause()
-        now_ms = self._context.now_ms()
-        change = _limit_lifetime(
-            change,
-            self._context.machine.users.tokens,
-            now_ms=now_ms,
-            end_ms=self._permissions.end_ms(now_ms),
-            wait_ms=self._context.wait_ms,
-        )
+            await context.pause()
+        now_ms = context.now_ms()
+        change = _limit_lifetime(change, context, now_ms=now_ms, end_ms=end_ms(now_ms))
         outcome = await self._writes.change_users(request_id, change)
         if outcome.status is Status.USERS_REFUSED:
             raise UserChangeRefused(outcome.message)
@@ -331,7 +307,7 @@ class AuthAdmin:
         This works only if no user or role was ever created. One user must be ``root`` with the root
         role. If the store is already in use, authentication becomes optional instead of required.
         """
-        await self._context.check_format_version(self._catch_up)
+        await self._check_format_version()
         added = [
             AddUser(one.name, await self._hash(one.password, 1) if one.password else "", one.roles)
             for one in users
@@ -424,10 +400,7 @@ class AuthAdmin:
         """
         if not after_change:
             await self._check_view(name, None)
-        user = self._context.machine.users.users.get(name)
-        if user is None:
-            raise UserChangeRefused(AuthReason.USER_NOT_FOUND.value)
-        return user_view(user)
+        return user_view(_user_named(self._context.machine.users, name))
 
     async def roles(self) -> tuple[RoleView, ...]:
         """Return the custom roles sorted by name, followed by the built-in ones."""
@@ -466,24 +439,33 @@ class AuthAdmin:
 
     # --- Helpers --------------------------------------------------------------------------
 
+    async def _check_format_version(self) -> None:
+        """Raise ``Conflict`` if the cluster's format version does not support users yet."""
+        if self._context.machine.level < USERS_LEVEL:
+            await self._catch_up()  # a new member may not have seen the version yet
+        if self._context.machine.level < USERS_LEVEL:
+            raise Conflict(f"users are not supported yet: {self._context.upgrade_blocker()}")
+
     async def _check_view(self, user: str | None, role: str | None) -> None:
         await self._catch_up()
         self._permissions.check_view(user, role)
 
     async def _hash(self, password: str, characters_min: int) -> str:
         check_password(password, characters_min)
-        await self._context.check_format_version(self._catch_up)  # fail before the slow hash
+        await self._check_format_version()  # fail before the slow hash
         return await self._context.passwords.hash(password)
+
+
+def _user_named(table: UsersTable, name: str) -> User:
+    if name not in table.users:
+        raise UserChangeRefused(AuthReason.USER_NOT_FOUND.value)
+    return table.users[name]
 
 
 def _tokens_of(table: UsersTable, user: str) -> tuple[Token, ...]:
     """Return a user's tokens, or all if ``user`` is empty. Raise if the user does not exist."""
-    if not user:
-        return tuple(table.tokens.by_id.values())
-    owner = table.users.get(user)
-    if owner is None:
-        raise UserChangeRefused(AuthReason.USER_NOT_FOUND.value)
-    return tuple(table.tokens.of_user(owner.number))
+    tokens = table.tokens
+    return tuple(tokens.of_user(_user_named(table, user).number) if user else tokens.by_id.values())
 
 
 def _new_token(
@@ -508,7 +490,7 @@ def new_secret() -> tuple[str, bytes, bytes]:
     return secrets.token_hex(ID_BYTES), secret, digest_of(secret)
 
 
-def _check_names(change: Change) -> None:
+def _validate(change: Change, key_bytes_max: int) -> None:
     match change:
         case AddUser(name):
             check_user_name(name)
@@ -516,15 +498,12 @@ def _check_names(change: Change) -> None:
             check_name(name, "role")
         case AddToken(name=name):
             check_name(name, "token")
-
-
-def _check_keys(keys: KeyRange, key_bytes_max: int) -> None:
-    end = b"" if keys == single_key(keys.start) else keys.end or b""
-    size_bytes = max(len(keys.start), len(end))
-    if size_bytes > key_bytes_max:
-        raise TooLarge(
-            f"a key in the permission has {size_bytes} bytes, which exceeds KEY_BYTES_MAX"
-        )
+        case GrantPermission(_, Permission(_, keys)):
+            end = b"" if keys == single_key(keys.start) else keys.end or b""
+            if (size_bytes := max(len(keys.start), len(end))) > key_bytes_max:
+                raise TooLarge(
+                    f"a key in the permission has {size_bytes} bytes, which exceeds KEY_BYTES_MAX"
+                )
 
 
 _ALL_KEYS: Final = (EVERYTHING, KeyRange(b"\0", None))
@@ -538,10 +517,7 @@ releases can have the second, or both.
 def _expand_all_keys(
     change: GrantPermission | RevokePermission, roles: Mapping[str, Role]
 ) -> tuple[Change, ...]:
-    """Repeat a grant or revocation on "all keys" for each encoding of it that the role holds.
-
-    If the role holds none, the standard encoding is used.
-    """
+    """Repeat a change for each encoding of "all keys" that the role holds, or the standard one."""
     role = roles.get(change.role)
     held = [one.keys for one in role.permissions if one.keys in _ALL_KEYS] if role else []
     ranges = held or [EVERYTHING]
@@ -551,9 +527,7 @@ def _expand_all_keys(
     return tuple(replace(change, permission=replace(permission, keys=keys)) for keys in ranges)
 
 
-def _limit_lifetime(
-    change: Change, tokens: Tokens, *, now_ms: int, end_ms: int, wait_ms: int
-) -> Change:
+def _limit_lifetime(change: Change, context: AdminContext, *, now_ms: int, end_ms: int) -> Change:
     """Shorten a new or rotated token so that it expires by ``end_ms``, unless that is 0.
 
     ``end_ms`` is when the caller's own credentials expire, so stolen credentials cannot be traded
@@ -565,12 +539,12 @@ def _limit_lifetime(
     """
     if not end_ms:
         return change
-    left_ms = max(1, end_ms - now_ms - wait_ms - TOKENS_CHECKPOINT_MS)
+    left_ms = max(1, end_ms - now_ms - context.wait_ms - TOKENS_CHECKPOINT_MS)
     match change:
         case AddToken(lasts_ms=lasts_ms):
             return replace(change, lasts_ms=min(lasts_ms or left_ms, left_ms))
         case RotateToken(token_id, lasts_ms=lasts_ms):
-            token = tokens.by_id.get(token_id)
+            token = context.machine.users.tokens.by_id.get(token_id)
             if token is not None and not lasts_ms and 0 < token.end_ms <= end_ms:
                 return change
             return replace(change, lasts_ms=min(lasts_ms or left_ms, left_ms))
@@ -589,10 +563,10 @@ def upgrade_blocker(
 ) -> str:
     """Explain which members keep the cluster below format version ``needed``, and what to do."""
     levels = levels_of_peers(core, peers)
-    older = _names([one for one, level in levels.items() if 0 < level < needed], name_of)
+    older = sorted(name_of(one) for one, level in levels.items() if 0 < level < needed)
     if older:
-        return f"{older} runs a release without support for {feature}; upgrade it"
-    absent = _names([one for one, level in levels.items() if not level], name_of)
+        return f"{', '.join(older)} runs a release without support for {feature}; upgrade it"
+    absent = ", ".join(sorted(name_of(one) for one, level in levels.items() if not level))
     if absent:
         return (
             f"{absent} is not connected and may run an older release; start it, or remove it from "
@@ -601,15 +575,9 @@ def upgrade_blocker(
     return STILL_UPGRADING
 
 
-def _names(members: list[NodeId], name_of: Callable[[str], str]) -> str:
-    return ", ".join(sorted(map(name_of, members)))
-
-
 # --- Revocation -------------------------------------------------------------------------------
 
 REVOCATION_PAUSE_S_MAX: Final = 1.0
-
-
 REVOCATION_PAUSES_MAX: Final = 4
 """A change waits for at most this many pause intervals."""
 

@@ -49,10 +49,7 @@ class LookupLimits:
         self._ranges: dict[Selector, int] = {}
 
     def acquire(self, selector: Selector) -> None:
-        """Count a new watch against the limits on distinct prefix lengths and key ranges.
-
-        Raises ``Overloaded`` if it would exceed ``RANGES_MAX``.
-        """
+        """Count a new watch against the limits. Raise ``Overloaded`` above ``RANGES_MAX``."""
         kind = self.kind(selector)
         if kind == "prefix":
             length = len(selector.keys.start)
@@ -67,10 +64,7 @@ class LookupLimits:
             self._ranges[selector] = watches + 1
 
     def release(self, selector: Selector) -> None:
-        """Remove a closed watch from the counts of watched prefix lengths and key ranges.
-
-        If it was the selector's last watch, its feed must already be dropped.
-        """
+        """Stop counting a closed watch. If it was the last, its feed must be dropped first."""
         kind = self.kind(selector)
         if kind == "prefix":
             _decrement(self._lengths, len(selector.keys.start))
@@ -78,10 +72,7 @@ class LookupLimits:
             _decrement(self._ranges, selector)
 
     def kind(self, selector: Selector) -> Kind:
-        """Return whether a watched range is indexed as a "key", a "prefix" or a general "range".
-
-        This does not change while it has watches.
-        """
+        """Return how a watched range is indexed. This does not change while it has watches."""
         keys = selector.keys
         if keys == single_key(keys.start):
             return "key"
@@ -136,10 +127,7 @@ class RangeFeeds:
         self._bounds = None
 
     def matching(self, key: bytes) -> list[Feed[Watch]]:
-        """Return the event feeds of the watched ranges that contain ``key``.
-
-        The caller must not modify the list.
-        """
+        """Return the feeds of the ranges that contain ``key``. Do not modify the list."""
         if not self._feeds:
             return []
         if self._bounds is None:
@@ -202,7 +190,14 @@ class FeedIndex:
         feed = self._feeds.get(selector)
         if feed is None:
             feed = self._feeds[selector] = Feed(selector)
-            self._add(feed)
+            start = selector.keys.start
+            match self.limits.kind(selector):
+                case "key":
+                    self._keys.setdefault(start, []).append(feed)
+                case "prefix":
+                    self._prefixes.setdefault(len(start), {}).setdefault(start, []).append(feed)
+                case "range":
+                    self._ranges.add(feed)
         return feed
 
     def drop(self, feed: Feed[Watch]) -> None:
@@ -219,16 +214,6 @@ class FeedIndex:
                     del self._prefixes[length]
             case "range":
                 self._ranges.drop(feed)
-
-    def _add(self, feed: Feed[Watch]) -> None:
-        start = feed.selector.keys.start
-        match self.limits.kind(feed.selector):
-            case "key":
-                self._keys.setdefault(start, []).append(feed)
-            case "prefix":
-                self._prefixes.setdefault(len(start), {}).setdefault(start, []).append(feed)
-            case "range":
-                self._ranges.add(feed)
 
     def matching(self, key: bytes) -> list[Feed[Watch]]:
         """Return the event feeds of all watched keys, prefixes and ranges that match ``key``."""
@@ -277,10 +262,7 @@ def _lagging(feed: Feed[Watch], events_max: int) -> list[Watch]:
 
 
 def _recount_buffered(feeds: Iterable[Feed[Watch]]) -> int:
-    """Return the total bytes of watch events that are buffered for each feed's slowest reader.
-
-    This also updates each feed's ``counted_bytes``.
-    """
+    """Return the bytes buffered for the feeds' slowest readers, and update ``counted_bytes``."""
     total = 0
     for feed in feeds:
         most = max((_unread_bytes(feed, watch) for watch in feed.watches), default=0)
@@ -297,10 +279,7 @@ def _heaviest(feeds: Iterable[Feed[Watch]]) -> list[Watch]:
 
 
 def _unread_bytes(feed: Feed[Watch], watch: Watch) -> int:
-    """Return the bytes of events buffered for a watch.
-
-    The newest change is excluded if the reader has had no time to read it.
-    """
+    """Return the bytes buffered for a watch, except a change that it had no time to read."""
     size = feed.tail.bytes_before - watch.waiting.bytes_before
     if size and (watch.is_waiting or get_running_loop().time() < watch.woken_s + GRACE_S):
         return size - feed.last_bytes
@@ -357,10 +336,7 @@ class GatheredRevision:
         part.size_bytes += size_bytes
 
     def take(self, part: Part) -> tuple[Event, ...]:
-        """Remove and return the events of this revision that match one group of watches.
-
-        Parts with the whole revision share one tuple.
-        """
+        """Remove and return a feed's events. Parts with the whole revision share one tuple."""
         events, part.events = part.events, []
         if len(events) < self.count:
             return tuple(events)
@@ -369,15 +345,14 @@ class GatheredRevision:
 
 
 class Fanout:
-    """Distributes new store events to feeds, each shared by the watches of one selector."""
+    """Distributes new store events to feeds, each shared by the watches of one selector.
+
+    Each watch may have ``events_max`` unread events, and all together ``bytes_max`` bytes; ``end``
+    is called to end a watch. ``bytes_max`` also limits the queue of collected events, which can
+    exceed it by one read of the history.
+    """
 
     def __init__(self, machine: History, *, events_max: int, bytes_max: int, end: End) -> None:
-        """Create the dispatcher that distributes the events of ``machine`` to watches.
-
-        Each watch may have ``events_max`` unread events, and all together ``bytes_max`` bytes;
-        ``end`` is called to end a watch. ``bytes_max`` also limits the queue of collected events,
-        which can exceed it by one read of the history.
-        """
         self.index = FeedIndex()
         self.waking: deque[Watch] = deque()
         """The watches that have new changes and whose readers must be woken."""
@@ -388,9 +363,7 @@ class Fanout:
         self._bytes_max = bytes_max
         self._end = end
         self._pending: deque[tuple[Event, int]] = deque()  # with their sizes in bytes
-        self._unsized: deque[Event] = (
-            deque()
-        )  # follow those; there are none unless some are pending
+        self._unsized: deque[Event] = deque()  # follow those; empty unless some are pending
         self._pending_bytes = 0
         self._gathered: GatheredRevision | None = None
         self._waiting_bytes = 0  # an upper bound: reads are subtracted only by a recount
@@ -473,10 +446,7 @@ class Fanout:
     # --- Delivery -------------------------------------------------------------------------
 
     def _step(self) -> int:
-        """Do the next unit of event delivery to watches, and return its estimated cost.
-
-        A unit is one event, or one feed's part of a revision.
-        """
+        """Deliver one event, or one feed's part of a revision, and return the estimated cost."""
         pending, gathered = self._pending, self._gathered
         if gathered is not None and (not pending or pending[0][0].revision != gathered.revision):
             return self._deliver_part(gathered)
@@ -521,10 +491,7 @@ class Fanout:
         return 1
 
     def _append(self, feeds: Sequence[Feed[Watch]], events: tuple[Event, ...], size: int) -> int:
-        """Append one revision's events to these watch feeds, and end watches that lag too far.
-
-        ``size`` is their size in bytes. Returns the estimated cost.
-        """
+        """Append a revision of ``size`` bytes to feeds, end lagging watches; return the cost."""
         change = Change(events[0].revision, events)
         work = FEED_WORK * len(feeds) + len(events) // 10
         for feed in feeds:

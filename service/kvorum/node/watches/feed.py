@@ -12,6 +12,7 @@ from bisect import bisect_left, bisect_right
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import groupby
 from operator import attrgetter
 from typing import Final, Generic, Protocol, TypeVar
 
@@ -112,10 +113,7 @@ class Feed(Generic[W]):
         self.counted_bytes = 0  # all readers are known to be past this byte count
 
     def append(self, change: Change, size_bytes: int) -> None:
-        """Append one revision's events for this feed's watches to read.
-
-        The revision must be higher than earlier ones. ``size_bytes`` estimates their memory.
-        """
+        """Append the events of a higher revision. ``size_bytes`` estimates their memory."""
         link = self.tail
         link.change = change
         self.tail = Link(link.events_before + len(change.events), link.bytes_before + size_bytes)
@@ -155,11 +153,9 @@ class History(Protocol):
     @property
     def compacted_revision(self) -> int:
         """The revision at or below which events are no longer available."""
-        ...
 
     def events(self, after_revision: int, limit: int, /) -> Sequence[Event]:
         """Return about ``limit`` events in order, as whole revisions and at least one."""
-        ...
 
 
 class Slice:
@@ -197,18 +193,9 @@ class Slice:
 
     def _changes(self, selector: Selector, positions: list[int]) -> Changes:
         """Group by revision the events at these positions whose type ``selector`` wants."""
-        changes, group = list[Change](), list[Event]()
-        for position in sorted(positions):
-            event = self._events[position]
-            if not selector.wants(event):
-                continue
-            if group and group[-1].revision != event.revision:
-                changes.append(Change(group[0].revision, tuple(group)))
-                group = []
-            group.append(event)
-        if group:
-            changes.append(Change(group[0].revision, tuple(group)))
-        return tuple(changes)
+        events = filter(selector.wants, (self._events[position] for position in sorted(positions)))
+        groups = groupby(events, attrgetter("revision"))
+        return tuple(Change(revision, tuple(group)) for revision, group in groups)
 
 
 class HistoryReader:
@@ -242,10 +229,7 @@ class HistoryReader:
         self._slices.clear()
 
     def _slice(self, after: int) -> Slice:
-        """Return the cached or newly read slice of history that has revision ``after + 1``.
-
-        That revision must exist.
-        """
+        """Return the cached or newly read slice with revision ``after + 1``, which must exist."""
         slices = self._slices
         position = bisect_left(slices, after + 1, key=attrgetter("upto"))
         if position < len(slices) and slices[position].after <= after:
@@ -257,10 +241,7 @@ class HistoryReader:
         return history_slice
 
     def _load(self, position: int, after: int) -> Slice:
-        """Read the events after revision ``after`` into a new history slice for the cache.
-
-        It is to be inserted at ``position``, so it ends where the next cached slice starts.
-        """
+        """Read the slice after revision ``after``, up to the cached slice at ``position``."""
         events = self._machine.events(after, SLICE_EVENTS)
         if not events:
             return Slice(after, self._machine.revision, ())
@@ -378,13 +359,11 @@ STREAMS_PER_STEP: Final = 64
 class Node(Protocol):
     def compaction_horizon(self) -> int:
         """Return the revision up to which the history will soon be compacted."""
-        ...
 
 
 class Stream(Protocol):
     def keep_resumable(self, compaction_horizon: int, /) -> None:
         """Send a progress notification if the client's last revision will soon be compacted."""
-        ...
 
 
 class ProgressNotifier:

@@ -80,7 +80,10 @@ class UserWatchLimit:
 
 
 class WatchHub:
-    """All watches of a node. It must be created on the event loop that runs it."""
+    """All watches of a node. It must be created on the event loop that runs it.
+
+    ``buffer_events_max`` applies to each watch, and ``buffer_bytes_max`` to all watches together.
+    """
 
     def __init__(
         self,
@@ -92,11 +95,6 @@ class WatchHub:
         buffer_bytes_max: int = BUFFER_BYTES_MAX,
         user_limit: UserWatchLimit | None = None,
     ) -> None:
-        """Create the registry of this node's watches, which delivers the events of ``machine``.
-
-        ``buffer_events_max`` limits the buffered events of each watch, and ``buffer_bytes_max`` the
-        buffered bytes of all watches together.
-        """
         self._machine = machine
         self._watchers_max = watchers_max
         self._user_limit = user_limit
@@ -144,14 +142,7 @@ class WatchHub:
             self._user_limit.check(permissions)
         selector = Selector(keys, puts, deletes)
         self._feeds.limits.acquire(selector)
-        watch = Watch(
-            self,
-            selector,
-            self._loop,
-            revision=revision,
-            position=position,
-            permissions=permissions,
-        )
+        watch = Watch(self, selector, self._loop, revision, position, permissions=permissions)
         self.watches[watch] = None
         if self._user_limit is not None:
             self._user_limit.opened(permissions)
@@ -344,10 +335,7 @@ class IsolationMonitor:
         self.shed_clients: Callable[[bool], None] = lambda _: None
 
     def tick(self) -> None:
-        """End all watches, so that clients fail over, if this node is cut off from updates.
-
-        This happens once for every ``ISOLATION_S`` that it stays isolated.
-        """
+        """End the watches once for every ``ISOLATION_S`` that this node is cut off."""
         isolated_s, reason = max(self._reasons())
         rounds = int(isolated_s // ISOLATION_S)
         if rounds > self._rounds:
@@ -371,10 +359,7 @@ class IsolationMonitor:
         self.shed_clients(has_leader)
 
     def _reasons(self) -> tuple[tuple[float, str], ...]:
-        """Return (seconds, reason) for each way that this node can be cut off from updates.
-
-        The seconds are 0 for a reason that does not apply.
-        """
+        """Return (seconds, reason) for each way to be cut off; 0 seconds if it does not apply."""
         leadership = self._leadership
         leaderless_s = leadership.leaderless_s()
         if leaderless_s:  # allow for elections on a slow network

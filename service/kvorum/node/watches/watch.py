@@ -8,7 +8,7 @@ from asyncio import AbstractEventLoop, Future, TimerHandle
 from typing import Literal, Protocol
 
 from kvorum.errors import WatchEnded
-from kvorum.node.access import UNRESTRICTED, Permissions
+from kvorum.node.access import Permissions
 from kvorum.node.watches.feed import Batch, Change, Changes, Feed, Link, Selector
 
 EndReason = Literal["compacted", "lagging", "stopping", "forbidden", "closed"]
@@ -32,31 +32,18 @@ _END_MESSAGES: dict[EndReason, str] = {
 
 
 class Hub(Protocol):
-    """The methods of ``WatchHub`` that a watch calls. The hub's module imports this one."""
+    """The methods that a watch calls, documented on ``WatchHub``, whose module imports this one."""
 
     @property
-    def delivered_revision(self) -> int:
-        """The revision up to which all events have been made available to synced watches."""
-        ...
+    def delivered_revision(self) -> int: ...
 
-    def park(self, watch: "Watch", /, *, has_more: bool) -> None:
-        """Register that a watch's reader is waiting, to wake it on the next matching change.
+    def park(self, watch: "Watch", /, *, has_more: bool) -> None: ...
 
-        With ``has_more``, changes are already available, and it is woken soon.
-        """
-        ...
+    def batch(self, first: Link, /) -> Batch: ...
 
-    def batch(self, first: Link, /) -> Batch:
-        """Return the next changes for a watch whose first unread change is at link ``first``."""
-        ...
+    def count_sent(self, events: int, /) -> None: ...
 
-    def count_sent(self, events: int, /) -> None:
-        """Count ``events`` watch events as sent to a client, in the metrics."""
-        ...
-
-    def leave(self, watch: "Watch", reason: EndReason, /) -> None:
-        """End a watch, unless it has already ended."""
-        ...
+    def leave(self, watch: "Watch", reason: EndReason, /) -> None: ...
 
 
 class Watch:
@@ -91,10 +78,10 @@ class Watch:
         hub: Hub,
         selector: Selector,
         loop: AbstractEventLoop,
-        *,
         revision: int,
         position: int,
-        permissions: Permissions = UNRESTRICTED,
+        *,
+        permissions: Permissions,
     ) -> None:
         """Create an unsynced watch of the changes after revision ``position``."""
         self.permissions = permissions
@@ -135,9 +122,8 @@ class Watch:
         if self._link is None:
             return self.position
         first = self._skip()
-        return max(
-            self.position, self._hub.delivered_revision if first is None else first.revision - 1
-        )
+        read = self._hub.delivered_revision if first is None else first.revision - 1
+        return max(self.position, read)
 
     async def next(self, timeout_s: float) -> Changes:
         """Return the next changes in order, or () if there are none within ``timeout_s``.
@@ -151,7 +137,7 @@ class Watch:
         return changes or self._empty_or_raise()
 
     def ready(self) -> "Future[None]":
-        """Return a future that completes when the watch may have changes for :meth:`take`.
+        """Return a future that completes when :meth:`take` may have changes.
 
         This lets one task read many watches.
         """
