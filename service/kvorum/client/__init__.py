@@ -16,6 +16,7 @@ Internally, a core without I/O builds requests (``request``, ``calls``), decides
 ``aio`` and ``sync`` perform the I/O. tools/generate_client.py generates most of ``sync``.
 """
 
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from kvorum.client.errors import (
@@ -87,12 +88,6 @@ def __dir__() -> list[str]:
 
 def __getattr__(name: str) -> Any:
     """Import a client class on first use, so that the CLI does not pay for both at start-up."""
-    if name == "Client":
-        from kvorum.client.sync.client import Client  # noqa: PLC0415  # see above
-
-        return Client
-    if name == "AsyncClient":
-        from kvorum.client.aio.client import AsyncClient  # noqa: PLC0415  # see above
-
-        return AsyncClient
+    if package := {"Client": "sync", "AsyncClient": "aio"}.get(name):
+        return getattr(import_module(f"{__name__}.{package}.client"), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,4 +1,4 @@
-"""One function per REST operation, which builds its :class:`~kvorum.client.request.Call`.
+"""Functions that build the :class:`~kvorum.client.request.Call` of each REST operation.
 
 The private Structs describe the response bodies. The public methods in ``aio`` document the
 semantics of each operation. Nothing here performs I/O.
@@ -7,10 +7,12 @@ semantics of each operation. Nothing here performs I/O.
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from enum import Enum
+from functools import cache
+from types import GenericAlias
 from typing import Any, NoReturn, TypedDict, TypeVar
 from urllib.parse import quote
 
-from msgspec import UNSET, Raw, Struct, UnsetType, structs
+from msgspec import NODEFAULT, UNSET, Raw, Struct, UnsetType, defstruct, structs
 
 from kvorum.client.errors import (
     ClientError,
@@ -21,7 +23,6 @@ from kvorum.client.errors import (
     ValueMismatch,
 )
 from kvorum.client.model import (
-    Access,
     BatchResult,
     Claim,
     ClaimQueue,
@@ -30,7 +31,6 @@ from kvorum.client.model import (
     KeyValue,
     Leased,
     LeaseInfo,
-    Me,
     Members,
     NewToken,
     NodeStatus,
@@ -38,13 +38,8 @@ from kvorum.client.model import (
     Outcome,
     Page,
     RangeDeleted,
-    Role,
-    Token,
     TxnResult,
-    User,
     UserChange,
-    UsersMode,
-    UsersModeName,
     Written,
 )
 from kvorum.client.request import (
@@ -67,6 +62,18 @@ from kvorum.client.request import (
 from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_operation
 
 T = TypeVar("T")
+
+
+def reader(shape: type[T]) -> Callable[[Response], T]:
+    """Return a function that decodes a response body as ``shape``."""
+    return lambda response: decoded(response, shape)
+
+
+@cache
+def _field(name: str, kind: Any, default: object = NODEFAULT) -> Callable[[Response], Any]:
+    """Return a function that decodes one field of a response body."""
+    shape = defstruct(name, [(name, kind, default)])
+    return lambda response: getattr(decoded(response, shape), name)
 
 
 def write_call(
@@ -119,10 +126,6 @@ class _WrittenWithoutPrevious(Written, frozen=True):
         raise ClientError(
             "the write was applied, but the key's previous value is no longer available"
         )
-
-
-class _Command(Struct):
-    info: Outcome
 
 
 def key_path(key: str) -> str:
@@ -189,12 +192,7 @@ def put(
 
 
 def delete(
-    key: str,
-    *,
-    if_revision: int | None = None,
-    missing_ok: bool = False,
-    previous: bool = False,
-    request_id: str = "",
+    key: str, if_revision: int | None, missing_ok: bool, previous: bool, request_id: str
 ) -> Call[Written]:
     return write_call(
         "delete",
@@ -215,18 +213,11 @@ def cas(key: str, old: object, new: object, *, request_id: str = "") -> Call[Wri
     return write_call("cas", "PATCH", key_path(key), read, body, request_id=request_id)
 
 
-class _Incremented(Struct):
-    value: int
-
-
 def increment(key: str, by: int, *, request_id: str = "") -> Call[int]:
     """Build an atomic addition to an integer value. Its result is the new value."""
     if type(by) is not int:
         raise InvalidRequest(f"by must be an integer, not {by!r}")
-
-    def read(response: Response) -> int:
-        return decoded(response, _Incremented).value
-
+    read = _field("value", int)
     path, query = f"/increment/{quoted(key, 'key')}", (("by", str(by)),)
     return write_call("increment", "POST", path, read, query=query, request_id=request_id)
 
@@ -271,17 +262,14 @@ def _ignore_missing(error: ClientError) -> Written:
 
 def outcome(request_id: str) -> Call[Outcome]:
     """Build a lookup of the result of the write with this request ID."""
-
-    def read(response: Response) -> Outcome:
-        return decoded(response, _Command).info
-
-    return Call("outcome", "GET", f"/command/{quoted(request_id, 'request id')}", read)
+    path = f"/command/{quoted(request_id, 'request id')}"
+    return Call("outcome", "GET", path, _field("info", Outcome))
 
 
 # --- Ranges and transactions -----------------------------------------------------------------
 
 
-class Range(Struct, frozen=True, kw_only=True):
+class Range(Struct, frozen=True):
     """The parameters of a range read. See :meth:`kvorum.client.Client.range`."""
 
     prefix: str | None = None
@@ -306,11 +294,8 @@ class Range(Struct, frozen=True, kw_only=True):
 
         def read(response: Response) -> Page[KeyValue]:
             parsed = decoded(response, _Page)
-            return Page(
-                tuple(item.item() for item in parsed.items),
-                parsed.cursor if parsed.more else "",
-                parsed.revision,
-            )
+            items = tuple(item.item() for item in parsed.items)
+            return Page(items, parsed.cursor if parsed.more else "", parsed.revision)
 
         revision = 0 if cursor else self.revision
         return read_call("range", "/keys", read, query, revision=revision, stale=self.stale)
@@ -321,10 +306,6 @@ class _Page(Struct, rename="camel"):
     items: tuple[WireKeyValue, ...]
     more: bool = False
     cursor: str = ""
-
-
-class _Count(Struct):
-    count: int
 
 
 class _Deleted(Struct, rename="camel"):
@@ -353,36 +334,23 @@ class _Batch(Struct, rename="camel"):
     request_id: str = ""
 
 
-def count(query_range: Range) -> Call[int]:
-
-    def read(response: Response) -> int:
-        return decoded(response, _Count).count
-
-    query = (*query_range.selected, ("countOnly", "true"))
-    return read_call(
-        "count", "/keys", read, query, revision=query_range.revision, stale=query_range.stale
-    )
+def count(keys: Range) -> Call[int]:
+    read, query = _field("count", int), (*keys.selected, ("countOnly", "true"))
+    return read_call("count", "/keys", read, query, revision=keys.revision, stale=keys.stale)
 
 
 def delete_range(
-    *,
-    prefix: str | None,
-    start: str | None,
-    end: str | None,
-    limit: int | None,
-    everything: bool,
-    request_id: str = "",
+    keys: Range, limit: int | None, everything: bool, request_id: str
 ) -> Call[RangeDeleted]:
     """Build a range delete. Deleting all keys requires ``everything``."""
-    chosen = tuple(selector(prefix=prefix, start=start, end=end).items())
-    is_whole = chosen == (("prefix", ""),)
+    is_whole = keys.selected == (("prefix", ""),)
     if is_whole is not everything:
         raise InvalidRequest(
             "this would delete every key: pass everything=True to confirm"
             if is_whole
             else "everything=True cannot be combined with prefix, start or end"
         )
-    query = flag("all", True) if everything else chosen
+    query = flag("all", True) if everything else keys.selected
     if limit is not None:
         query += (("limit", str(limit)),)
 
@@ -472,8 +440,13 @@ class _Leases(Struct):
     more: bool = False
 
 
-class _Revoked(Struct):
-    deleted: int = 0
+def _lease_path(lease: str) -> str:
+    return f"/leases/{quoted(lease, 'lease')}"
+
+
+def _after(after: str, limit: int) -> Query:
+    """Return the query for the page that starts after this ID or name."""
+    return (("after", after), ("limit", str(limit))) if after else (("limit", str(limit)),)
 
 
 def _read_lease(response: Response) -> LeaseInfo:
@@ -497,18 +470,12 @@ def grant_lease(
 
 def keep_alive(lease: str) -> Call[LeaseInfo]:
     """Build a keep-alive, which restarts the lease's TTL."""
-    path = f"/leases/{quoted(lease, 'lease')}/keepalive"
+    path = f"{_lease_path(lease)}/keepalive"
     return replace(write_call("lease_keepalive", "POST", path, _read_lease, {}), reconnects=True)
 
 
 def show_lease(lease: str, *, keys: bool = False) -> Call[LeaseInfo]:
-    return Call(
-        "lease_show",
-        "GET",
-        f"/leases/{quoted(lease, 'lease')}",
-        _read_lease,
-        query=flag("keys", keys),
-    )
+    return Call("lease_show", "GET", _lease_path(lease), _read_lease, flag("keys", keys))
 
 
 def list_leases(after: str, limit: int) -> Call[Page[LeaseInfo]]:
@@ -519,17 +486,12 @@ def list_leases(after: str, limit: int) -> Call[Page[LeaseInfo]]:
         found = tuple(lease.info() for lease in parsed.leases)
         return Page(found, found[-1].id if parsed.more and found else "")
 
-    query = (("after", after),) if after else ()
-    return Call("lease_list", "GET", "/leases", read, query=(*query, ("limit", str(limit))))
+    return Call("lease_list", "GET", "/leases", read, _after(after, limit))
 
 
 def revoke_lease(lease: str, *, request_id: str | None = None) -> Call[int]:
     """Build a lease revocation. Its result is the number of keys deleted immediately."""
-
-    def read(response: Response) -> int:
-        return decoded(response, _Revoked).deleted
-
-    path = f"/leases/{quoted(lease, 'lease')}"
+    path, read = _lease_path(lease), _field("deleted", int, 0)
     return write_call("lease_revoke", "DELETE", path, read, request_id=request_id)
 
 
@@ -561,10 +523,6 @@ class _Names(Struct):
     more: bool = False
 
 
-class _Released(Struct):
-    released: bool = True
-
-
 def claim_path(kind: Kind, name: str) -> str:
     return f"/{kind.value}/{quoted(name, 'name')}"
 
@@ -588,25 +546,9 @@ def acquire(
     Repeating it with the same lease keeps the position. If ``queue`` is false, the call acquires
     immediately or raises ``Taken``.
     """
-    body = {
-        "lease": lease,
-        "value": Raw(json_text(value)),
-        "waitSeconds": wait_s,
-        "queue": queue,
-    }
-
-    def read(response: Response) -> Claim:
-        return decoded(response, Claim)
-
-    return write_call(
-        f"{kind.noun}_acquire",
-        "POST",
-        claim_path(kind, name),
-        read,
-        body,
-        long_poll_s=wait_s,
-        on_error=_taken,
-    )
+    body = {"lease": lease, "value": Raw(json_text(value)), "waitSeconds": wait_s, "queue": queue}
+    operation, path, read = f"{kind.noun}_acquire", claim_path(kind, name), reader(Claim)
+    return write_call(operation, "POST", path, read, body, long_poll_s=wait_s, on_error=_taken)
 
 
 def _taken(error: ClientError) -> Claim:
@@ -624,9 +566,7 @@ def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
         holder = structs.replace(first, held=True) if first else None
         return ClaimQueue(name, holder, parsed.queue, parsed.more)
 
-    return Call(
-        f"{kind.noun}_show", "GET", claim_path(kind, name), read, query=(("limit", "1000"),)
-    )
+    return Call(f"{kind.noun}_show", "GET", claim_path(kind, name), read, (("limit", "1000"),))
 
 
 def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
@@ -636,14 +576,7 @@ def list_queues(kind: Kind, after: str, limit: int) -> Call[Page[str]]:
         parsed = decoded(response, _Names)
         return Page(parsed.names, parsed.names[-1] if parsed.more and parsed.names else "")
 
-    query = (("after", after),) if after else ()
-    return Call(
-        f"{kind.noun}_list",
-        "GET",
-        f"/{kind.value}",
-        read,
-        query=(*query, ("limit", str(limit))),
-    )
+    return Call(f"{kind.noun}_list", "GET", f"/{kind.value}", read, _after(after, limit))
 
 
 def release(kind: Kind, name: str, lease: str) -> Call[bool]:
@@ -651,23 +584,15 @@ def release(kind: Kind, name: str, lease: str) -> Call[bool]:
 
     Its result is whether the lease was either.
     """
-
-    def read(response: Response) -> bool:
-        return decoded(response, _Released).released
-
-    query = (("lease", lease),)
+    read, query = _field("released", bool, True), (("lease", lease),)
     return write_call(f"{kind.noun}_release", "DELETE", claim_path(kind, name), read, query=query)
 
 
-def proclaim(name: str, lease: str, value: Json) -> Call[None]:
+def proclaim(name: str, lease: str, value: Json) -> Call[Claim]:
     """Build an update of the leader's value. It raises ``Conflict`` unless ``lease`` leads."""
     body = {"lease": lease, "value": Raw(json_text(value))}
     path = claim_path(Kind.ELECTION, name)
-    return write_call("election_proclaim", "PUT", path, _proclaimed, body)
-
-
-def _proclaimed(response: Response) -> None:
-    decoded(response, Claim)  # Checks that the response is from a node, not a proxy.
+    return write_call("election_proclaim", "PUT", path, reader(Claim), body)
 
 
 # --- Cluster ---------------------------------------------------------------------------------
@@ -683,14 +608,6 @@ class _Info(Struct, rename="camel"):
     leader_id: str
     info: Mapping[str, Any]
     store: Mapping[str, Any] = {}
-
-
-class _Leadership(Struct, rename="camel"):
-    leader_id: str
-
-
-class _Compacted(Struct, rename="camel"):
-    compacted_revision: int
 
 
 def node_status() -> Call[NodeStatus]:
@@ -711,11 +628,7 @@ def node_status() -> Call[NodeStatus]:
 
 def members() -> Call[Members]:
     """Build a read of the membership. It prefers the leader, which knows each member's progress."""
-    return Call("members", "GET", _MEMBERS, _read_members)
-
-
-def _read_members(response: Response) -> Members:
-    return decoded(response, Members)
+    return Call("members", "GET", _MEMBERS, reader(Members))
 
 
 # Membership and leadership changes have no request ID, so an unknown outcome is not retried.
@@ -724,31 +637,26 @@ def _read_members(response: Response) -> Members:
 def add_member(address: str) -> Call[Members]:
     """Build a request that adds a learner with this peer address."""
     content = encode({"address": address})
-    return Call("member_add", "POST", _MEMBERS, _read_members, content=content)
+    return Call("member_add", "POST", _MEMBERS, reader(Members), content=content)
 
 
 def promote_member(member: str) -> Call[Members]:
-    return Call("member_promote", "POST", f"{_member_path(member)}/promote", _read_members)
+    return Call("member_promote", "POST", f"{_member_path(member)}/promote", reader(Members))
 
 
 def remove_member(member: str) -> Call[Members]:
-    return Call("member_remove", "DELETE", _member_path(member), _read_members)
+    return Call("member_remove", "DELETE", _member_path(member), reader(Members))
 
 
 def drain_member(member: str, seconds: float) -> Call[Members]:
     """Build a request that marks a member as not ready. It must be sent to that member."""
-    content = encode({"seconds": seconds})
-    return Call(
-        "member_drain", "POST", f"{_member_path(member)}/drain", _read_members, content=content
-    )
+    path, content = f"{_member_path(member)}/drain", encode({"seconds": seconds})
+    return Call("member_drain", "POST", path, reader(Members), content=content)
 
 
 def transfer_leadership(member: str | None) -> Call[str]:
     """Build a leadership transfer to ``member``, or to the most up-to-date voter if it is None."""
-
-    def read(response: Response) -> str:
-        return decoded(response, _Leadership).leader_id
-
+    read = _field("leaderId", str)
     return Call("transfer", "POST", "/cluster/transfer", read, content=encode({"target": member}))
 
 
@@ -765,10 +673,7 @@ def compact(
             "specify either the revision to compact to or the number of revisions to keep"
         )
     body = {"keepRevisions": keep_revisions} if revision is None else {"revision": revision}
-
-    def read(response: Response) -> int:
-        return decoded(response, _Compacted).compacted_revision
-
+    read = _field("compactedRevision", int)
     return write_call("compact", "POST", "/compact", read, body, request_id=request_id)
 
 
@@ -791,93 +696,46 @@ def snapshot(first_byte_s: float, *, stale: bool = False) -> Call[Response]:
 # --- Authentication --------------------------------------------------------------------------
 
 
-class _Users(Struct):
-    users: tuple[User, ...]
+def auth_read(path: str, shape: type[T]) -> Call[T]:
+    return Call("auth_view", "GET", path, reader(shape))
 
 
-class _Roles(Struct):
-    roles: tuple[Role, ...]
+def auth_list(name: str, shape: type[T], query: Query = ()) -> Call[tuple[T, ...]]:
+    """Build the read of all "users", "roles" or "tokens"."""
+    read = _field(name, GenericAlias(tuple, (shape, ...)))
+    return Call("auth_view", "GET", f"/auth/{name}", read, query)
 
 
-class _Tokens(Struct):
-    tokens: tuple[Token, ...]
+def auth_write(
+    method: str, path: str, shape: type[T], query: Query = (), /, **body: object
+) -> Call[T]:
+    """Build a change to users, roles or tokens. Fields of the body that are None are omitted."""
+    return write_call("auth_change", method, path, reader(shape), _given(body) or None, query=query)
 
 
-def me() -> Call[Me]:
-    return _auth_read("/auth/me", _as(Me))
+def new_secret(path: str, **body: object) -> Call[NewToken]:
+    """Build a call that creates a token's secret. That is returned once, so there is no retry."""
+    return Call("auth_secret", "POST", path, reader(NewToken), content=encode(_given(body)))
 
 
-def mode() -> Call[UsersMode]:
-    return _auth_read("/auth/mode", _as(UsersMode))
+def _given(fields: Mapping[str, object]) -> dict[str, object]:
+    return {name: value for name, value in fields.items() if value is not None}
 
 
-def set_mode(wanted: UsersModeName, root_password: str | None) -> Call[UserChange]:
-    body = {"mode": wanted} | _given(password=root_password)
-    return _auth_write("PUT", "/auth/mode", _as(UserChange), body)
+def user_path(name: str) -> str:
+    return f"/auth/users/{quoted(name, 'user name')}"
 
 
-# --- Users -----------------------------------------------------------------------------------
+def user_role_path(name: str, role: str) -> str:
+    return f"{user_path(name)}/roles/{quoted(role, 'role name')}"
 
 
-def users() -> Call[tuple[User, ...]]:
-    return _auth_read("/auth/users", lambda response: decoded(response, _Users).users)
+def role_path(name: str) -> str:
+    return f"/auth/roles/{quoted(name, 'role name')}"
 
 
-def user(name: str) -> Call[User]:
-    return _auth_read(_user_path(name), _as(User))
-
-
-def add_user(name: str, password: str | None, roles: Iterable[str]) -> Call[User]:
-    body = {"roles": list(roles)} | _given(password=password)
-    return _auth_write("PUT", _user_path(name), _as(User), body)
-
-
-def delete_user(name: str) -> Call[UserChange]:
-    return _auth_write("DELETE", _user_path(name), _as(UserChange))
-
-
-def set_password(name: str, password: str, current: str | None) -> Call[UserChange]:
-    body = {"password": password} | _given(currentPassword=current)
-    return _auth_write("PATCH", _user_path(name), _as(UserChange), body)
-
-
-def grant_role(name: str, role: str) -> Call[UserChange]:
-    return _auth_write("PUT", _user_role_path(name, role), _as(UserChange))
-
-
-def revoke_role(name: str, role: str) -> Call[UserChange]:
-    return _auth_write("DELETE", _user_role_path(name, role), _as(UserChange))
-
-
-# --- Roles -----------------------------------------------------------------------------------
-
-
-def roles() -> Call[tuple[Role, ...]]:
-    return _auth_read("/auth/roles", lambda response: decoded(response, _Roles).roles)
-
-
-def role(name: str) -> Call[Role]:
-    return _auth_read(_role_path(name), _as(Role))
-
-
-def add_role(name: str) -> Call[Role]:
-    return _auth_write("PUT", _role_path(name), _as(Role))
-
-
-def delete_role(name: str) -> Call[UserChange]:
-    return _auth_write("DELETE", _role_path(name), _as(UserChange))
-
-
-def grant_permission(name: str, access: Access, keys: Mapping[str, str]) -> Call[Role]:
-    return _auth_write(
-        "POST", f"{_role_path(name)}/permissions", _as(Role), {"access": access, **keys}
-    )
-
-
-def revoke_permission(name: str, keys: Mapping[str, str]) -> Call[Role]:
-    return _auth_write(
-        "DELETE", f"{_role_path(name)}/permissions", _as(Role), query=tuple(keys.items())
-    )
+def token_path(token_id: str) -> str:
+    return f"/auth/tokens/{quoted(token_id, 'token ID')}"
 
 
 def named_keys(
@@ -889,87 +747,8 @@ def named_keys(
     return selector(key=key, prefix=prefix, start=start, end=end)
 
 
-# --- Tokens ----------------------------------------------------------------------------------
-
-# A secret is returned only once, so calls that create one have no request ID.
-
-
-def login(name: str, password: str, purpose: str) -> Call[NewToken]:
-    return _token_call("/auth/login", {"user": name, "password": password, "name": purpose})
-
-
-def logout() -> Call[UserChange]:
-    return _auth_write("POST", "/auth/logout", _as(UserChange))
-
-
-def tokens(owner: str) -> Call[tuple[Token, ...]]:
-    query = (("user", owner),) if owner else ()
-    return _auth_read("/auth/tokens", lambda response: decoded(response, _Tokens).tokens, query)
-
-
-def create_token(name: str, owner: str, lasts_s: int | None) -> Call[NewToken]:
-    return _token_call(
-        "/auth/tokens", {"name": name} | _given(user=owner or None, lastsSeconds=lasts_s)
-    )
-
-
-def rotate_token(token_id: str, overlap_s: int, lasts_s: int) -> Call[NewToken]:
-    body = {"overlapSeconds": overlap_s, "lastsSeconds": lasts_s}
-    return _token_call(f"{_token_path(token_id)}/rotate", body)
-
-
-def revoke_token(token_id: str) -> Call[UserChange]:
-    return _auth_write("DELETE", _token_path(token_id), _as(UserChange))
-
-
 def revoke_tokens(owner: str, *, everybody: bool) -> Call[UserChange]:
     if bool(owner) is everybody:
         raise InvalidRequest("specify whose tokens to revoke: either one user or all users")
     query = (("user", owner),) if owner else (("all", "true"),)
-    return _auth_write("DELETE", "/auth/tokens", _as(UserChange), query=query)
-
-
-# --- Helpers for the /auth routes ------------------------------------------------------------
-
-
-def _user_path(name: str) -> str:
-    return f"/auth/users/{quoted(name, 'user name')}"
-
-
-def _role_path(name: str) -> str:
-    return f"/auth/roles/{quoted(name, 'role name')}"
-
-
-def _user_role_path(name: str, role: str) -> str:
-    return f"{_user_path(name)}/roles/{quoted(role, 'role name')}"
-
-
-def _token_path(token_id: str) -> str:
-    return f"/auth/tokens/{quoted(token_id, 'token ID')}"
-
-
-def _given(**fields: object) -> dict[str, object]:
-    """Return the fields that are not None."""
-    return {name: value for name, value in fields.items() if value is not None}
-
-
-def _as(shape: type[T]) -> Callable[[Response], T]:
-    return lambda response: decoded(response, shape)
-
-
-def _auth_read(path: str, read: Callable[[Response], T], query: Query = ()) -> Call[T]:
-    return Call("auth_view", "GET", path, read, query=query)
-
-
-def _auth_write(
-    method: str,
-    path: str,
-    read: Callable[[Response], T],
-    body: Mapping[str, object] | None = None,
-    query: Query = (),
-) -> Call[T]:
-    return write_call("auth_change", method, path, read, body, query=query)
-
-
-def _token_call(path: str, body: Mapping[str, object]) -> Call[NewToken]:
-    return Call("auth_secret", "POST", path, _as(NewToken), content=encode(body))
+    return auth_write("DELETE", "/auth/tokens", UserChange, query)

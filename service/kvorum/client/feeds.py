@@ -42,11 +42,9 @@ class Feed(Protocol[I_co]):
 
     def call(self) -> Call[Response]:
         """Build the call that opens the stream at the reader's position."""
-        ...
 
     def opened(self, head: Response) -> None:
         """Process the response headers of a newly opened stream."""
-        ...
 
     def accept(self, event: str, data: str) -> I_co | None:
         """Process a server-sent event, and return the item that it carries, if any.
@@ -54,7 +52,6 @@ class Feed(Protocol[I_co]):
         Raises :class:`StreamInterrupted` if the stream has ended but can be resumed, and
         ``ClientError`` if it cannot.
         """
-        ...
 
 
 class _Opened(Struct):
@@ -83,7 +80,7 @@ class _Cancelled(Struct, rename="camel"):
     detail: str = ""
 
 
-class WatchOptions(Struct, frozen=True, kw_only=True):
+class WatchOptions(Struct, frozen=True):
     """The parameters of a watch. See :meth:`kvorum.client.Client.watch`."""
 
     key: str | None = None
@@ -204,21 +201,17 @@ class LeaderFeed:
 
 
 def _stream(
-    operation: str,
-    path: str,
-    query: Query = (),
-    headers: Query = (),
-    heartbeat_s: int = HEARTBEAT_S,
+    name: str, path: str, query: Query = (), headers: Query = (), heartbeat_s: int = HEARTBEAT_S
 ) -> Call[Response]:
     return Call(
-        operation,
+        name,
         "GET",
         path,
         _head,
         query=query,
         headers=(("accept", "text/event-stream"), ("cache-control", "no-store"), *headers),
         is_stream=True,
-        read_timeout_s=_read_timeout_s(heartbeat_s),
+        read_timeout_s=2 * heartbeat_s + 3,  # The stream is dead after two missed heartbeats.
         prefers_leader=False,
     )
 
@@ -230,11 +223,6 @@ def _head(response: Response) -> Response:
             f"{response.endpoint} returned {kind or 'no content type'} instead of an event stream"
         )
     return response
-
-
-def _read_timeout_s(heartbeat_s: float) -> float:
-    """Return the time after which an idle stream counts as dead: two missed heartbeats."""
-    return 2 * heartbeat_s + 3
 
 
 def _parsed(data: str, shape: type[S]) -> S:

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
 RESPONSE_BYTES_MAX = 256 << 20
 """Larger than any page or value, so a longer response cannot be from a node."""
 
-USER_AGENT = "kvorum-client"
+_USER_AGENT = ("user-agent", "kvorum-client")
 
 NO_REST_PORT = "this port does not speak plain HTTP: use the node's REST_ADDRESS"
 
@@ -61,7 +61,6 @@ _CERTIFICATE_ERRORS = (
     ("self signed certificate", UNKNOWN_CA),  # OpenSSL 1.1
 )
 """Fragments of OpenSSL's certificate errors, each with the message to report instead."""
-_VERIFY_FAILED = "certificate verify failed"
 
 _NO_TLS = re.compile("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE")  # The second is OpenSSL 3.2+.
 
@@ -81,12 +80,8 @@ def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = Fa
     if _NO_TLS.search(message):
         reason = "this port does not use TLS: use http://"
         return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True)
-    return NoResponse(
-        f"cannot be reached: {message}",
-        was_sent=False,
-        no_server=no_server,
-        is_permanent=_VERIFY_FAILED in message,
-    )
+    reason, is_permanent = f"cannot be reached: {message}", "certificate verify failed" in message
+    return NoResponse(reason, was_sent=False, no_server=no_server, is_permanent=is_permanent)
 
 
 def timeout_failure(step: Send, *, has_started: bool = False) -> NoResponse:
@@ -94,6 +89,11 @@ def timeout_failure(step: Send, *, has_started: bool = False) -> NoResponse:
     if has_started:
         return NoResponse("timed out while reading the response", was_sent=True)
     return NoResponse(f"no response within {step.read_timeout_s:.3g} s", was_sent=True)
+
+
+def check_response_size(size_bytes: int) -> None:
+    if size_bytes > RESPONSE_BYTES_MAX:
+        raise UnexpectedAnswer(f"the response is larger than {RESPONSE_BYTES_MAX} bytes")
 
 
 FileName = str | Path | None
@@ -256,25 +256,17 @@ def _span(tracer: "Tracer", call: Call[Any]) -> Iterator[OnSend]:
         try:
             yield on_send
         except BaseException as error:
-            span.set_attribute("error.type", _error_type(error))
+            kind = error.problem.kind if isinstance(error, ClientError) and error.problem else ""
+            span.set_attribute("error.type", kind or type(error).__qualname__)
             span.set_status(Status(StatusCode.ERROR))
             raise
-
-
-def _error_type(error: BaseException) -> str:
-    """Return the problem kind that the node reported, or else the exception's class name."""
-    if isinstance(error, ClientError) and error.problem and error.problem.kind:
-        return error.problem.kind
-    return type(error).__qualname__
 
 
 def context_headers() -> tuple[tuple[str, str], ...]:
     """Return the W3C Trace Context headers of the current span, if there is one."""
     if "opentelemetry.trace" not in sys.modules:  # No span can exist.
         return ()
-    from opentelemetry.trace.propagation.tracecontext import (  # noqa: PLC0415  # optional
-        TraceContextTextMapPropagator,
-    )
+    from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator  # noqa: PLC0415  # optional
 
     carrier: dict[str, str] = {}
     TraceContextTextMapPropagator().inject(carrier)
@@ -407,8 +399,7 @@ class ResponseReader:
                 raise ConnectionError(f"the response is not valid HTTP: {error}") from error
             self.is_reusable = False
         self._size_bytes += len(data)
-        if self._size_bytes > RESPONSE_BYTES_MAX:
-            raise UnexpectedAnswer(f"the response is larger than {RESPONSE_BYTES_MAX} bytes")
+        check_response_size(self._size_bytes)
 
     def end(self) -> None:
         """Handle end of file. Raise ``ConnectionError`` if the response is incomplete."""
@@ -502,7 +493,7 @@ class Identity:
 
     def __init__(self, credentials: Query = (), renew_token: RenewToken | None = None) -> None:
         self._renew_token = renew_token
-        self.headers = _default_headers(credentials)
+        self.headers = (_USER_AGENT, *credentials)
 
     def is_renewed(self, headers: Query, reply: Response | NoResponse) -> bool:
         """After a 401, try to renew the token. Return whether ``headers`` are now outdated."""
@@ -511,12 +502,8 @@ class Identity:
         if self.headers == headers:
             with suppress(InvalidRequest, OSError):  # The token file may be mid-write.
                 if token := self._renew_token():
-                    self.headers = _default_headers(authorization(token=token))
+                    self.headers = (_USER_AGENT, *authorization(token=token))
         return self.headers != headers
-
-
-def _default_headers(credentials: Query) -> Query:
-    return (("user-agent", USER_AGENT), *credentials)
 
 
 # --- User-supplied transports ----------------------------------------------------------------

@@ -26,22 +26,10 @@ from weakref import WeakValueDictionary
 
 from msgspec import Struct
 
-from kvorum.client import calls
+from kvorum.client import calls, errors
 from kvorum.client.calls import Kind
 from kvorum.client.completion import HidesInternals
-from kvorum.client.errors import (
-    ClientClosed,
-    ClientError,
-    Compacted,
-    DeadlineExceeded,
-    FutureRevision,
-    InvalidRequest,
-    LeaseNotFound,
-    NotSignedIn,
-    Refused,
-    Taken,
-    Unavailable,
-)
+from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Unavailable
 from kvorum.client.feeds import Pager, WatchFeed, WatchOptions
 from kvorum.client.model import Claim, Duration, Json, LeaseInfo
 from kvorum.client.request import Call, to_seconds
@@ -123,7 +111,7 @@ class Keeper:
 
 def is_transient(error: BaseException) -> bool:
     """Return whether a retry may succeed. That includes a 401, since the token may be renewed."""
-    return isinstance(error, NotSignedIn) or not isinstance(error, Refused)
+    return isinstance(error, errors.NotSignedIn) or not isinstance(error, Refused)
 
 
 def new_lease_id() -> str:
@@ -213,12 +201,12 @@ class ClaimPlan:
 
     def _pause_or_raise(self, error: ClientError, give_up_s: float) -> Flow[None]:
         """Pause before a retry, or raise ``error`` if it is permanent or time is up."""
-        is_outage = isinstance(error, DeadlineExceeded)  # It has already waited.
+        is_outage = isinstance(error, errors.DeadlineExceeded)  # It has already waited.
         if not is_outage:
             self._failing_s = min(self._failing_s, self._clock())
             give_up_s = min(give_up_s, self._failing_s + self.ttl_s)
         left_s = give_up_s - self._clock()
-        if left_s <= 0 or isinstance(error, ClientClosed) or not is_transient(error):
+        if left_s <= 0 or isinstance(error, errors.ClientClosed) or not is_transient(error):
             raise error
         if not is_outage:
             yield Pause(min(self.ttl_s / 20, left_s))
@@ -233,14 +221,12 @@ class ClaimPlan:
         sent_s, timeout_cap_s = self._clock(), self._left_s() - 2 * _SPARE_S
         if self.keeper is None:
             self.lease = new_lease_id()  # A grant with a lost response may have used the last ID.
-            info = yield CallStep(
-                calls.grant_lease(self.ttl_s, self.lease), timeout_cap_s=timeout_cap_s
-            )
-        elif not self.keeper.is_due(sent_s):
-            return
+            call = calls.grant_lease(self.ttl_s, self.lease)
+        elif self.keeper.is_due(sent_s):
+            call = calls.keep_alive(self.lease)
         else:
-            info = yield CallStep(calls.keep_alive(self.lease), timeout_cap_s=timeout_cap_s)
-        assert isinstance(info, LeaseInfo), "lease calls return LeaseInfo"
+            return
+        info: LeaseInfo = yield CallStep(call, timeout_cap_s=timeout_cap_s)
         self.keeper = Keeper(self.lease, info.ttl_s, sent_s)
         self._write_s = self._clock() - sent_s
 
@@ -257,9 +243,7 @@ class ClaimPlan:
             if queue and self.owns_lease:
                 # Either the lease expired, and the keep-alive raises, or the entry was released.
                 # The local clock cannot decide this: it stops while a virtual machine is paused.
-                yield CallStep(
-                    calls.keep_alive(self.lease), timeout_cap_s=self._left_s() - _SPARE_S
-                )
+                yield CallStep(calls.keep_alive(self.lease), None, self._left_s() - _SPARE_S)
             raise
         self._failing_s = math.inf
         if claim.held and self._is_late():
@@ -339,7 +323,9 @@ class SemaphorePlan(ClaimPlan):
                 if position == self._limit
                 else WatchOptions(key=order[position - 1], from_revision=first)
             )
-            with suppress(Compacted, FutureRevision):  # The next poll reads the entries again.
+            with suppress(
+                errors.Compacted, errors.FutureRevision
+            ):  # The next poll reads the entries again.
                 if not (yield step(replace(feed.call(), read_timeout_s=left_s), feed)):
                     yield Pause(max(0.0, min(_TOO_SOON_S, until_s - self._clock())))
         return Claim(self.lease, tokens[self.key], position=position, held=position < self._limit)
@@ -384,10 +370,6 @@ def sleep_intervals(seconds: float) -> Iterator[float]:
         yield min(left_s, interval_s)
 
 
-def _forever() -> float:
-    return math.inf
-
-
 class LeaseValidity:
     """The local knowledge of whether a lease is still valid, without asking the cluster.
 
@@ -396,11 +378,11 @@ class LeaseValidity:
 
     def __init__(self) -> None:
         self._pid: int | None = None
-        self._remaining_s = _forever
+        self._remaining_s: Callable[[], float] = lambda: math.inf
         self.is_released = False
         """Whether the owner revoked the lease, which does not count as losing it."""
 
-    def start(self, remaining_s: Callable[[], float] = _forever) -> None:
+    def start(self, remaining_s: Callable[[], float] = lambda: math.inf) -> None:
         """Mark the lease as valid in this process while ``remaining_s()`` is positive."""
         self._pid, self._remaining_s = os.getpid(), remaining_s
         self.is_released = False
@@ -461,7 +443,9 @@ class Holding(HidesInternals):
         wait_s = to_seconds(wait_s)
         calls.claim_path(kind, name)  # Rejects an invalid name early.
         if wait_s is not None and wait_s < 0:
-            raise InvalidRequest("wait_s must not be negative; use None to wait indefinitely")
+            raise errors.InvalidRequest(
+                "wait_s must not be negative; use None to wait indefinitely"
+            )
         self.name = name
         self.wait_s = wait_s
         self.value = value

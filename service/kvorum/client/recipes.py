@@ -33,7 +33,7 @@ from kvorum.client.errors import (
 from kvorum.client.feeds import WatchFeed, WatchOptions
 from kvorum.client.leasing import lease_clock
 from kvorum.client.model import MISSING, Change, Duration, KeyValue
-from kvorum.client.request import Call, to_seconds, to_text
+from kvorum.client.request import Call, to_seconds, to_text, whole_seconds
 from kvorum.client.values import convert, decode
 
 T = TypeVar("T")
@@ -306,20 +306,20 @@ class Fields:
 class MirrorState(Generic[T]):
     """The value of a mirror and its callbacks. Only the mirror's background loop changes it."""
 
-    def __init__(self, prefix: str, kind: Any, heartbeat_s: int) -> None:
+    def __init__(self, prefix: str, kind: Any, options: MirrorOptions) -> None:
         self.revision = 0
         self.error: TypeMismatch | None = None
         self.is_connected = False
         self._fields = Fields(prefix)
         self._prefix = self._fields.prefix
         self._kind = kind
-        self._heartbeat_s = heartbeat_s
+        self._heartbeat_s = whole_seconds(options["heartbeat_s"])
         self._value: T = MISSING
         self._read_revision = 0
         self._pid: int | None = None  # The process that keeps it current.
         self._is_closed = False
-        self._on_change: list[Callable[[T], object]] = []
-        self._on_error: list[Callable[[TypeMismatch], object]] = []
+        self._on_change = [] if options["on_change"] is None else [options["on_change"]]
+        self._on_error = [] if options["on_error"] is None else [options["on_error"]]
 
     @property
     def current(self) -> T:

@@ -193,28 +193,20 @@ def fork_lock() -> threading.RLock:
     return lock
 
 
-S = TypeVar("S")
-
 _decoders: dict[object, msgspec.json.Decoder[Any]] = {}
 _decoder_lock = fork_lock()
 
 
-def from_json(text: bytes | str, shape: type[S]) -> S:
+def from_json(text: bytes | str, shape: type[T]) -> T:
     """Decode JSON as ``shape`` with a cached decoder. Thread-safe.
 
     Raises ``msgspec.DecodeError``, or ``UnicodeDecodeError`` for invalid UTF-8.
     """
-    decoder: msgspec.json.Decoder[S] | None = _decoders.get(shape)
+    decoder: msgspec.json.Decoder[T] | None = _decoders.get(shape)
     if decoder is None:
-        decoder = _decoder(shape)
+        with _decoder_lock:  # Initialising a Struct's decoder is not thread-safe.
+            decoder = _decoders[shape] = msgspec.json.Decoder(shape)
     return decoder.decode(text)
-
-
-def _decoder(shape: type[S]) -> msgspec.json.Decoder[S]:
-    """Create and cache a decoder. Initialising a Struct's decoder is not thread-safe."""
-    with _decoder_lock:
-        decoder = _decoders[shape] = msgspec.json.Decoder(shape)
-    return decoder
 
 
 RAW_TYPE = "application/octet-stream"
@@ -263,7 +255,7 @@ class WireKeyValue(Struct, rename="camel", kw_only=True):
         return bytes(self.value) if isinstance(self.value, Raw) else b""
 
 
-def decoded(response: Response, shape: type[S]) -> S:
+def decoded(response: Response, shape: type[T]) -> T:
     """Decode the response body as ``shape``, or raise ``UnexpectedAnswer``."""
     try:
         return from_json(response.body, shape)

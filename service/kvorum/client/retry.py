@@ -18,6 +18,7 @@ import json
 import math
 from collections import Counter
 from collections.abc import Callable, Generator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
 from types import MappingProxyType
@@ -27,32 +28,8 @@ from urllib.parse import urlsplit
 import msgspec
 from msgspec import Struct
 
-from kvorum.client.errors import (
-    ClientClosed,
-    ClientError,
-    Compacted,
-    Conflict,
-    DeadlineExceeded,
-    Forbidden,
-    Full,
-    FutureRevision,
-    InvalidRequest,
-    LeaseNotFound,
-    NotFound,
-    NotSignedIn,
-    OutcomeUnknown,
-    PermissionDenied,
-    PreconditionFailed,
-    Problem,
-    Refused,
-    ServerFault,
-    TooLarge,
-    Unavailable,
-    UnexpectedAnswer,
-    ValueMismatch,
-    WriteCutOff,
-    WriteUnconfirmed,
-)
+from kvorum.client import errors
+from kvorum.client.errors import ClientError, InvalidRequest, OutcomeUnknown, Problem
 from kvorum.client.request import Call, Response, from_json
 
 # --- Endpoint selection ----------------------------------------------------------------------
@@ -76,20 +53,14 @@ def parse_endpoints(endpoints: str | Sequence[str]) -> tuple[str, ...]:
 
 
 def _url(text: str) -> str:
-    try:
+    with suppress(ValueError):  # Unbalanced brackets or a non-numeric port.
         url = urlsplit(text if "://" in text else f"http://{text}")
         labels = (url.hostname or "").removesuffix(".").split(".")
         is_host = all(0 < len(label) < 64 for label in labels)
         is_url = url.scheme in ("http", "https") and is_host and url.port != 0
-    except ValueError:  # Unbalanced brackets or a non-numeric port.
-        raise _invalid_url(text) from None
-    if not is_url or url.path.strip("/") or url.query or url.fragment or url.username:
-        raise _invalid_url(text)
-    return f"{url.scheme}://{url.netloc}"
-
-
-def _invalid_url(text: str) -> InvalidRequest:
-    return InvalidRequest(
+        if is_url and not (url.path.strip("/") or url.query or url.fragment or url.username):
+            return f"{url.scheme}://{url.netloc}"
+    raise InvalidRequest(
         f"{text!r} is not a valid endpoint; use a URL such as http://localhost:8081"
     )
 
@@ -155,10 +126,7 @@ class Router:
             return rotation
         if self.leader:
             return [self.leader, *rotation]
-        return [
-            *(endpoint for endpoint in rotation if endpoint not in self._excluded_endpoints),
-            *rotation,
-        ]
+        return [url for url in rotation if url not in self._excluded_endpoints] + rotation
 
     def served(self, endpoint: str) -> None:
         """Record that ``endpoint`` served a call: reset its backoff and keep using it."""
@@ -211,16 +179,14 @@ class Verdict(Enum):
     UNSURE = "retry with the same request ID: this attempt may have been applied"
 
 
-_VERDICTS: Mapping[int, Verdict] = MappingProxyType(
-    {
-        408: Verdict.NOT_APPLIED,
-        429: Verdict.NOT_APPLIED,
-        500: Verdict.UNSURE,
-        502: Verdict.UNSURE,  # Sent by proxies, which can also send 504.
-        503: Verdict.NOT_APPLIED,
-        504: Verdict.UNSURE,
-    }
-)
+_VERDICTS: Mapping[int, Verdict] = {
+    408: Verdict.NOT_APPLIED,
+    429: Verdict.NOT_APPLIED,
+    500: Verdict.UNSURE,
+    502: Verdict.UNSURE,  # Sent by proxies, which can also send 504.
+    503: Verdict.NOT_APPLIED,
+    504: Verdict.UNSURE,
+}
 
 
 def classify(response: Response, *, is_write: bool) -> Verdict:
@@ -236,41 +202,37 @@ def classify(response: Response, *, is_write: bool) -> Verdict:
     return verdict
 
 
-_BY_KIND: Mapping[str, type[ClientError]] = MappingProxyType(
-    {
-        "key-not-found": NotFound,
-        "lease-not-found": LeaseNotFound,
-        "value-mismatch": ValueMismatch,
-        "unauthenticated": NotSignedIn,
-        "permission-denied": PermissionDenied,
-        "future-revision": FutureRevision,
-    }
-)
+_BY_KIND: Mapping[str, type[ClientError]] = {
+    "key-not-found": errors.NotFound,
+    "lease-not-found": errors.LeaseNotFound,
+    "value-mismatch": errors.ValueMismatch,
+    "unauthenticated": errors.NotSignedIn,
+    "permission-denied": errors.PermissionDenied,
+    "future-revision": errors.FutureRevision,
+}
 """Errors for the problem kinds that the status code alone does not identify."""
 
-_BY_STATUS: Mapping[int, type[ClientError]] = MappingProxyType(
-    {
-        403: Forbidden,
-        409: Conflict,
-        410: Compacted,
-        412: PreconditionFailed,
-        413: TooLarge,
-        507: Full,
-    }
-)
+_BY_STATUS: Mapping[int, type[ClientError]] = {
+    403: errors.Forbidden,
+    409: errors.Conflict,
+    410: errors.Compacted,
+    412: errors.PreconditionFailed,
+    413: errors.TooLarge,
+    507: errors.Full,
+}
 
 
 def error_for(response: Response, call: Call[Any]) -> ClientError:
     """Return the exception for a final error response (4xx or 507)."""
     problem = parse_problem(response)
     if not problem.kind and response.status not in _BY_STATUS:
-        return UnexpectedAnswer(
+        return errors.UnexpectedAnswer(
             f"{response.endpoint} returned HTTP {response.status}: {problem.detail[:200]}",
             problem=problem,
         )
     if "may have been applied and forgotten" in problem.detail:  # The request ID has expired.
         return OutcomeUnknown(problem.detail, request_id=call.request_id, problem=problem)
-    fallback = InvalidRequest if response.status < 500 else Refused
+    fallback = InvalidRequest if response.status < 500 else errors.Refused
     kind = _BY_KIND.get(problem.kind) or _BY_STATUS.get(response.status, fallback)
     return kind(problem.detail, problem=problem)
 
@@ -432,11 +394,11 @@ class _RetryState(Generic[T]):
         error.reasons = dict(self.reasons)
         return error
 
-    def cut_off(self, closed: ClientClosed) -> ClientError:
+    def cut_off(self, closed: errors.ClientClosed) -> ClientError:
         """Return the error for a call that was interrupted by closing the client."""
         if not (self.is_unsure and self.call.is_write):
             return closed
-        return WriteCutOff(
+        return errors.WriteCutOff(
             f"{closed.detail}, and its write may or may not be applied{self._advice()}",
             request_id=self.call.request_id,
         )
@@ -459,13 +421,13 @@ class _RetryState(Generic[T]):
 
     def _error(self, what: str) -> ClientError:
         if self.is_unsure and self.call.is_write:
-            return WriteUnconfirmed(
+            return errors.WriteUnconfirmed(
                 f"{what}. It may or may not be applied{self._advice()}",
                 request_id=self.call.request_id,
             )
         if self.is_unsure:
-            return DeadlineExceeded(what)
-        return Unavailable(f"{what}. Nothing was applied" if self.call.is_write else what)
+            return errors.DeadlineExceeded(what)
+        return errors.Unavailable(f"{what}. Nothing was applied" if self.call.is_write else what)
 
 
 def attempts(
@@ -493,7 +455,7 @@ def attempts(
     state = _RetryState(call, router, clock, started_s, started_s + allowed_s)
     try:
         return (yield from _attempts(state, limits, outer_clock))
-    except ClientClosed as closed:
+    except errors.ClientClosed as closed:
         raise state.cut_off(closed) from closed
 
 
@@ -554,16 +516,11 @@ def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> boo
         raise _unconfirmed(f"{endpoint} returned HTTP {response.status}: {problem.detail}", problem)
     if response.status == 500:
         state.faults += 1
+        if state.faults >= FAULTS_MAX and state.call.is_write:
+            raise OutcomeUnknown(problem.detail, request_id=state.call.request_id, problem=problem)
         if state.faults >= FAULTS_MAX:
-            raise _fault(state.call, response)
+            raise errors.ServerFault(problem.detail, problem=problem)
     return False
-
-
-def _fault(call: Call[Any], response: Response) -> ClientError:
-    problem = parse_problem(response)
-    if call.is_write:
-        return OutcomeUnknown(problem.detail, request_id=call.request_id, problem=problem)
-    return ServerFault(problem.detail, problem=problem)
 
 
 def _record_failure(state: _RetryState[Any], endpoint: str, failure: NoResponse) -> None:
@@ -590,7 +547,7 @@ def _result(state: _RetryState[T], response: Response) -> T:
         if is_success:
             return call.read(response)
         error = error_for(response, call)
-    except UnexpectedAnswer as unexpected:
+    except errors.UnexpectedAnswer as unexpected:
         error = unexpected
     is_from_proxy = error.problem is None or not error.problem.kind
     is_unread = is_from_proxy or response.status in _REJECTED_BEFORE_LOOKUP

@@ -56,14 +56,10 @@ class Subject:
     selected: Mapping[str, str]
     target: str
 
-    def __eq__(  # type: ignore[override]  # returns a Comparison, not a bool
-        self, other: object
-    ) -> Comparison:
+    def __eq__(self, other: object) -> Comparison:  # type: ignore[override]  # not a bool
         return self._compared("=", other)
 
-    def __ne__(  # type: ignore[override]  # returns a Comparison, not a bool
-        self, other: object
-    ) -> Comparison:
+    def __ne__(self, other: object) -> Comparison:  # type: ignore[override]  # not a bool
         return self._compared("!=", other)
 
     def __lt__(self, other: object) -> Comparison:

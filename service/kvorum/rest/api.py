@@ -11,11 +11,7 @@ from typing import Any
 
 from litestar import Litestar
 from litestar.di import Provide
-from litestar.exceptions import (
-    ClientException,
-    MethodNotAllowedException,
-    NotFoundException,
-)
+from litestar.exceptions import ClientException, MethodNotAllowedException, NotFoundException
 from litestar.plugins import PluginProtocol
 from litestar.routes import HTTPRoute
 from msgspec.structs import replace
@@ -50,11 +46,7 @@ from kvorum.rest.framework import (
     validate_request,
 )
 from kvorum.rest.middleware import OTHER, error_response
-from kvorum.rest.openapi import (
-    MsgspecSchemaPlugin,
-    build_document,
-    openapi_config,
-)
+from kvorum.rest.openapi import MsgspecSchemaPlugin, build_document, openapi_config
 from kvorum.rest.urls import KEY_ROUTE, check_length, percent_decode
 
 _METHOD_ORDER = ("GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS")

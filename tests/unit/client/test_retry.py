@@ -18,6 +18,7 @@ from kvorum.client.errors import (
     Unavailable,
     WriteUnconfirmed,
 )
+from kvorum.client.model import UserChange
 from kvorum.client.request import Call, Response
 from kvorum.client.retry import BACKOFF_S_MAX, Reply, Router, Send, parse_endpoints
 from tests.unit.client.course import (
@@ -163,7 +164,7 @@ def test_what_a_node_says_of_one_attempt_is_not_said_of_the_call() -> None:
         calls.keep_alive("lease"),
         calls.grant_lease(10.0, "lease"),  # as for a lock; the other one is that of client.leases
         calls.revoke_lease("lease"),
-        calls.delete_user("ann"),
+        calls.auth_write("DELETE", calls.user_path("ann"), UserChange),
     ],
     ids=lambda call: call.operation,
 )

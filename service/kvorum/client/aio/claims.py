@@ -8,7 +8,7 @@ from typing import Any, Self
 from kvorum.client import calls
 from kvorum.client.aio.connections import Lost, Work
 from kvorum.client.aio.lease import Lease, OnLost
-from kvorum.client.aio.shell import Shell
+from kvorum.client.aio.shell import Namespace, Shell
 from kvorum.client.aio.streams import Items, Stream
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, InvalidRequest, LeaseNotFound, Taken
@@ -248,27 +248,23 @@ class Leadership(_Held):
         self.value = value
 
 
-class Locks:
+class Locks(Namespace):
     """Operations on locks by name, available as ``client.locks``."""
 
     _queue_kind = Kind.LOCK
 
-    def __init__(self, shell: Shell) -> None:
-        self._shell = shell
-
     async def show(self, name: str, *, timeout_s: Duration | None = None) -> ClaimQueue:
         """Return the current holder and the waiters, in order."""
-        return await self._shell.run(calls.show_queue(self._queue_kind, name), timeout_s)
+        return await self._run(calls.show_queue(self._queue_kind, name), timeout_s)
 
     def names(self, *, limit: int | None = None, timeout_s: Duration | None = None) -> Items[str]:
         """Iterate in order over up to ``limit`` names that have a holder or a waiter."""
-        return Items(
-            self._shell, Pager(partial(calls.list_queues, self._queue_kind), limit=limit), timeout_s
-        )
+        pager = Pager(partial(calls.list_queues, self._queue_kind), limit=limit)
+        return Items(self._shell, pager, timeout_s)
 
     async def release(self, name: str, lease_id: str, *, timeout_s: Duration | None = None) -> bool:
         """Remove the lease ``lease_id`` as holder or waiter. Return whether it was either."""
-        return await self._shell.run(calls.release(self._queue_kind, name, lease_id), timeout_s)
+        return await self._run(calls.release(self._queue_kind, name, lease_id), timeout_s)
 
 
 class Elections(Locks):

@@ -2,14 +2,14 @@
 
 from kvorum.client import calls
 from kvorum.client.aio.backup import Backup
-from kvorum.client.aio.shell import Shell
+from kvorum.client.aio.shell import Namespace
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Duration, Members, NodeStatus
 from kvorum.client.request import to_seconds
 from kvorum.client.retry import single_endpoint_router
 
 
-class Cluster:
+class Cluster(Namespace):
     """Cluster administration, available as ``client.cluster``.
 
     A ``member`` argument is a member's ID, peer address or name. Membership and leadership changes
@@ -17,12 +17,9 @@ class Cluster:
     ``OutcomeUnknown``, check the result with :meth:`members`.
     """
 
-    def __init__(self, shell: Shell) -> None:
-        self._shell = shell
-
     async def members(self, *, timeout_s: Duration | None = None) -> Members:
         """Return the membership. Replication progress is included only if the leader responds."""
-        return await self._shell.run(calls.members(), timeout_s)
+        return await self._run(calls.members(), timeout_s)
 
     async def status(self, *, timeout_s: Duration = 3.0) -> tuple[NodeStatus, ...]:
         """Query all endpoints concurrently, and return the status of each.
@@ -33,7 +30,7 @@ class Cluster:
         async def query(endpoint: str) -> NodeStatus:
             try:
                 router = single_endpoint_router(endpoint)
-                return await self._shell.run(calls.node_status(), timeout_s, router=router)
+                return await self._run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)
 
@@ -41,15 +38,15 @@ class Cluster:
 
     async def add(self, address: str, *, timeout_s: Duration | None = None) -> Members:
         """Add the node with this peer address as a learner. Call this before starting the node."""
-        return await self._shell.run(calls.add_member(address), timeout_s)
+        return await self._run(calls.add_member(address), timeout_s)
 
     async def promote(self, member: str, *, timeout_s: Duration | None = None) -> Members:
         """Promote a learner to a voter. Raise ``Conflict`` if it has not caught up."""
-        return await self._shell.run(calls.promote_member(member), timeout_s)
+        return await self._run(calls.promote_member(member), timeout_s)
 
     async def remove(self, member: str, *, timeout_s: Duration | None = None) -> Members:
         """Remove a member permanently. Its ID can never rejoin the cluster."""
-        return await self._shell.run(calls.remove_member(member), timeout_s)
+        return await self._run(calls.remove_member(member), timeout_s)
 
     async def drain(
         self, member: str, seconds: Duration, *, timeout_s: Duration | None = None
@@ -59,7 +56,7 @@ class Cluster:
         0 ends the drain. The request must reach that node, so use a client that has only its
         endpoint.
         """
-        return await self._shell.run(calls.drain_member(member, to_seconds(seconds)), timeout_s)
+        return await self._run(calls.drain_member(member, to_seconds(seconds)), timeout_s)
 
     async def transfer(
         self, member: str | None = None, *, timeout_s: Duration | None = None
@@ -68,7 +65,7 @@ class Cluster:
 
         Without ``member``, the voter with the most up-to-date log is chosen.
         """
-        return await self._shell.run(calls.transfer_leadership(member), timeout_s)
+        return await self._run(calls.transfer_leadership(member), timeout_s)
 
     async def compact(
         self,
@@ -84,7 +81,7 @@ class Cluster:
         that many recent revisions. Current values are never discarded.
         """
         call = calls.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
-        return await self._shell.run(call, timeout_s)
+        return await self._run(call, timeout_s)
 
     def snapshot(self, *, timeout_s: Duration | None = None, stale: bool = False) -> Backup:
         """Return a download of a backup of the whole store. Open it with ``async with``.

@@ -21,9 +21,10 @@ import httpx
 from kvorum.client.aio.httpx_adapter import HttpxAdapter  # A lazy import would block the loop.
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.errors import ClientClosed, Refused
-from kvorum.client.http import FileContext, FileName, is_fork_unsafe
+from kvorum.client.http import is_fork_unsafe
 from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
 from kvorum.client.recipes import takes_argument
+from kvorum.client.state import ClientState, Config
 
 # --- Background work -------------------------------------------------------------------------
 
@@ -235,19 +236,11 @@ async def _close_at_loop_shutdown(state: _State) -> AsyncGenerator[None, None]:
         await state.end()
 
 
-class Connections:
+class Connections(ClientState):
     """The base class of the async client, which keeps one connection pool per event loop."""
 
-    def __init__(
-        self,
-        transport: httpx.AsyncBaseTransport | None,
-        tls: FileContext | None,
-        socket_file: FileName,
-    ) -> None:
-        self._transport = transport
-        self._tls = tls
-        self._socket_file = socket_file
-        self._is_closed = False
+    def __init__(self, config: Config) -> None:
+        super().__init__(config)
         self._states: dict[asyncio.AbstractEventLoop, _State] = {}
         self._closings = CleanupTasks()
 
@@ -264,8 +257,8 @@ class Connections:
         in_use = [state for state in tuple(self._states.values()) if not state.is_closed]
         is_forked = any(state.pid != os.getpid() for state in in_use)
         if in_use and (
-            isinstance(self._transport, httpx.AsyncHTTPTransport)
-            or (is_forked and is_fork_unsafe(self._transport))
+            isinstance(self._config.transport, httpx.AsyncHTTPTransport)
+            or (is_forked and is_fork_unsafe(self._config.transport))
         ):
             raise ClientClosed(
                 "the client's transport has connections that belong to another event loop: "
@@ -274,13 +267,13 @@ class Connections:
         for loop in tuple(self._states):
             if loop.is_closed():  # Its state would keep it in memory.
                 self._states.pop(loop, None)
-        return _State(ConnectionPool(self._tls, self._socket_file))
+        return _State(ConnectionPool(self._config.tls, self._config.socket_file))
 
     @property
     def _adapter(self) -> HttpxAdapter:
         state = self._state
         if state.adapter is None:
-            state.adapter = HttpxAdapter(self._transport, self._tls, self._socket_file, state.pool)
+            state.adapter = HttpxAdapter(self._config, state.pool)
         return state.adapter
 
     async def _pause(self, seconds: float, stop: asyncio.Event | None = None) -> bool:
@@ -293,11 +286,6 @@ class Connections:
     ) -> tuple[T, ...]:
         """Run a query against all endpoints concurrently, and return the results in order."""
         return tuple(await asyncio.gather(*map(ask, endpoints)))
-
-    def check_open(self) -> None:
-        """Raise ``ClientClosed`` if the client has been closed."""
-        if self._is_closed:
-            raise ClientClosed("the client is closed")
 
     def adopt(self, dependant: Closable) -> None:
         """Register ``dependant`` to be closed together with the client."""
@@ -355,8 +343,8 @@ class Connections:
         state = self._states.get(asyncio.get_running_loop())
         if state is None or state.pid != os.getpid():  # Never used in this loop.
             self._is_closed = True
-            if self._transport is not None and not self._states:
-                await self._transport.aclose()
+            if self._config.transport is not None and not self._states:
+                await self._config.transport.aclose()
             return
         await state.cleanups.settle_all()
         self._is_closed = True

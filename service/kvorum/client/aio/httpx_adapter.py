@@ -12,12 +12,9 @@ import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
 from kvorum.client.aio.pool import ConnectionPool
-from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import (
-    RESPONSE_BYTES_MAX,
-    FileContext,
-    FileName,
+    check_response_size,
     connection_failure,
     parse_origin,
     timeout_failure,
@@ -31,6 +28,7 @@ from kvorum.client.httpx_support import (
 )
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
+from kvorum.client.state import Config
 
 _STREAM_ERRORS = (httpx.RequestError, httpx.StreamError, ssl.SSLError)
 """Errors that end a stream. The async httpx client does not wrap TLS errors."""
@@ -39,13 +37,8 @@ _STREAM_ERRORS = (httpx.RequestError, httpx.StreamError, ssl.SSLError)
 class HttpxAdapter:
     """The httpx client of one event loop."""
 
-    def __init__(
-        self,
-        transport: httpx.AsyncBaseTransport | None,
-        tls: FileContext | None,
-        socket_file: FileName,
-        pool: ConnectionPool,
-    ) -> None:
+    def __init__(self, config: Config, pool: ConnectionPool) -> None:
+        transport, tls, socket_file = config.transport, config.tls, config.socket_file
         if transport is None and socket_file is not None:
             transport = httpx.AsyncHTTPTransport(uds=str(socket_file), limits=POOL)
         self._transport = transport
@@ -61,10 +54,7 @@ class HttpxAdapter:
         application may be using all of anyio's threads.
         """
         return httpx.AsyncClient(
-            transport=self._transport,
-            verify=self._latest or False,
-            limits=POOL,
-            trust_env=False,
+            transport=self._transport, verify=self._latest or False, limits=POOL, trust_env=False
         )
 
     @property
@@ -81,9 +71,8 @@ class HttpxAdapter:
     ) -> Response | NoResponse:
         """Send one HTTP request through httpx, and return the response or why there was none.
 
-        ``headers`` are the client's default headers.
-
-        The response of a stream is appended to ``streams`` and left open.
+        ``headers`` are the client's default headers. The response of a stream is appended to
+        ``streams`` and left open.
         """
         http = self._http
         request = build_request(http, step, headers)
@@ -145,15 +134,12 @@ class HttpxAdapter:
 
 
 async def _read(response: httpx.Response, on_part: Callable[[], None]) -> bytes:
-    parts: list[bytes] = []
-    size = 0
+    body = bytearray()
     async for part in response.aiter_bytes():
         on_part()
-        parts.append(part)
-        size += len(part)
-        if size > RESPONSE_BYTES_MAX:
-            raise UnexpectedAnswer(f"the response is larger than {RESPONSE_BYTES_MAX} bytes")
-    return b"".join(parts)
+        body += part
+        check_response_size(len(body))
+    return bytes(body)
 
 
 class OpenStream:

@@ -11,22 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, cast
 
-from kvorum.client.http import (
-    CONNECTING_MAX,
-    IDLE_MAX,
-    IDLE_S,
-    NUMERIC_NAMEINFO,
-    FileName,
-    Origin,
-    ResponseReader,
-    build_request,
-    connection_failure,
-    is_readable,
-    order_addresses,
-    parse_origin,
-    read_failure,
-    timeout_failure,
-)
+from kvorum.client import http
+from kvorum.client.http import CONNECTING_MAX, IDLE_MAX, IDLE_S, FileName, Origin, ResponseReader
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 
@@ -97,7 +83,7 @@ class ConnectionPool:
 
         ``headers`` are the client's default headers.
         """
-        request = build_request(step, headers)
+        request = http.build_request(step, headers)
         clock = asyncio.get_running_loop().time
         started_s = clock()
         host_pool = self._host_pools.setdefault(step.endpoint, _HostPool())
@@ -106,7 +92,7 @@ class ConnectionPool:
                 connection = await self._acquire(host_pool, step)
         except OSError as error:
             no_server = not isinstance(error, TimeoutError)
-            return connection_failure(error, was_sent=False, no_server=no_server)
+            return http.connection_failure(error, was_sent=False, no_server=no_server)
         self._busy.add(connection)
         if self._is_closed:
             connection.close()
@@ -119,9 +105,9 @@ class ConnectionPool:
 
                 await connection.roundtrip(request, reader, extend_timeout)
         except TimeoutError:
-            return timeout_failure(step, has_started=reader.has_started)
+            return http.timeout_failure(step, has_started=reader.has_started)
         except OSError as error:
-            return read_failure(error)
+            return http.read_failure(error)
         finally:
             self._release(host_pool, connection, is_reusable=reader.is_reusable)
         return reader.response(step.endpoint)
@@ -144,8 +130,8 @@ class ConnectionPool:
         found = await asyncio.get_running_loop().run_in_executor(
             self._resolving[origin.host], look_up
         )
-        ordered = order_addresses(found, self.families.get(origin.host))
-        named = [(one[0], *socket.getnameinfo(one[4], NUMERIC_NAMEINFO)) for one in ordered]
+        ordered = http.order_addresses(found, self.families.get(origin.host))
+        named = [(one[0], *socket.getnameinfo(one[4], http.NUMERIC_NAMEINFO)) for one in ordered]
         return [(family, host, int(port)) for family, host, port in named]
 
     async def _acquire(self, host_pool: _HostPool, step: Send) -> "_Connection":
@@ -157,7 +143,7 @@ class ConnectionPool:
                 continue
             host_pool.connecting += 1
             try:
-                connection = await self._connect(parse_origin(step.endpoint), step.connect_s)
+                connection = await self._connect(http.parse_origin(step.endpoint), step.connect_s)
             except OSError:
                 host_pool.was_reached = False
                 raise
@@ -257,7 +243,7 @@ class _Connection(asyncio.Protocol):
         transport = self._transport
         if not self.is_open or transport is None or transport.is_closing():
             return False
-        return not transport.get_write_buffer_size() and not is_readable(
+        return not transport.get_write_buffer_size() and not http.is_readable(
             transport.get_extra_info("socket").fileno()
         )
 

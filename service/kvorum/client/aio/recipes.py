@@ -23,7 +23,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.feeds import Pager
 from kvorum.client.model import Duration
-from kvorum.client.recipes import Callback, MirrorState, Retries
+from kvorum.client.recipes import Callback, MirrorOptions, MirrorState, Retries
 from kvorum.client.request import frozen_value, to_seconds
 
 T = TypeVar("T")
@@ -40,8 +40,8 @@ class Mirror(MirrorState[T], Generic[T]):
         is_connected: Whether changes are being received. If not, ``current`` may be outdated.
     """
 
-    def __init__(self, shell: Shell, prefix: str, kind: Any, heartbeat_s: int) -> None:
-        super().__init__(prefix, kind, heartbeat_s)
+    def __init__(self, shell: Shell, prefix: str, kind: Any, options: MirrorOptions) -> None:
+        super().__init__(prefix, kind, options)
         self._shell = shell
         self._background = Background()
         self._watch: Watch | None = None

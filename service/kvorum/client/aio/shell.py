@@ -2,39 +2,20 @@
 
 import asyncio
 import logging
-import time
 from contextlib import suppress
-from random import SystemRandom
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
 from kvorum.client.aio.connections import Connections
-from kvorum.client.completion import HidesInternals
-from kvorum.client.errors import (
-    ClientClosed,
-    ClientError,
-    LeaseNotFound,
-    Refused,
-    Taken,
-)
+from kvorum.client.errors import ClientClosed, ClientError, LeaseNotFound, Refused, Taken
 from kvorum.client.feeds import StreamInterrupted
-from kvorum.client.http import FileContext, FileName, Identity, OnSend, span_maker
-from kvorum.client.leasing import CallStep, Flow, Places, lease_clock
+from kvorum.client.http import OnSend
+from kvorum.client.leasing import CallStep, Flow, Places
 from kvorum.client.model import Duration
-from kvorum.client.request import Call, Query, Response, to_seconds
-from kvorum.client.retry import (
-    Limits,
-    NoResponse,
-    Pause,
-    Reply,
-    Router,
-    Send,
-    Steps,
-    attempts,
-)
+from kvorum.client.request import Call, Query, Response
+from kvorum.client.retry import NoResponse, Pause, Reply, Router, Send, Steps
 
 if TYPE_CHECKING:
     import httpx
-    from opentelemetry.trace import TracerProvider
 
     from kvorum.client.aio.httpx_adapter import OpenStream
 
@@ -46,35 +27,11 @@ _CLOSE_TIMEOUT_S = 2.0
 _log = logging.getLogger("kvorum.client")
 
 
-class Shell(Connections, HidesInternals):
+class Shell(Connections):
     """The base class of the client. It executes calls for the client and the objects it returns.
 
     Apart from ``close`` and ``is_closed``, its methods are internal.
     """
-
-    def __init__(
-        self,
-        endpoints: tuple[str, ...],
-        limits: Limits,
-        identity: Identity,
-        *,
-        tracer_provider: "TracerProvider | None",
-        transport: "httpx.AsyncBaseTransport | None",
-        tls: FileContext | None,
-        socket_file: FileName,
-    ) -> None:
-        super().__init__(transport, tls, socket_file)
-        self._identity = identity
-        self.limits = limits
-        self.router = Router(endpoints, jitter=SystemRandom().random)
-        self.clock = time.monotonic
-        self._span = span_maker(tracer_provider)
-        self._close_deadline_s: float | None = None
-
-    @property
-    def is_closed(self) -> bool:
-        """Whether the client has been closed."""
-        return self._is_closed
 
     @property
     def places(self) -> Places:
@@ -94,7 +51,8 @@ class Shell(Connections, HidesInternals):
         If ``stop`` is set, the next pause between attempts raises ``ClientClosed``.
         """
         steps = self._attempts(call, timeout_s, router or self.router)
-        return await self._traced(call, steps, stop, [])
+        with self._span(call) as on_send:
+            return await self._drive(steps, stop, [], on_send)
 
     async def open(
         self, call: Call[Response], timeout_s: Duration | None, stop: asyncio.Event | None = None
@@ -103,7 +61,8 @@ class Shell(Connections, HidesInternals):
         streams: list[httpx.Response] = []
         steps = self._attempts(call, timeout_s, self.router)
         try:
-            head = await self._traced(call, steps, stop, streams)
+            with self._span(call) as on_send:
+                head = await self._drive(steps, stop, streams, on_send)
         except BaseException:
             for response in streams:
                 await self.finish(response.aclose)
@@ -121,9 +80,7 @@ class Shell(Connections, HidesInternals):
                     result = await self._follow(step)
                 except ClientError as error:
                     step = flow.throw(error)
-                    if not isinstance(
-                        error, LeaseNotFound | Taken
-                    ):  # These only replace the lease.
+                    if not isinstance(error, LeaseNotFound | Taken):  # These replace the lease.
                         _log.warning("%s. Retrying", error)
                 else:
                     step = flow.send(result)
@@ -171,20 +128,6 @@ class Shell(Connections, HidesInternals):
             except (ClientError, RuntimeError):  # RuntimeError comes from a concurrent close.
                 return
 
-    def _attempts(self, call: Call[T], timeout_s: Duration | None, router: Router) -> Steps[T]:
-        limit_s = to_seconds(timeout_s)
-        return attempts(call, router, self.limits, self.clock, lease_clock, timeout_s=limit_s)
-
-    async def _traced(
-        self,
-        call: Call[T],
-        steps: Steps[T],
-        stop: asyncio.Event | None,
-        streams: "list[httpx.Response]",
-    ) -> T:
-        with self._span(call) as on_send:
-            return await self._drive(steps, stop, streams, on_send)
-
     async def _drive(
         self,
         steps: Steps[T],
@@ -226,36 +169,32 @@ class Shell(Connections, HidesInternals):
 
         The response of a stream is appended to ``streams`` and left open.
         """
-        headers = self._identity.headers
+        headers = self._config.identity.headers
         reply = await self._send(step, headers, streams)
-        if self._identity.is_renewed(headers, reply):
-            return await self._send(step, self._identity.headers, streams)
+        if self._config.identity.is_renewed(headers, reply):
+            return await self._send(step, self._config.identity.headers, streams)
         return reply
 
     async def _send(
         self, step: Send, headers: Query, streams: "list[httpx.Response]"
     ) -> Response | NoResponse:
-        if self._transport is None and not step.call.is_stream:
+        if self._config.transport is None and not step.call.is_stream:
             return await self._state.pool.exchange(step, headers)
         return await self._adapter.exchange(step, headers, streams)
-
-    def _warn(self, step: Send, reply: Reply, last_warning: str) -> str:
-        """Log a warning if opening a stream failed permanently, as with a rejected certificate.
-
-        Each reason is logged once; the return value is the next ``last_warning``. If no endpoint
-        was ever reached, nothing is logged, because the call fails instead.
-        """
-        if not (step.call.is_stream and isinstance(reply, NoResponse) and reply.is_permanent):
-            return last_warning
-        if reply.reason != last_warning and self.router.was_reached:
-            _log.warning("%s: %s. Retrying", step.endpoint, reply.reason)
-        return reply.reason
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
         await self.close()
+
+
+class Namespace:
+    """A group of the client's operations, such as ``client.leases``."""
+
+    def __init__(self, shell: Shell) -> None:
+        self._shell = shell
+        self._run = shell.run
 
 
 if TYPE_CHECKING:

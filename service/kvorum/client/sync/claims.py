@@ -15,7 +15,7 @@ from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
 from kvorum.client.sync.connections import Lost, Work
 from kvorum.client.sync.lease import Lease, OnLost
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.shell import Namespace, Shell
 from kvorum.client.sync.streams import Items, Stream
 
 _log = logging.getLogger("kvorum.client")
@@ -249,27 +249,23 @@ class Leadership(_Held):
         self.value = value
 
 
-class Locks:
+class Locks(Namespace):
     """Operations on locks by name, available as ``client.locks``."""
 
     _queue_kind = Kind.LOCK
 
-    def __init__(self, shell: Shell) -> None:
-        self._shell = shell
-
     def show(self, name: str, *, timeout_s: Duration | None = None) -> ClaimQueue:
         """Return the current holder and the waiters, in order."""
-        return self._shell.run(calls.show_queue(self._queue_kind, name), timeout_s)
+        return self._run(calls.show_queue(self._queue_kind, name), timeout_s)
 
     def names(self, *, limit: int | None = None, timeout_s: Duration | None = None) -> Items[str]:
         """Iterate in order over up to ``limit`` names that have a holder or a waiter."""
-        return Items(
-            self._shell, Pager(partial(calls.list_queues, self._queue_kind), limit=limit), timeout_s
-        )
+        pager = Pager(partial(calls.list_queues, self._queue_kind), limit=limit)
+        return Items(self._shell, pager, timeout_s)
 
     def release(self, name: str, lease_id: str, *, timeout_s: Duration | None = None) -> bool:
         """Remove the lease ``lease_id`` as holder or waiter. Return whether it was either."""
-        return self._shell.run(calls.release(self._queue_kind, name, lease_id), timeout_s)
+        return self._run(calls.release(self._queue_kind, name, lease_id), timeout_s)
 
 
 class Elections(Locks):

@@ -28,6 +28,7 @@ from kvorum.client.model import (
 from kvorum.client.recipes import AlreadyDecided, MirrorOptions, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
+from kvorum.client.state import Config
 from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.sync.cluster import Cluster
 from kvorum.client.sync.connections import Job, leader_job, resolve
@@ -112,19 +113,12 @@ class Client(BaseClient):
         socket_file: str | Path | None = None,
     ) -> None:
         urls = parse_endpoints(endpoints)
+        limits = Limits(*(to_seconds(s) for s in (timeout_s, connect_timeout_s, attempt_timeout_s)))
+        identity = Identity(authorization(user, password, token), renew_token)
+        tls = tls_context(urls, ca_file, cert_file, key_file)
+        config = Config(urls, limits, identity, tls, transport, socket_file, tracer_provider)
         self._shell = shell_of(self)
-        Shell.__init__(
-            self._shell,
-            urls,
-            Limits(
-                to_seconds(timeout_s), to_seconds(connect_timeout_s), to_seconds(attempt_timeout_s)
-            ),
-            Identity(authorization(user, password, token), renew_token),
-            tracer_provider=tracer_provider,
-            transport=transport,
-            tls=tls_context(urls, ca_file, cert_file, key_file),
-            socket_file=socket_file,
-        )
+        Shell.__init__(self._shell, config)
         self.leases = Leases(self._shell)
         self.locks = Locks(self._shell)
         self.elections = Elections(self._shell)
@@ -268,13 +262,7 @@ class Client(BaseClient):
                 instead.
             PreconditionFailed: The key's mod revision is not ``if_revision``.
         """
-        call = calls.delete(
-            key,
-            if_revision=if_revision,
-            missing_ok=missing_ok,
-            previous=previous,
-            request_id=request_id,
-        )
+        call = calls.delete(key, if_revision, missing_ok, previous, request_id)
         return self._shell.run(call, timeout_s)
 
     def cas(
@@ -335,9 +323,8 @@ class Client(BaseClient):
             Conflict: Other writers came first until the timeout. Nothing was written.
             OutcomeUnknown: The last result may have been written; see :meth:`outcome`.
         """
-        update = Update(
-            key, default, type, self._shell.limits.timeout_s if timeout_s is None else timeout_s
-        )
+        timeout_s = self._shell.limits.timeout_s if timeout_s is None else timeout_s
+        update = Update(key, default, type, timeout_s)
         while True:
             value = resolve(function(self._shell.run(update.read(), timeout_s)))
             if self._shell.run(update.write(value), timeout_s):
@@ -385,18 +372,9 @@ class Client(BaseClient):
         Raises:
             Compacted: The revision was compacted before the last page was read.
         """
-        query_range = Range(
-            prefix=prefix,
-            start=start,
-            end=end,
-            reverse=reverse,
-            keys_only=keys_only,
-            revision=revision,
-            stale=stale,
-        )
-        return RangeItems(
-            self._shell, Pager(query_range.page, limit=limit, page_size=page_size), timeout_s
-        )
+        keys = Range(prefix, start, end, reverse, keys_only, revision, stale)
+        pager = Pager(keys.page, limit=limit, page_size=page_size)
+        return RangeItems(self._shell, pager, timeout_s)
 
     def count(
         self,
@@ -409,8 +387,8 @@ class Client(BaseClient):
         timeout_s: Duration | None = None,
     ) -> int:
         """Return the number of keys in a range. The arguments are those of :meth:`range`."""
-        query_range = Range(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
-        return self._shell.run(calls.count(query_range), timeout_s)
+        keys = Range(prefix, start, end, revision=revision, stale=stale)
+        return self._shell.run(calls.count(keys), timeout_s)
 
     def delete_range(
         self,
@@ -429,14 +407,7 @@ class Client(BaseClient):
         delete all keys, pass ``everything=True`` and no range. An empty or omitted range alone
         raises ``InvalidRequest``.
         """
-        call = calls.delete_range(
-            prefix=prefix,
-            start=start,
-            end=end,
-            limit=limit,
-            everything=everything,
-            request_id=request_id,
-        )
+        call = calls.delete_range(Range(prefix, start, end), limit, everything, request_id)
         return self._shell.run(call, timeout_s)
 
     def txn(
@@ -453,7 +424,8 @@ class Client(BaseClient):
         Build comparisons and operations with :mod:`kvorum.client.txn`; a transaction can have up to
         512 in total. A comparison that fails is not an error: check ``succeeded`` in the result.
         """
-        return self._shell.run(calls.txn(when, then, otherwise, request_id=request_id), timeout_s)
+        call = calls.txn(when, then, otherwise, request_id=request_id)
+        return self._shell.run(call, timeout_s)
 
     def batch(
         self,
@@ -513,18 +485,11 @@ class Client(BaseClient):
                 and watch from the revision after that read.
             DeadlineExceeded: The watch could not be opened, or not resumed within ``outage_s``.
         """
-        watched = WatchOptions(
-            key=key,
-            prefix=prefix,
-            start=start,
-            end=end,
-            from_revision=from_revision,
-            previous=previous,
-            puts=puts,
-            deletes=deletes,
-            heartbeat_s=whole_seconds(heartbeat_s),
+        heartbeat_s = whole_seconds(heartbeat_s)
+        options = WatchOptions(
+            key, prefix, start, end, from_revision, previous, puts, deletes, heartbeat_s
         )
-        return Watch(self._shell, WatchFeed(watched), timeout_s=timeout_s, outage_s=outage_s)
+        return Watch(self._shell, WatchFeed(options), timeout_s=timeout_s, outage_s=outage_s)
 
     def lease(self, ttl_s: Duration, *, lease_id: str = "", on_lost: OnLost | None = None) -> Lease:
         """Return a lease that is granted, kept alive and revoked by ``with``.
@@ -698,9 +663,5 @@ class Client(BaseClient):
         Raises:
             TypeMismatch: On entry, if the keys are invalid.
         """
-        mirror = Mirror[Any](self._shell, prefix, type, whole_seconds(heartbeat_s))
-        if on_change is not None:
-            mirror.on_change(on_change)
-        if on_error is not None:
-            mirror.on_error(on_error)
-        return mirror
+        options = MirrorOptions(on_change=on_change, on_error=on_error, heartbeat_s=heartbeat_s)
+        return Mirror(self._shell, prefix, type, options)

@@ -7,10 +7,10 @@ from kvorum.client.model import Duration, Members, NodeStatus
 from kvorum.client.request import to_seconds
 from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.backup import Backup
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.shell import Namespace
 
 
-class Cluster:
+class Cluster(Namespace):
     """Cluster administration, available as ``client.cluster``.
 
     A ``member`` argument is a member's ID, peer address or name. Membership and leadership changes
@@ -18,12 +18,9 @@ class Cluster:
     ``OutcomeUnknown``, check the result with :meth:`members`.
     """
 
-    def __init__(self, shell: Shell) -> None:
-        self._shell = shell
-
     def members(self, *, timeout_s: Duration | None = None) -> Members:
         """Return the membership. Replication progress is included only if the leader responds."""
-        return self._shell.run(calls.members(), timeout_s)
+        return self._run(calls.members(), timeout_s)
 
     def status(self, *, timeout_s: Duration = 3.0) -> tuple[NodeStatus, ...]:
         """Query all endpoints concurrently, and return the status of each.
@@ -34,7 +31,7 @@ class Cluster:
         def query(endpoint: str) -> NodeStatus:
             try:
                 router = single_endpoint_router(endpoint)
-                return self._shell.run(calls.node_status(), timeout_s, router=router)
+                return self._run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)
 
@@ -42,15 +39,15 @@ class Cluster:
 
     def add(self, address: str, *, timeout_s: Duration | None = None) -> Members:
         """Add the node with this peer address as a learner. Call this before starting the node."""
-        return self._shell.run(calls.add_member(address), timeout_s)
+        return self._run(calls.add_member(address), timeout_s)
 
     def promote(self, member: str, *, timeout_s: Duration | None = None) -> Members:
         """Promote a learner to a voter. Raise ``Conflict`` if it has not caught up."""
-        return self._shell.run(calls.promote_member(member), timeout_s)
+        return self._run(calls.promote_member(member), timeout_s)
 
     def remove(self, member: str, *, timeout_s: Duration | None = None) -> Members:
         """Remove a member permanently. Its ID can never rejoin the cluster."""
-        return self._shell.run(calls.remove_member(member), timeout_s)
+        return self._run(calls.remove_member(member), timeout_s)
 
     def drain(
         self, member: str, seconds: Duration, *, timeout_s: Duration | None = None
@@ -60,14 +57,14 @@ class Cluster:
         0 ends the drain. The request must reach that node, so use a client that has only its
         endpoint.
         """
-        return self._shell.run(calls.drain_member(member, to_seconds(seconds)), timeout_s)
+        return self._run(calls.drain_member(member, to_seconds(seconds)), timeout_s)
 
     def transfer(self, member: str | None = None, *, timeout_s: Duration | None = None) -> str:
         """Transfer leadership, and return the name of the new leader.
 
         Without ``member``, the voter with the most up-to-date log is chosen.
         """
-        return self._shell.run(calls.transfer_leadership(member), timeout_s)
+        return self._run(calls.transfer_leadership(member), timeout_s)
 
     def compact(
         self,
@@ -83,7 +80,7 @@ class Cluster:
         that many recent revisions. Current values are never discarded.
         """
         call = calls.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
-        return self._shell.run(call, timeout_s)
+        return self._run(call, timeout_s)
 
     def snapshot(self, *, timeout_s: Duration | None = None, stale: bool = False) -> Backup:
         """Return a download of a backup of the whole store. Open it with ``with``.

@@ -7,7 +7,6 @@ per process ID. The interface mirrors ``aio.connections``, because the generated
 import logging
 import math
 import os
-import ssl
 import threading
 from collections.abc import Callable, Coroutine, Hashable, Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -17,15 +16,14 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import WeakSet
 
 from kvorum.client.errors import ClientClosed, Refused
-from kvorum.client.http import FileName, is_fork_unsafe
+from kvorum.client.http import is_fork_unsafe
 from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
 from kvorum.client.recipes import takes_argument
 from kvorum.client.request import fork_lock
+from kvorum.client.state import ClientState, Config
 from kvorum.client.sync.pool import ConnectionPool
 
 if TYPE_CHECKING:
-    import httpx
-
     from kvorum.client.sync.httpx_adapter import HttpxAdapter
 
 
@@ -160,19 +158,11 @@ class _State:
         return self.closed.is_set()
 
 
-class Connections:
+class Connections(ClientState):
     """The base class of the sync client, which keeps one connection pool per process."""
 
-    def __init__(
-        self,
-        transport: "httpx.BaseTransport | None",
-        tls: ssl.SSLContext | None,
-        socket_file: FileName,
-    ) -> None:
-        self._transport = transport
-        self._tls = tls
-        self._socket_file = socket_file
-        self._is_closed = False
+    def __init__(self, config: Config) -> None:
+        super().__init__(config)
         self._states: dict[int, _State] = {}  # Keyed by process ID.
 
     @property
@@ -186,12 +176,12 @@ class Connections:
 
     def _new_state(self, pid: int) -> _State:
         is_forked = bool(self._states) and pid not in self._states  # Another thread may race us.
-        if is_forked and is_fork_unsafe(self._transport):
+        if is_forked and is_fork_unsafe(self._config.transport):
             raise ClientClosed(
                 "the client's transport has connections that belong to another process: "
                 "create one client per process"
             )
-        return _State(ConnectionPool(self._tls, self._socket_file))
+        return _State(ConnectionPool(self._config.tls, self._config.socket_file))
 
     @property
     def _adapter(self) -> "HttpxAdapter":
@@ -202,7 +192,7 @@ class Connections:
             if state.adapter is None:
                 from kvorum.client.sync.httpx_adapter import HttpxAdapter  # noqa: PLC0415  # slow import
 
-                state.adapter = HttpxAdapter(self._transport, self._tls, self._socket_file)
+                state.adapter = HttpxAdapter(self._config)
             return state.adapter
 
     def _pause(self, seconds: float, stop: threading.Event | None = None) -> bool:
@@ -217,11 +207,6 @@ class Connections:
             except RuntimeError:  # No new threads can start in an atexit handler.
                 results = map(ask, endpoints)
             return tuple(results)
-
-    def check_open(self) -> None:
-        """Raise ``ClientClosed`` if the client has been closed."""
-        if self._is_closed:
-            raise ClientClosed("the client is closed")
 
     def finish(self, work: Work[T], _about: Hashable = None) -> T:
         """Return ``work()``. Only the async client has to shield it from cancellation."""
@@ -272,8 +257,8 @@ class Connections:
         self._is_closed = True
         state = self._states.get(os.getpid())
         if state is None:  # Never used in this process.
-            if self._transport is not None and not self._states:
-                self._transport.close()
+            if self._config.transport is not None and not self._states:
+                self._config.transport.close()
             return
         state.closed.set()
         with state.lock:

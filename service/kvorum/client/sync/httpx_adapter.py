@@ -2,7 +2,6 @@
 
 import os
 import socket
-import ssl
 from collections.abc import Iterator
 from contextlib import suppress
 from time import monotonic
@@ -11,12 +10,10 @@ from typing import ClassVar
 import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
-from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import (
     NUMERIC_NAMEINFO,
-    RESPONSE_BYTES_MAX,
-    FileName,
+    check_response_size,
     order_addresses,
     parse_origin,
     timeout_failure,
@@ -30,25 +27,19 @@ from kvorum.client.httpx_support import (
 )
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
+from kvorum.client.state import Config
 
 
 class HttpxAdapter:
     """The httpx client of one process."""
 
-    def __init__(
-        self,
-        transport: httpx.BaseTransport | None,
-        tls: ssl.SSLContext | None,
-        socket_file: FileName,
-    ) -> None:
+    def __init__(self, config: Config) -> None:
+        transport, tls, socket_file = config.transport, config.tls, config.socket_file
         if transport is None and socket_file is not None:
             transport = httpx.HTTPTransport(uds=str(socket_file), limits=POOL)
         self._has_transport = transport is not None
         self._client = httpx.Client(
-            transport=transport,
-            verify=tls or False,
-            limits=POOL,
-            trust_env=False,
+            transport=transport, verify=tls or False, limits=POOL, trust_env=False
         )
 
     def exchange(
@@ -56,9 +47,8 @@ class HttpxAdapter:
     ) -> Response | NoResponse:
         """Send one HTTP request through httpx, and return the response or why there was none.
 
-        ``headers`` are the client's default headers.
-
-        The response of a stream is appended to ``streams`` and left open.
+        ``headers`` are the client's default headers. The response of a stream is appended to
+        ``streams`` and left open.
         """
         deadline_s = monotonic() + step.total_s
         request = build_request(self._client, step, headers)
@@ -74,11 +64,9 @@ class HttpxAdapter:
                 response.close()
         except httpx.RequestError as error:
             return httpx_failure(error)
-        return (
-            timeout_failure(step, has_started=True)
-            if body is None
-            else to_response(response, step.endpoint, body)
-        )
+        if body is None:
+            return timeout_failure(step, has_started=True)
+        return to_response(response, step.endpoint, body)
 
     def _send(self, request: httpx.Request, step: Send) -> httpx.Response:
         """Send a request to the first of the host's IP addresses that accepts a connection.
@@ -108,16 +96,13 @@ class HttpxAdapter:
 
 def _read(response: httpx.Response, deadline_s: float) -> bytes | None:
     """Read the response body, or return None if that takes past the deadline."""
-    parts: list[bytes] = []
-    size = 0
+    body = bytearray()
     for part in response.iter_bytes():
-        parts.append(part)
-        size += len(part)
-        if size > RESPONSE_BYTES_MAX:
-            raise UnexpectedAnswer(f"the response is larger than {RESPONSE_BYTES_MAX} bytes")
+        body += part
+        check_response_size(len(body))
         if monotonic() > deadline_s:
             return None
-    return b"".join(parts)
+    return bytes(body)
 
 
 class OpenStream:

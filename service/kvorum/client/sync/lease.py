@@ -94,9 +94,7 @@ class Lease(HidesInternals):
         info = self._shell.run(grant)
         keeper = Keeper(info.id, info.ttl_s, sent_s)
         if keeper.is_due(sent_s := lease_clock()):
-            timeout_s = min(
-                self._shell.limits.timeout_s, info.ttl_s * 2 / 3
-            )  # Leave time to retry.
+            timeout_s = min(self._shell.limits.timeout_s, info.ttl_s * 2 / 3)  # Allows a retry.
             info = self._shell.run(calls.keep_alive(info.id), timeout_s)
             keeper.renewed(sent_s, info.ttl_s)
         return keeper

@@ -4,18 +4,15 @@
 from kvorum.client import calls
 from kvorum.client.feeds import Pager
 from kvorum.client.model import Duration, LeaseInfo
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.shell import Namespace
 from kvorum.client.sync.streams import Items
 
 
-class Leases:
+class Leases(Namespace):
     """Operations on leases by ID, available as ``client.leases``.
 
     The caller sends the keep-alives. ``client.lease()`` does that automatically.
     """
-
-    def __init__(self, shell: Shell) -> None:
-        self._shell = shell
 
     def grant(
         self,
@@ -29,11 +26,11 @@ class Leases:
 
         The ID is generated unless ``lease_id`` is given. Raises ``Conflict`` if it is in use.
         """
-        return self._shell.run(calls.grant_lease(ttl_s, lease_id, request_id=request_id), timeout_s)
+        return self._run(calls.grant_lease(ttl_s, lease_id, request_id=request_id), timeout_s)
 
     def keep_alive(self, lease_id: str, *, timeout_s: Duration | None = None) -> LeaseInfo:
         """Restart a lease's TTL. Raise ``LeaseNotFound`` if it has expired or was revoked."""
-        return self._shell.run(calls.keep_alive(lease_id), timeout_s)
+        return self._run(calls.keep_alive(lease_id), timeout_s)
 
     def revoke(
         self, lease_id: str, *, request_id: str = "", timeout_s: Duration | None = None
@@ -43,7 +40,7 @@ class Leases:
         Keys beyond the first 10,000 are deleted shortly afterwards, and can be read until then.
         Raises ``LeaseNotFound`` if the lease does not exist.
         """
-        return self._shell.run(calls.revoke_lease(lease_id, request_id=request_id), timeout_s)
+        return self._run(calls.revoke_lease(lease_id, request_id=request_id), timeout_s)
 
     def show(
         self, lease_id: str, *, keys: bool = False, timeout_s: Duration | None = None
@@ -52,7 +49,7 @@ class Leases:
 
         Raises ``LeaseNotFound`` if the lease does not exist.
         """
-        return self._shell.run(calls.show_lease(lease_id, keys=keys), timeout_s)
+        return self._run(calls.show_lease(lease_id, keys=keys), timeout_s)
 
     def list(
         self, *, limit: int | None = None, timeout_s: Duration | None = None

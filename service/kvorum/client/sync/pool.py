@@ -9,22 +9,10 @@ import ssl
 import threading
 from contextlib import suppress
 from time import monotonic
+from typing import Any
 
-from kvorum.client.http import (
-    CONNECTING_MAX,
-    IDLE_MAX,
-    IDLE_S,
-    FileName,
-    Origin,
-    ResponseReader,
-    build_request,
-    connection_failure,
-    is_readable,
-    order_addresses,
-    parse_origin,
-    read_failure,
-    timeout_failure,
-)
+from kvorum.client import http
+from kvorum.client.http import CONNECTING_MAX, IDLE_MAX, IDLE_S, FileName, Origin, ResponseReader
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 
@@ -91,7 +79,7 @@ class ConnectionPool:
 
         ``headers`` are the client's default headers.
         """
-        request = build_request(step, headers)
+        request = http.build_request(step, headers)
         started_s = monotonic()
         deadline_s = started_s + step.read_timeout_s
         with self._lock:
@@ -100,19 +88,19 @@ class ConnectionPool:
             connection = self._acquire(host_pool, step, deadline_s)
         except OSError as error:
             no_server = not isinstance(error, TimeoutError)
-            return connection_failure(error, was_sent=False, no_server=no_server)
+            return http.connection_failure(error, was_sent=False, no_server=no_server)
         reader = ResponseReader()
         try:
             left_s = deadline_s - monotonic()
             if left_s <= 0:
                 reader.is_reusable = True  # Nothing was sent, so keep the connection.
-                return connection_failure(TimeoutError(), was_sent=False)
+                return http.connection_failure(TimeoutError(), was_sent=False)
             connection.settimeout(left_s)
             _roundtrip(connection, request, reader, step, started_s)
         except TimeoutError:
-            return timeout_failure(step, has_started=reader.has_started)
+            return http.timeout_failure(step, has_started=reader.has_started)
         except OSError as error:
-            return read_failure(error)
+            return http.read_failure(error)
         finally:
             self._release(host_pool, connection, is_reusable=reader.is_reusable)
         return reader.response(step.endpoint)
@@ -141,7 +129,7 @@ class ConnectionPool:
             host_pool.connecting += 1
         was_reached = False
         try:
-            connection = self._connect(parse_origin(step.endpoint), step.connect_s)
+            connection = self._connect(http.parse_origin(step.endpoint), step.connect_s)
             was_reached = True
             return connection
         finally:
@@ -154,7 +142,7 @@ class ConnectionPool:
         """Return the most recently used idle connection that is still open, if any."""
         while (free := host_pool.pop()) is not None:
             connection, since_s = free
-            if monotonic() - since_s < IDLE_S and not is_readable(connection.fileno()):
+            if monotonic() - since_s < IDLE_S and not http.is_readable(connection.fileno()):
                 self._use(connection)
                 return connection
             connection.close()
@@ -162,13 +150,7 @@ class ConnectionPool:
 
     def _connect(self, origin: Origin, connect_s: float) -> socket.socket:
         if self._socket_file is not None:
-            connection = socket.socket(socket.AF_UNIX)
-            try:
-                connection.settimeout(connect_s)
-                connection.connect(str(self._socket_file))
-            except BaseException:
-                connection.close()
-                raise
+            connection = _dial(socket.socket(socket.AF_UNIX), str(self._socket_file), connect_s)
         else:
             connection = self._reach(origin, connect_s)
             connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -195,21 +177,11 @@ class ConnectionPool:
         found = socket.getaddrinfo(origin.host, origin.port, type=socket.SOCK_STREAM)
         last = self._families.get(origin.host)
         failure = OSError("the host has no address")
-        for family, kind, protocol, _, address in order_addresses(found, last):
+        for family, kind, protocol, _, address in http.order_addresses(found, last):
             try:
-                connection = socket.socket(family, kind, protocol)
-            except OSError as error:  # IPv6 is disabled.
+                connection = _dial(socket.socket(family, kind, protocol), address, connect_s)
+            except OSError as error:  # Creating the socket fails too if IPv6 is disabled.
                 failure = error
-                continue
-            try:
-                connection.settimeout(connect_s)
-                connection.connect(address)
-            except OSError as error:
-                connection.close()
-                failure = error
-            except BaseException:
-                connection.close()
-                raise
             else:
                 self._families[origin.host] = family
                 return connection
@@ -233,6 +205,16 @@ class ConnectionPool:
             self.close()  # Also closes the connection that was just returned.
 
 
+def _dial(connection: socket.socket, address: Any, connect_s: float) -> socket.socket:
+    try:
+        connection.settimeout(connect_s)
+        connection.connect(address)
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
 def _roundtrip(
     connection: socket.socket, request: bytes, reader: ResponseReader, step: Send, started_s: float
 ) -> None:
@@ -251,7 +233,9 @@ def _roundtrip(
         send_error = error
     try:
         while not reader.is_complete:
-            _set_deadline(connection, deadline_s)
+            if (left_s := deadline_s - monotonic()) <= 0:
+                raise TimeoutError
+            connection.settimeout(left_s)
             if data := connection.recv(_READ_BYTES):
                 reader.take(data)
                 deadline_s = min(monotonic() + step.read_timeout_s, started_s + step.total_s)
@@ -267,10 +251,3 @@ def _shut_down(connection: socket.socket) -> None:
     """Shut a socket down, which wakes any thread that is blocked reading from it."""
     with suppress(OSError):
         socket.socket.shutdown(connection, socket.SHUT_RDWR)
-
-
-def _set_deadline(connection: socket.socket, deadline_s: float) -> None:
-    left_s = deadline_s - monotonic()
-    if left_s <= 0:
-        raise TimeoutError
-    connection.settimeout(left_s)

@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from datetime import timedelta
 
 from kvorum.client import calls
+from kvorum.client.calls import auth_list, auth_read, auth_write, role_path, token_path, user_path
 from kvorum.client.model import (
     Access,
     Duration,
@@ -18,30 +19,27 @@ from kvorum.client.model import (
     UsersModeName,
 )
 from kvorum.client.request import whole_seconds
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.shell import Namespace, Shell
 
 
-class Roles:
+class Roles(Namespace):
     """Operations on roles and their permissions, available as ``client.users.roles``."""
-
-    def __init__(self, shell: Shell) -> None:
-        self._shell = shell
 
     def list(self, *, timeout_s: Duration | None = None) -> tuple[Role, ...]:
         """Return the custom roles ordered by name, followed by the built-in roles."""
-        return self._shell.run(calls.roles(), timeout_s)
+        return self._run(auth_list("roles", Role), timeout_s)
 
     def show(self, name: str, *, timeout_s: Duration | None = None) -> Role:
         """Return a role. Raise ``Conflict`` if it does not exist."""
-        return self._shell.run(calls.role(name), timeout_s)
+        return self._run(auth_read(role_path(name), Role), timeout_s)
 
     def add(self, name: str, *, timeout_s: Duration | None = None) -> Role:
         """Create a role without permissions. Raise ``Conflict`` if it already exists."""
-        return self._shell.run(calls.add_role(name), timeout_s)
+        return self._run(auth_write("PUT", role_path(name), Role), timeout_s)
 
     def delete(self, name: str, *, timeout_s: Duration | None = None) -> UserChange:
         """Delete a role, and remove it from all users."""
-        return self._shell.run(calls.delete_role(name), timeout_s)
+        return self._run(auth_write("DELETE", role_path(name), UserChange), timeout_s)
 
     def grant(
         self,
@@ -59,7 +57,8 @@ class Roles:
         ``end`` is exclusive, and ``prefix=""`` selects all keys. Returns the updated role.
         """
         keys = calls.named_keys(key, prefix, start, end)
-        return self._shell.run(calls.grant_permission(name, access, keys), timeout_s)
+        call = auth_write("POST", f"{role_path(name)}/permissions", Role, access=access, **keys)
+        return self._run(call, timeout_s)
 
     def revoke(
         self,
@@ -76,22 +75,20 @@ class Roles:
         Returns the updated role. Raises ``Conflict`` if the role has no such permission.
         """
         keys = calls.named_keys(key, prefix, start, end)
-        return self._shell.run(calls.revoke_permission(name, keys), timeout_s)
+        call = auth_write("DELETE", f"{role_path(name)}/permissions", Role, (*keys.items(),))
+        return self._run(call, timeout_s)
 
 
-class Tokens:
+class Tokens(Namespace):
     """Operations on API tokens and login tokens, available as ``client.users.tokens``.
 
     A secret is returned only once, so calls that create one are not retried if their outcome is
     unknown. After ``OutcomeUnknown``, check the result with :meth:`list`.
     """
 
-    def __init__(self, shell: Shell) -> None:
-        self._shell = shell
-
     def list(self, user: str = "", *, timeout_s: Duration | None = None) -> tuple[Token, ...]:
         """Return the tokens of ``user``, or of all users, oldest first."""
-        return self._shell.run(calls.tokens(user), timeout_s)
+        return self._run(auth_list("tokens", Token, (("user", user),) if user else ()), timeout_s)
 
     def create(
         self,
@@ -110,7 +107,8 @@ class Tokens:
             timeout_s: Overrides the client's timeout.
         """
         lasts_s = None if lasts_s is None else whole_seconds(lasts_s)
-        return self._shell.run(calls.create_token(name, user, lasts_s), timeout_s)
+        call = calls.new_secret("/auth/tokens", name=name, user=user or None, lastsSeconds=lasts_s)
+        return self._run(call, timeout_s)
 
     def rotate(
         self,
@@ -124,18 +122,19 @@ class Tokens:
 
         The token then expires ``lasts_s`` seconds from now. With 0, its expiry is unchanged.
         """
-        call = calls.rotate_token(token_id, whole_seconds(overlap_s), whole_seconds(lasts_s))
-        return self._shell.run(call, timeout_s)
+        body = {"overlapSeconds": whole_seconds(overlap_s), "lastsSeconds": whole_seconds(lasts_s)}
+        call = calls.new_secret(f"{token_path(token_id)}/rotate", **body)
+        return self._run(call, timeout_s)
 
     def revoke(self, token_id: str, *, timeout_s: Duration | None = None) -> UserChange:
         """Revoke a token. ``ended`` in the result is 0 if there was no token with this ID."""
-        return self._shell.run(calls.revoke_token(token_id), timeout_s)
+        return self._run(auth_write("DELETE", token_path(token_id), UserChange), timeout_s)
 
     def revoke_all(
         self, user: str = "", *, everybody: bool = False, timeout_s: Duration | None = None
     ) -> UserChange:
         """Revoke all tokens of ``user``, or of all users if ``everybody`` is true."""
-        return self._shell.run(calls.revoke_tokens(user, everybody=everybody), timeout_s)
+        return self._run(calls.revoke_tokens(user, everybody=everybody), timeout_s)
 
     def login(
         self, user: str, password: str, *, name: str = "", timeout_s: Duration | None = None
@@ -144,14 +143,15 @@ class Tokens:
 
         ``name`` labels the token. The client itself keeps using its original credentials.
         """
-        return self._shell.run(calls.login(user, password, name), timeout_s)
+        call = calls.new_secret("/auth/login", user=user, password=password, name=name)
+        return self._run(call, timeout_s)
 
     def logout(self, *, timeout_s: Duration | None = None) -> UserChange:
         """Revoke the token that this client uses."""
-        return self._shell.run(calls.logout(), timeout_s)
+        return self._run(auth_write("POST", "/auth/logout", UserChange), timeout_s)
 
 
-class Users:
+class Users(Namespace):
     """Operations on authentication and users, available as ``client.users``.
 
     ``roles`` and ``tokens`` manage roles and tokens. Removed access is enforced on every node by
@@ -160,17 +160,17 @@ class Users:
     """
 
     def __init__(self, shell: Shell) -> None:
-        self._shell = shell
+        super().__init__(shell)
         self.roles = Roles(shell)
         self.tokens = Tokens(shell)
 
     def me(self, *, timeout_s: Duration | None = None) -> Me:
         """Return this client's user, roles and permissions."""
-        return self._shell.run(calls.me(), timeout_s)
+        return self._run(auth_read("/auth/me", Me), timeout_s)
 
     def mode(self, *, timeout_s: Duration | None = None) -> UsersMode:
         """Return the authentication mode, and the clients that enforcing it would reject."""
-        return self._shell.run(calls.mode(), timeout_s)
+        return self._run(auth_read("/auth/mode", UsersMode), timeout_s)
 
     def set_mode(
         self,
@@ -184,15 +184,16 @@ class Users:
         "on" enforces authentication and requires ``root_password``. "off" disables it. "optional"
         serves all clients, and records those that "on" would reject.
         """
-        return self._shell.run(calls.set_mode(mode, root_password), timeout_s)
+        call = auth_write("PUT", "/auth/mode", UserChange, mode=mode, password=root_password)
+        return self._run(call, timeout_s)
 
     def list(self, *, timeout_s: Duration | None = None) -> tuple[User, ...]:
         """Return all users, ordered by name."""
-        return self._shell.run(calls.users(), timeout_s)
+        return self._run(auth_list("users", User), timeout_s)
 
     def show(self, name: str, *, timeout_s: Duration | None = None) -> User:
         """Return a user. Raise ``Conflict`` if it does not exist."""
-        return self._shell.run(calls.user(name), timeout_s)
+        return self._run(auth_read(user_path(name), User), timeout_s)
 
     def add(
         self,
@@ -203,11 +204,12 @@ class Users:
         timeout_s: Duration | None = None,
     ) -> User:
         """Create a user. Without a password, it authenticates by token or client certificate."""
-        return self._shell.run(calls.add_user(name, password, roles), timeout_s)
+        call = auth_write("PUT", user_path(name), User, roles=list(roles), password=password)
+        return self._run(call, timeout_s)
 
     def delete(self, name: str, *, timeout_s: Duration | None = None) -> UserChange:
         """Delete a user, and revoke all its tokens."""
-        return self._shell.run(calls.delete_user(name), timeout_s)
+        return self._run(auth_write("DELETE", user_path(name), UserChange), timeout_s)
 
     def set_password(
         self,
@@ -222,13 +224,15 @@ class Users:
         A client that authenticates by token must pass ``current_password`` to change its own
         password, unless it is ``root``.
         """
-        call = calls.set_password(name, password, current_password)
-        return self._shell.run(call, timeout_s)
+        body = {"password": password, "currentPassword": current_password}
+        return self._run(auth_write("PATCH", user_path(name), UserChange, **body), timeout_s)
 
     def grant(self, name: str, role: str, *, timeout_s: Duration | None = None) -> UserChange:
         """Give a role to the user ``name``."""
-        return self._shell.run(calls.grant_role(name, role), timeout_s)
+        call = auth_write("PUT", calls.user_role_path(name, role), UserChange)
+        return self._run(call, timeout_s)
 
     def revoke(self, name: str, role: str, *, timeout_s: Duration | None = None) -> UserChange:
         """Remove a role from the user ``name``."""
-        return self._shell.run(calls.revoke_role(name, role), timeout_s)
+        call = auth_write("DELETE", calls.user_role_path(name, role), UserChange)
+        return self._run(call, timeout_s)

@@ -15,15 +15,7 @@ from typing import Annotated, Any, Literal, cast
 from litestar import Controller, get
 from msgspec import UNSET, Struct, UnsetType
 
-from kvorum.asgi import (
-    CLOSE,
-    LARGE_BYTES,
-    NO_STORE,
-    UNREAD,
-    Headers,
-    UnreadResponses,
-    encode_json,
-)
+from kvorum.asgi import CLOSE, LARGE_BYTES, NO_STORE, UNREAD, Headers, UnreadResponses, encode_json
 from kvorum.errors import FutureRevision, InvalidRequest, WatchEnded
 from kvorum.mvcc.types import Event
 from kvorum.node.service import KvService

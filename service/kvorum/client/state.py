@@ -1,0 +1,72 @@
+"""The configuration of a client, and the parts of its shell that perform no I/O."""
+
+import logging
+import time
+from random import SystemRandom
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+
+from kvorum.client.completion import HidesInternals
+from kvorum.client.errors import ClientClosed
+from kvorum.client.http import FileContext, FileName, Identity, span_maker
+from kvorum.client.leasing import lease_clock
+from kvorum.client.model import Duration
+from kvorum.client.request import Call, to_seconds
+from kvorum.client.retry import Limits, NoResponse, Reply, Router, Send, Steps, attempts
+
+if TYPE_CHECKING:
+    from opentelemetry.trace import TracerProvider
+
+T = TypeVar("T")
+
+_log = logging.getLogger("kvorum.client")
+
+
+class Config(NamedTuple):
+    """The validated arguments of a client. ``transport`` is an httpx transport, or None."""
+
+    endpoints: tuple[str, ...]
+    limits: Limits
+    identity: Identity
+    tls: FileContext | None
+    transport: Any
+    socket_file: FileName
+    tracer_provider: "TracerProvider | None"
+
+
+class ClientState(HidesInternals):
+    """The base class of both clients."""
+
+    def __init__(self, config: Config) -> None:
+        self._config = config
+        self.limits = config.limits
+        self.router = Router(config.endpoints, jitter=SystemRandom().random)
+        self.clock = time.monotonic
+        self._span = span_maker(config.tracer_provider)
+        self._is_closed = False
+        self._close_deadline_s: float | None = None
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the client has been closed."""
+        return self._is_closed
+
+    def check_open(self) -> None:
+        """Raise ``ClientClosed`` if the client has been closed."""
+        if self._is_closed:
+            raise ClientClosed("the client is closed")
+
+    def _attempts(self, call: Call[T], timeout_s: Duration | None, router: Router) -> Steps[T]:
+        limit_s = to_seconds(timeout_s)
+        return attempts(call, router, self.limits, self.clock, lease_clock, timeout_s=limit_s)
+
+    def _warn(self, step: Send, reply: Reply, last_warning: str) -> str:
+        """Log a warning if opening a stream failed permanently, as with a rejected certificate.
+
+        Each reason is logged once; the return value is the next ``last_warning``. If no endpoint
+        was ever reached, nothing is logged, because the call fails instead.
+        """
+        if not (step.call.is_stream and isinstance(reply, NoResponse) and reply.is_permanent):
+            return last_warning
+        if reply.reason != last_warning and self.router.was_reached:
+            _log.warning("%s: %s. Retrying", step.endpoint, reply.reason)
+        return reply.reason
