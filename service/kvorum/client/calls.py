@@ -5,7 +5,6 @@ semantics of each operation. Nothing here performs I/O.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 from enum import Enum
 from functools import cache
 from types import GenericAlias
@@ -83,30 +82,17 @@ def write_call(
     read: Callable[[Response], T],
     body: Mapping[str, object] | None = None,
     *,
-    query: Query = (),
-    headers: Query = (),
     request_id: str | None = None,
-    long_poll_s: float = 0.0,
-    on_error: Callable[[ClientError], T] | None = None,
+    **options: Any,
 ) -> Call[T]:
     """Build a write with a request ID, so that it is applied at most once despite retries.
 
     An empty ``request_id`` is generated. None does the same, and also means that the public method
-    does not accept an ID.
+    does not accept an ID. ``options`` are further fields of the call.
     """
-    return Call(
-        operation,
-        method,
-        path,
-        read,
-        query=query,
-        headers=headers,
-        content=None if body is None else encode(body),
-        request_id=write_id(request_id),
-        takes_request_id=request_id is not None,
-        long_poll_s=long_poll_s,
-        on_error=on_error,
-    )
+    content = None if body is None else encode(body)
+    options |= {"request_id": write_id(request_id), "takes_request_id": request_id is not None}
+    return Call(operation, method, path, read, content=content, **options)
 
 
 # --- Keys ------------------------------------------------------------------------------------
@@ -471,7 +457,7 @@ def grant_lease(
 def keep_alive(lease: str) -> Call[LeaseInfo]:
     """Build a keep-alive, which restarts the lease's TTL."""
     path = f"{_lease_path(lease)}/keepalive"
-    return replace(write_call("lease_keepalive", "POST", path, _read_lease, {}), reconnects=True)
+    return write_call("lease_keepalive", "POST", path, _read_lease, {}, reconnects=True)
 
 
 def show_lease(lease: str, *, keys: bool = False) -> Call[LeaseInfo]:

@@ -18,25 +18,7 @@ from msgspec.structs import replace
 
 from kvorum.asgi import CLOSE, EncodedResponse
 from kvorum.errors import InvalidRequest
-from kvorum.rest.controllers.auth import (
-    RoleController,
-    SessionController,
-    TokenController,
-    UserController,
-)
-from kvorum.rest.controllers.cluster import ClusterController, MemberController
-from kvorum.rest.controllers.keys import (
-    CommandController,
-    IncrementController,
-    KeyController,
-    RangeController,
-    TxnController,
-)
-from kvorum.rest.controllers.leases import LeaseController
-from kvorum.rest.controllers.locks import ElectionController, LockController
-from kvorum.rest.controllers.maintenance import MaintenanceController
-from kvorum.rest.controllers.site import HealthController, SiteController
-from kvorum.rest.controllers.watch import WatchController
+from kvorum.rest.controllers import auth, cluster, keys, leases, locks, maintenance, site, watch
 from kvorum.rest.errors import METHOD_NOT_ALLOWED, UNKNOWN_ROUTE, RequestFailed
 from kvorum.rest.framework import (
     Request,
@@ -69,30 +51,32 @@ def create_api() -> Litestar:
     before_request: Any = _before_request
     exception_handlers: Any = {
         NotFoundException: _not_found,
-        MethodNotAllowedException: _method_not_allowed,
-        ClientException: _bad_request,
+        MethodNotAllowedException: lambda request, _: _reject_method(
+            request, request.context.route
+        ),
+        ClientException: lambda request, error: _problem(request, InvalidRequest(error.detail)),
         Exception: _problem,
     }
     return _Application(
         route_handlers=[
-            KeyController,
-            IncrementController,
-            RangeController,
-            TxnController,
-            WatchController,
-            LeaseController,
-            LockController,
-            ElectionController,
-            SessionController,
-            UserController,
-            RoleController,
-            TokenController,
-            CommandController,
-            ClusterController,
-            MemberController,
-            MaintenanceController,
-            HealthController,
-            SiteController,
+            keys.KeyController,
+            keys.IncrementController,
+            keys.RangeController,
+            keys.TxnController,
+            watch.WatchController,
+            leases.LeaseController,
+            locks.LockController,
+            locks.ElectionController,
+            auth.SessionController,
+            auth.UserController,
+            auth.RoleController,
+            auth.TokenController,
+            keys.CommandController,
+            cluster.ClusterController,
+            cluster.MemberController,
+            maintenance.MaintenanceController,
+            site.HealthController,
+            site.SiteController,
         ],
         dependencies={"kv": Provide(provide_kv), "request_id": Provide(provide_request_id)},
         before_request=before_request,
@@ -189,17 +173,9 @@ def _not_found(request: Request, _: Exception) -> Response[None]:
     return _problem(request, error)
 
 
-def _method_not_allowed(request: Request, _: Exception) -> Response[None]:
-    return _reject_method(request, request.context.route)
-
-
 def _reject_method(request: Request, template: str) -> Response[None]:
     allow = _allowed_methods(request, template)
     detail = f"{request.context.method} is not allowed here; use {allow}"
     return _problem(
         request, RequestFailed(METHOD_NOT_ALLOWED, detail, ((b"allow", allow.encode()),))
     )
-
-
-def _bad_request(request: Request, error: ClientException) -> Response[None]:
-    return _problem(request, InvalidRequest(error.detail))

@@ -12,26 +12,9 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
+from kvorum import errors
 from kvorum.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
-from kvorum.errors import (
-    Compacted,
-    Conflict,
-    Forbidden,
-    Full,
-    FutureRevision,
-    InvalidRequest,
-    KvorumError,
-    LeaseNotFound,
-    NoLeader,
-    OutcomeUnknown,
-    Overloaded,
-    PermissionDenied,
-    Rejected,
-    TooLarge,
-    Unauthenticated,
-    UserChangeRefused,
-    UsersCountNow,
-)
+from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown
 from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Repeated, Status
 from kvorum.node.health import ALARM_RAISED, LEADERS_IS_SMALLER, is_leader_quota_smaller
@@ -57,116 +40,77 @@ class ProblemType(Struct, frozen=True):
 PROBLEM_TYPES: Final[list[ProblemType]] = []
 
 
-def _define(status: int, name: str, title: str, description: str) -> ProblemType:
+def _define(status: int, name: str, description: str, title: str = "") -> ProblemType:
+    title = title or name.replace("-", " ").capitalize()
     PROBLEM_TYPES.append(ProblemType(status, name, title, description))
     return PROBLEM_TYPES[-1]
 
 
-INVALID = _define(
-    400, "invalid-request", "Invalid request", "A parameter, a header or the body is invalid."
-)
+INVALID = _define(400, "invalid-request", "A parameter, a header or the body is invalid.")
 MALFORMED_JSON = _define(
-    400, "malformed-json", "Malformed JSON", "The body is not JSON; see `position`."
+    400, "malformed-json", "The body is not JSON; see `position`.", "Malformed JSON"
 )
-FUTURE_REVISION = _define(
-    400, "future-revision", "Future revision", "The store has not reached this revision."
-)
-TOO_MANY_KEYS = _define(
-    400, "too-many-keys", "Too many keys", "The request would delete too many keys at once."
-)
+FUTURE_REVISION = _define(400, "future-revision", "The store has not reached this revision.")
+TOO_MANY_KEYS = _define(400, "too-many-keys", "The request would delete too many keys at once.")
 UNAUTHENTICATED = _define(
     401,
     "unauthenticated",
-    "Not signed in",
     "Authentication is enabled, and the credentials are missing or invalid.",
+    "Not signed in",
 )
-PERMISSION_DENIED = _define(
-    403, "permission-denied", "Permission denied", "The caller lacks a required permission."
-)
-INTERNAL_KEY = _define(
-    403, "internal-key", "Internal key", "The key is reserved (EXECUTED_COMMANDS_KEY)."
-)
+PERMISSION_DENIED = _define(403, "permission-denied", "The caller lacks a required permission.")
+INTERNAL_KEY = _define(403, "internal-key", "The key is reserved (EXECUTED_COMMANDS_KEY).")
 FOREIGN_PAGE = _define(
-    403, "foreign-page", "Page of another site", "The origin is not in ALLOWED_ORIGINS."
+    403, "foreign-page", "The origin is not in ALLOWED_ORIGINS.", "Page of another site"
 )
 UNKNOWN_HOST = _define(
-    403, "unknown-host", "Unknown host name", "The Host header is not in ALLOWED_HOSTS."
+    403, "unknown-host", "The Host header is not in ALLOWED_HOSTS.", "Unknown host name"
 )
-UNKNOWN_ROUTE = _define(404, "unknown-route", "Unknown route", "No route matches the path.")
-KEY_NOT_FOUND = _define(404, "key-not-found", "Key not found", "The key does not exist.")
-LEASE_NOT_FOUND = _define(
-    404, "lease-not-found", "Lease not found", "The lease does not exist or has expired."
-)
-UNKNOWN_MEMBER = _define(
-    404, "unknown-member", "Unknown member", "No member has this id, address or name."
-)
-METHOD_NOT_ALLOWED = _define(
-    405, "method-not-allowed", "Method not allowed", "The route does not support the method."
-)
+UNKNOWN_ROUTE = _define(404, "unknown-route", "No route matches the path.")
+KEY_NOT_FOUND = _define(404, "key-not-found", "The key does not exist.")
+LEASE_NOT_FOUND = _define(404, "lease-not-found", "The lease does not exist or has expired.")
+UNKNOWN_MEMBER = _define(404, "unknown-member", "No member has this id, address or name.")
+METHOD_NOT_ALLOWED = _define(405, "method-not-allowed", "The route does not support the method.")
 CONFLICT = _define(
     409,
     "conflict",
-    "Conflict",
     "The request conflicts with the current state, or with an earlier request that used its "
     "Idempotency-Key.",
 )
 VALUE_MISMATCH = _define(
-    409, "value-mismatch", "Old value does not match", "The key's value is not `oldValue`."
+    409, "value-mismatch", "The key's value is not `oldValue`.", "Old value does not match"
 )
 USER_CHANGE_REJECTED = _define(
     409,
     "user-change-refused",
-    "Change of users refused",
     "The request conflicts with the current users, roles or tokens.",
+    "Change of users refused",
 )
-COMPACTED = _define(
-    410, "compacted", "Compacted", "The revision has been compacted; see `oldestRevision`."
-)
-PRECONDITION_FAILED = _define(
-    412, "precondition-failed", "Precondition failed", "If-Match or If-None-Match is false."
-)
-TOO_LARGE = _define(
-    413, "too-large", "Too large", "A name, a key, a value or the body exceeds its limit."
-)
+COMPACTED = _define(410, "compacted", "The revision has been compacted; see `oldestRevision`.")
+PRECONDITION_FAILED = _define(412, "precondition-failed", "If-Match or If-None-Match is false.")
+TOO_LARGE = _define(413, "too-large", "A name, a key, a value or the body exceeds its limit.")
 UNSUPPORTED_MEDIA_TYPE = _define(
-    415,
-    "unsupported-media-type",
-    "Unsupported media type",
-    "The body's Content-Type or Content-Encoding is not supported.",
+    415, "unsupported-media-type", "The body's Content-Type or Content-Encoding is not supported."
 )
-OVERLOADED = _define(
-    429, "overloaded", "Overloaded", "The node has reached a limit. It is safe to retry."
-)
-INTERNAL = _define(
-    500, "internal-error", "Internal error", "An unexpected error occurred; see the node's log."
-)
-UNKNOWN_CODING = _define(
-    501,
-    "unknown-transfer-coding",
-    "Unknown transfer coding",
-    "The Transfer-Encoding is not supported.",
-)
-REJECTED = _define(
-    503, "rejected", "Rejected", "This node cannot serve the request. Try another node."
-)
-NO_LEADER = _define(
-    503, "no-leader", "No leader", "The node cannot reach a leader. It is safe to retry."
-)
-NOT_READY = _define(503, "not-ready", "Not ready", "The node should not receive traffic now.")
+OVERLOADED = _define(429, "overloaded", "The node has reached a limit. It is safe to retry.")
+INTERNAL = _define(500, "internal-error", "An unexpected error occurred; see the node's log.")
+UNKNOWN_CODING = _define(501, "unknown-transfer-coding", "The Transfer-Encoding is not supported.")
+REJECTED = _define(503, "rejected", "This node cannot serve the request. Try another node.")
+NO_LEADER = _define(503, "no-leader", "The node cannot reach a leader. It is safe to retry.")
+NOT_READY = _define(503, "not-ready", "The node should not receive traffic now.")
 OUTCOME_UNKNOWN = _define(
     504,
     "outcome-unknown",
-    "Outcome unknown",
     "The write timed out and may still be applied. Look it up at `/command/{id}`, or retry with "
     "the same Idempotency-Key.",
 )
 CHANGE_UNCONFIRMED = _define(
     504,
     "change-unconfirmed",
-    "Change not confirmed",
     "The change timed out and may still take effect. Check `/cluster/members` before retrying.",
+    "Change not confirmed",
 )
-FULL = _define(507, "full", "Store full", "The write would exceed the quota or the lease limit.")
+FULL = _define(507, "full", "The write would exceed the quota or the lease limit.", "Store full")
 
 
 class ForeignPage(InvalidRequest):
@@ -181,21 +125,21 @@ _BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
     ForeignPage: FOREIGN_PAGE,
     UnknownHost: UNKNOWN_HOST,
     InvalidRequest: INVALID,
-    FutureRevision: FUTURE_REVISION,
-    Unauthenticated: UNAUTHENTICATED,
-    Forbidden: INTERNAL_KEY,
-    PermissionDenied: PERMISSION_DENIED,
-    LeaseNotFound: LEASE_NOT_FOUND,
-    Conflict: CONFLICT,
-    UserChangeRefused: USER_CHANGE_REJECTED,
-    Compacted: COMPACTED,
-    TooLarge: TOO_LARGE,
-    Overloaded: OVERLOADED,
-    Rejected: REJECTED,
-    UsersCountNow: REJECTED,
-    NoLeader: NO_LEADER,
+    errors.FutureRevision: FUTURE_REVISION,
+    errors.Unauthenticated: UNAUTHENTICATED,
+    errors.Forbidden: INTERNAL_KEY,
+    errors.PermissionDenied: PERMISSION_DENIED,
+    errors.LeaseNotFound: LEASE_NOT_FOUND,
+    errors.Conflict: CONFLICT,
+    errors.UserChangeRefused: USER_CHANGE_REJECTED,
+    errors.Compacted: COMPACTED,
+    errors.TooLarge: TOO_LARGE,
+    errors.Overloaded: OVERLOADED,
+    errors.Rejected: REJECTED,
+    errors.UsersCountNow: REJECTED,
+    errors.NoLeader: NO_LEADER,
     OutcomeUnknown: OUTCOME_UNKNOWN,
-    Full: FULL,
+    errors.Full: FULL,
 }
 BY_STATUS: Final[Mapping[Status, ProblemType]] = {
     Status.KEY_NOT_FOUND: KEY_NOT_FOUND,
@@ -277,15 +221,15 @@ def _translate(error: Exception) -> RequestFailed:
         )
     if isinstance(error, OutcomeUnknown):
         return _outcome_unknown(error)
-    if isinstance(error, Compacted):
+    if isinstance(error, errors.Compacted):
         return RequestFailed(COMPACTED, str(error), oldest_revision=error.oldest_revision)
-    if isinstance(error, Rejected):
+    if isinstance(error, errors.Rejected):
         headers.append((b"retry-after", b"%d" % max(1, math.ceil(error.retry_after_s))))
         if problem_type is REJECTED:  # A load balancer picks another node only on reconnection.
             headers.append(CLOSE)
-    elif isinstance(error, UsersCountNow):
+    elif isinstance(error, errors.UsersCountNow):
         headers += RETRY_SOON
-    elif isinstance(error, Unauthenticated):
+    elif isinstance(error, errors.Unauthenticated):
         headers.append((b"www-authenticate", b"Bearer"))
     return RequestFailed(problem_type, str(error), tuple(headers))
 

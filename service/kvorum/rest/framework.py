@@ -89,12 +89,9 @@ def declarations(handler: HTTPRouteHandler) -> Declarations:
 
 
 def _alternatives(annotation: Any) -> list[Any]:
-    is_union = get_origin(annotation) in (Union, UnionType)
-    return (
-        [each for each in get_args(annotation) if each is not NoneType]
-        if is_union
-        else [annotation]
-    )
+    if get_origin(annotation) not in (Union, UnionType):
+        return [annotation]
+    return [each for each in get_args(annotation) if each is not NoneType]
 
 
 class Request(litestar.Request[Any, Any, Any]):

@@ -113,15 +113,14 @@ def _on_start(send: Send, action: Callable[[int, list[tuple[bytes, bytes]]], Non
 # --- Authentication --------------------------------------------------------------------
 
 
-class AuthMiddleware:
+class AuthMiddleware(Struct):
     """Authenticate the caller, and put a service with their permissions into the context.
 
     It responds with 401 to missing or invalid credentials, 429 if the user is rate limited, and
     503 if the credentials cannot be checked now.
     """
 
-    def __init__(self, app: HttpApp) -> None:
-        self._app = app
+    app: HttpApp
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
         context, path = context_of(scope), scope["path"].rstrip("/")
@@ -143,7 +142,7 @@ class AuthMiddleware:
                     response = replace(response, headers=((b"www-authenticate", challenge),))
                 await response(scope, receive, send)
                 return
-        await self._app(scope, receive, send)
+        await self.app(scope, receive, send)
 
 
 def caller_of(scope: HTTPScope) -> Caller:
@@ -197,11 +196,10 @@ def _is_script(headers: dict[bytes, bytes]) -> bool:
 # --- Browsers --------------------------------------------------------------------------
 
 
-class BrowserMiddleware:
+class BrowserMiddleware(Struct):
     """Enforce the :class:`~kvorum.rest.browser.BrowserRules`, and do CORS for allowed origins."""
 
-    def __init__(self, app: HttpApp) -> None:
-        self._app = app
+    app: HttpApp
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
         rules = context_of(scope).backend.options.browsers
@@ -210,7 +208,7 @@ class BrowserMiddleware:
         except InvalidRequest as error:
             await error_response(scope, error)(scope, receive, send)
             return
-        app: HttpApp = self._app
+        app: HttpApp = self.app
         headers = dict(reversed(list(scope["headers"]))) if rules.origins else {}
         if rules.allows(origin := headers.get(b"origin", b"")):
             cors = (
@@ -245,12 +243,11 @@ class RestObserver(Protocol):
     def request(self, route: str, method: str, status: int, seconds: float) -> None: ...
 
 
-class MetricsMiddleware:
+class MetricsMiddleware(Struct):
     """Record each request when its response starts, so a stream's lifetime is not counted."""
 
-    def __init__(self, app: HttpApp, observer: RestObserver) -> None:
-        self._app = app
-        self._observer = observer
+    app: HttpApp
+    observer: RestObserver
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
         context, start_s, is_recorded = context_of(scope), perf_counter(), False
@@ -259,31 +256,30 @@ class MetricsMiddleware:
             nonlocal is_recorded
             is_recorded = True
             method = method_label(context.method)
-            self._observer.request(context.route, method, status, perf_counter() - start_s)
+            self.observer.request(context.route, method, status, perf_counter() - start_s)
 
         try:
-            await self._app(scope, receive, _on_start(send, record))
+            await self.app(scope, receive, _on_start(send, record))
         finally:
             if not is_recorded:
                 record(500)
 
 
-class TracingMiddleware:
+class TracingMiddleware(Struct):
     """Create a span for each sampled request, under the client's W3C trace context if it has one.
 
     Spans name the route but not the path or the query, which contain keys.
     """
 
-    def __init__(self, app: HttpApp, spans: RequestSpans) -> None:
-        self._app = app
-        self._spans = spans
+    app: HttpApp
+    spans: RequestSpans
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
-        spans, context = self._spans, context_of(scope)
+        spans, context = self.spans, context_of(scope)
         decided = cast("Admission | None", (scope.get("extensions") or {}).get(ADMISSION))
         admission = decided or spans.admit(scope["headers"])
         if admission is None or context.route in _UNTRACED:
-            await self._app(scope, receive, send)
+            await self.app(scope, receive, send)
             return
         method, route = method_label(context.method), context.route
         name = ("HTTP" if method == OTHER else method) + ("" if route == OTHER else f" {route}")
@@ -298,7 +294,7 @@ class TracingMiddleware:
 
         try:
             with spans.activate(span):
-                await self._app(scope, receive, _on_start(send, record))
+                await self.app(scope, receive, _on_start(send, record))
         except BaseException as failure:
             error = type(failure).__qualname__
             raise

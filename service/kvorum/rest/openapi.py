@@ -94,6 +94,15 @@ def errors(*types: ProblemType, public: bool = False) -> dict[int, ResponseSpec]
     return {each.status: _shared(_name(each)) for each in (INVALID, *guarded, *types, INTERNAL)}
 
 
+def write_route(*types: ProblemType, may_defer: bool = False) -> Json:
+    """Return the route options of a write that responds with 200, and replays that to a retry.
+
+    ``types`` are its errors, apart from those of every write. ``may_defer`` adds the 202 response.
+    """
+    responses = (ACCEPTED if may_defer else {}) | errors(*types, *WRITE_ERRORS)
+    return {"status_code": 200, "responses": responses, "response_headers": [REPLAYED]}
+
+
 def header(name: str, description: str, example: str | int) -> ResponseHeader:
     """Describe a header of a successful response for the OpenAPI document."""
     return ResponseHeader(

@@ -170,14 +170,13 @@ class Problem(Model, frozen=True, kw_only=True):
     success: Success | UnsetType = UNSET
     message: Message | UnsetType = UNSET
     revision: Revision | UnsetType = UNSET
-    position: Annotated[Position, doc("Location of a JSON syntax error.")] | UnsetType = UNSET
-    mod_revision: (
-        Annotated[int, doc("Failed preconditions: the key's `modRevision`, or 0 if absent.", 42)]
-        | UnsetType
-    ) = UNSET
-    oldest_revision: (
-        Annotated[int, doc("Compacted revisions: the oldest revision available.", 9000)] | UnsetType
-    ) = UNSET
+    position: Annotated[Position | UnsetType, doc("Location of a JSON syntax error.")] = UNSET
+    mod_revision: Annotated[
+        int | UnsetType, doc("Failed preconditions: the key's `modRevision`, or 0 if absent.", 42)
+    ] = UNSET
+    oldest_revision: Annotated[
+        int | UnsetType, doc("Compacted revisions: the oldest revision available.", 9000)
+    ] = UNSET
     last_contact_ms: LastContactMs | UnsetType = UNSET
     behind_ms: BehindMs | UnsetType = UNSET
     applied_index: AppliedIndex | UnsetType = UNSET
@@ -189,6 +188,7 @@ class Problem(Model, frozen=True, kw_only=True):
 # an object whose schema has ``oneOf`` or ``not``.
 
 _BASE64 = "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$"
+_NOT_BYTES = "^(application/json|application/x-www-form-urlencoded|multipart/form-data)$"
 _NewBase64 = Annotated[str, doc("Bytes in padded base64. Replaces `value`.", pattern=_BASE64)]
 _NewKey = Annotated[str, doc("The key: at most KEY_BYTES_MAX bytes.", "colour", minLength=1)]
 
@@ -205,44 +205,30 @@ class PutBody(RequestBody, frozen=True):
 
     value: JsonValue | UnsetType = UNSET
     value_base64: _NewBase64 | UnsetType = UNSET
-    content_type: (
-        Annotated[
-            str,
-            doc(
-                "Media type of `valueBase64`. With `value`, only the default is accepted.",
-                pattern="^[A-Za-z0-9.+-]{1,60}/[A-Za-z0-9.+-]{1,60}$",
-                default=BYTES_TYPE,
-                **{
-                    "not": {
-                        "pattern": "^(application/json|application/x-www-form-urlencoded"
-                        "|multipart/form-data)$"
-                    }
-                },
-            ),
-        ]
-        | UnsetType
-    ) = UNSET
-    lease: (
-        Annotated[
-            str,
-            doc(
-                "Lease to attach the key to. A write without it detaches the key from its lease.",
-                pattern=LEASE_PATTERN,
-            ),
-        ]
-        | UnsetType
-    ) = UNSET
-    ttl_seconds: (
-        Annotated[
-            float,
-            doc(
-                "Delete the key after this many seconds, unless it is written again.",
-                minimum=1,
-                maximum=TTL_S_MAX,
-            ),
-        ]
-        | UnsetType
-    ) = UNSET
+    content_type: Annotated[
+        str | UnsetType,
+        doc(
+            "Media type of `valueBase64`. With `value`, only the default is accepted.",
+            pattern="^[A-Za-z0-9.+-]{1,60}/[A-Za-z0-9.+-]{1,60}$",
+            default=BYTES_TYPE,
+            **{"not": {"pattern": _NOT_BYTES}},
+        ),
+    ] = UNSET
+    lease: Annotated[
+        str | UnsetType,
+        doc(
+            "Lease to attach the key to. A write without it detaches the key from its lease.",
+            pattern=LEASE_PATTERN,
+        ),
+    ] = UNSET
+    ttl_seconds: Annotated[
+        float | UnsetType,
+        doc(
+            "Delete the key after this many seconds, unless it is written again.",
+            minimum=1,
+            maximum=TTL_S_MAX,
+        ),
+    ] = UNSET
 
     @staticmethod
     def bytes_max(value_bytes_max: int, /) -> int:
@@ -272,17 +258,14 @@ class KeyValue(Model, frozen=True, kw_only=True):
     """A key with `value`, or with `valueBase64` and `contentType`. `keysOnly` omits both."""
 
     key: Key
-    key_base64: (
-        Annotated[
-            str,
-            doc(
-                "The bytes of a key that is not UTF-8, which only the etcd API can read and write. "
-                "`key` shows invalid bytes as `\\xff`, so it may be ambiguous.",
-                "dXBfL/8=",
-            ),
-        ]
-        | UnsetType
-    ) = UNSET
+    key_base64: Annotated[
+        str | UnsetType,
+        doc(
+            "The bytes of a key that is not UTF-8, which only the etcd API can read and write. "
+            "`key` shows invalid bytes as `\\xff`, so it may be ambiguous.",
+            "dXBfL/8=",
+        ),
+    ] = UNSET
     value: JsonValue | UnsetType = UNSET
     value_base64: ValueBase64 | UnsetType = UNSET
     content_type: ContentType | UnsetType = UNSET
@@ -304,16 +287,13 @@ class WriteResponse(IdentifiedResponse, frozen=True, kw_only=True):
     success: Success
     message: Message
     revision: Revision
-    previous: (
-        Annotated[
-            KeyValue | None,
-            doc(
-                "With `previous=true`: the key before the write, or null if it did not exist. "
-                "Absent if the request is a retry and that revision has been compacted."
-            ),
-        ]
-        | UnsetType
-    ) = UNSET
+    previous: Annotated[
+        KeyValue | UnsetType | None,
+        doc(
+            "With `previous=true`: the key before the write, or null if it did not exist. "
+            "Absent if the request is a retry and that revision has been compacted."
+        ),
+    ] = UNSET
 
 
 class ReadResponse(IdentifiedResponse, frozen=True, kw_only=True):
@@ -346,7 +326,7 @@ class KeysResponse(IdentifiedResponse, frozen=True, kw_only=True):
     items: list[KeyValue]
     more: More
     cursor: _Cursor | UnsetType = UNSET
-    count: Annotated[int, doc("With `offset`: the number of keys in the range.")] | UnsetType = (
+    count: Annotated[int | UnsetType, doc("With `offset`: the number of keys in the range.")] = (
         UNSET
     )
     revision: Revision
@@ -356,7 +336,7 @@ class KeysResponse(IdentifiedResponse, frozen=True, kw_only=True):
     commit_index: CommitIndex | UnsetType = UNSET
 
 
-class FolderItem(Model, frozen=True, kw_only=True):
+class FolderItem(Model, frozen=True):
     """A group of keys that share a prefix."""
 
     prefix: Annotated[str, doc("The shared prefix, including the delimiter.", "config/app/")]
@@ -367,7 +347,7 @@ class FolderItem(Model, frozen=True, kw_only=True):
 class LevelResponse(IdentifiedResponse, frozen=True, kw_only=True):
     """With `delimiter`: a page of the keys and folders directly below a prefix."""
 
-    items: Annotated[list[KeyValue], doc("The keys. Absent with `countOnly`.")] | UnsetType = UNSET
+    items: Annotated[list[KeyValue] | UnsetType, doc("The keys. Absent with `countOnly`.")] = UNSET
     folders: Annotated[list[FolderItem], doc("The folders, in order.")]
     count: Annotated[int, doc("Number of keys below the prefix, including folders' keys.", 1221)]
     more: More
@@ -441,11 +421,11 @@ class KeySelector(RequestBody, frozen=True):
     """The fields that select a key, a prefix or a range. An empty prefix selects every key."""
 
     key: _NewKey | UnsetType = UNSET
-    prefix: Annotated[str, doc("Select keys with this prefix, or all if empty.")] | UnsetType = (
+    prefix: Annotated[str | UnsetType, doc("Select keys with this prefix, or all if empty.")] = (
         UNSET
     )
-    start: Annotated[str, doc("First key of the range, inclusive.")] | UnsetType = UNSET
-    end: Annotated[str, doc("End of the range, exclusive.")] | UnsetType = UNSET
+    start: Annotated[str | UnsetType, doc("First key of the range, inclusive.")] = UNSET
+    end: Annotated[str | UnsetType, doc("End of the range, exclusive.")] = UNSET
 
 
 class PutOperation(PutBody, frozen=True, kw_only=True):
@@ -463,27 +443,23 @@ class DeleteOperation(KeySelector, frozen=True):
     An empty `prefix`, or an empty `start` without `end`, deletes every key.
     """
 
-    limit: (
-        Annotated[int, doc("Delete at most this many keys.", minimum=1, maximum=RANGE_KEYS_MAX)]
-        | UnsetType
-    ) = UNSET
+    limit: Annotated[
+        int | UnsetType, doc("Delete at most this many keys.", minimum=1, maximum=RANGE_KEYS_MAX)
+    ] = UNSET
 
 
 class GetOperation(KeySelector, frozen=True):
     """Read the keys selected by `key`, by `prefix`, or by `start` and `end`."""
 
-    limit: (
-        Annotated[
-            int,
-            doc(
-                "Return at most this many keys. The limits of one branch may add up to 10,000.",
-                minimum=1,
-                maximum=RANGE_KEYS_MAX,
-                default=PAGE_LIMIT,
-            ),
-        ]
-        | UnsetType
-    ) = UNSET
+    limit: Annotated[
+        int | UnsetType,
+        doc(
+            "Return at most this many keys. The limits of one branch may add up to 10,000.",
+            minimum=1,
+            maximum=RANGE_KEYS_MAX,
+            default=PAGE_LIMIT,
+        ),
+    ] = UNSET
 
 
 class WriteOperation(RequestBody, frozen=True):
@@ -520,16 +496,13 @@ class Compare(KeySelector, frozen=True, kw_only=True):
             enum=["=", "!=", "<", ">"],
         ),
     ] = "="
-    value: (
-        Annotated[
-            Raw,
-            doc(
-                "Any JSON for target `value`, an integer for `version` and revisions, an id or an "
-                "empty string for `lease`, and true (the default) or false for `exists`."
-            ),
-        ]
-        | UnsetType
-    ) = UNSET
+    value: Annotated[
+        Raw | UnsetType,
+        doc(
+            "Any JSON for target `value`, an integer for `version` and revisions, an id or an "
+            "empty string for `lease`, and true (the default) or false for `exists`."
+        ),
+    ] = UNSET
     value_base64: _NewBase64 | UnsetType = UNSET
 
 
@@ -617,16 +590,13 @@ class TxnResponse(IdentifiedResponse, frozen=True, kw_only=True):
 
     succeeded: Annotated[bool, doc("Whether all comparisons were true, so that `then` ran.")]
     revision: Revision
-    results: (
-        Annotated[
-            list[TxnOpResult],
-            doc(
-                "One result per operation that ran, in order. Absent if the reads exceed 64 MiB, "
-                "or if the request is a retry and their revision has been compacted."
-            ),
-        ]
-        | UnsetType
-    ) = UNSET
+    results: Annotated[
+        list[TxnOpResult] | UnsetType,
+        doc(
+            "One result per operation that ran, in order. Absent if the reads exceed 64 MiB, "
+            "or if the request is a retry and their revision has been compacted."
+        ),
+    ] = UNSET
 
 
 class BatchResponse(IdentifiedResponse, frozen=True, kw_only=True):

@@ -8,25 +8,12 @@ from typing import Annotated, ClassVar, Literal
 from litestar import Controller, delete, get, patch, post, put
 from litestar.params import JSONBody
 from msgspec import UNSET, UnsetType
+from msgspec.structs import asdict
 
 from kvorum.errors import InvalidRequest, PermissionDenied, Unauthenticated, UserChangeRefused
+from kvorum.mvcc import commands
 from kvorum.mvcc.auth import ROOT, AuthReason
-from kvorum.mvcc.commands import (
-    Access,
-    AddRole,
-    Change,
-    DeleteRole,
-    DeleteUser,
-    GrantPermission,
-    GrantRole,
-    Mode,
-    Permission,
-    RevokeAllTokens,
-    RevokePermission,
-    RevokeRole,
-    RevokeTokens,
-    SetMode,
-)
+from kvorum.mvcc.commands import Access, Change, Mode, Permission
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
 from kvorum.node.auth.admin import (
     ROLES_PER_BATCH,
@@ -37,6 +24,7 @@ from kvorum.node.auth.admin import (
     map_in_batches,
 )
 from kvorum.node.service import KvService
+from kvorum.rest import schemas
 from kvorum.rest.browser import login_cookie
 from kvorum.rest.errors import UNAUTHENTICATED, USER_CHANGE_REJECTED
 from kvorum.rest.framework import (
@@ -53,17 +41,8 @@ from kvorum.rest.framework import (
 )
 from kvorum.rest.keys import key_text
 from kvorum.rest.middleware import caller_of
-from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, WRITE_ERRORS, errors, header
-from kvorum.rest.schemas import (
-    IdentifiedResponse,
-    KeySelector,
-    Model,
-    NodeResponse,
-    RequestBody,
-    common_fields,
-    doc,
-    leader_fields,
-)
+from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, WRITE_ERRORS, Json, errors, header
+from kvorum.rest.schemas import IdentifiedResponse, Model, RequestBody, common_fields, doc
 from kvorum.rest.txn import select_fields
 
 LASTS_S_MAX = 100 * 366 * 86_400
@@ -103,8 +82,10 @@ _ACCESSES: dict[AccessName, Access] = {
     "both": Access.BOTH,
 }
 _ACCESS_NAMES = {access: name for name, access in _ACCESSES.items()}
+_LOCKOUTS = commands.DeleteUser(ROOT), commands.DeleteRole(ROOT), commands.RevokeRole(ROOT, ROOT)
 _READ = errors(USER_CHANGE_REJECTED, *READ_ERRORS)
-_CHANGE = errors(*BODY_ERRORS, USER_CHANGE_REJECTED, *WRITE_ERRORS)
+_CHANGE_ERRORS = errors(*BODY_ERRORS, USER_CHANGE_REJECTED, *WRITE_ERRORS)
+_CHANGE: Json = {"status_code": 200, "responses": _CHANGE_ERRORS}
 
 
 class DoneResponse(IdentifiedResponse, frozen=True):
@@ -130,17 +111,14 @@ class PasswordBody(RequestBody, frozen=True):
     example: ClassVar = {"password": _PASSWORD}
 
     password: Password
-    current_password: (
-        Annotated[
-            str,
-            doc(
-                "Required when a user other than root changes their own password, and has "
-                "authenticated with a token or a certificate.",
-                "incorrect donkey battery",
-            ),
-        ]
-        | UnsetType
-    ) = UNSET
+    current_password: Annotated[
+        str | UnsetType,
+        doc(
+            "Required when a user other than root changes their own password, and has "
+            "authenticated with a token or a certificate.",
+            "incorrect donkey battery",
+        ),
+    ] = UNSET
 
 
 # --- Logins and the mode ---------------------------------------------------------------
@@ -165,7 +143,7 @@ class LoginResponse(Model, frozen=True):
     token: TokenSecret | UnsetType = UNSET
 
 
-class MeResponse(NodeResponse, frozen=True, kw_only=True):
+class MeResponse(schemas.NodeResponse, frozen=True, kw_only=True):
     """The caller. `user` is absent if the request was not authenticated."""
 
     mode: ModeName
@@ -180,7 +158,7 @@ class ModeBody(RequestBody, frozen=True):
     example: ClassVar = {"mode": "on", "password": _PASSWORD}
 
     mode: ModeName
-    password: Annotated[str, doc("The password of `root`. Required for `on`.")] | UnsetType = UNSET
+    password: Annotated[str | UnsetType, doc("The password of `root`. Required for `on`.")] = UNSET
 
 
 class VisitorItem(Model, frozen=True, kw_only=True):
@@ -193,7 +171,7 @@ class VisitorItem(Model, frozen=True, kw_only=True):
     last_seen_seconds: Annotated[float, doc("Seconds since the last one.", 12.5)]
 
 
-class ModeResponse(NodeResponse, frozen=True, kw_only=True):
+class ModeResponse(schemas.NodeResponse, frozen=True, kw_only=True):
     """The authentication mode, and the clients that mode `on` would reject."""
 
     mode: ModeName
@@ -269,13 +247,7 @@ class SessionController(Controller):
         cookie = login_cookie(request.scope, request.backend.auth.cluster_id, sent[1].decode())
         return Response(_done(kv, request_id), ((b"set-cookie", cookie),))
 
-    @post(
-        "/logout",
-        operation_id="logout",
-        status_code=200,
-        responses=_CHANGE,
-        response_headers=[_COOKIE],
-    )
+    @post("/logout", operation_id="logout", response_headers=[_COOKIE], **_CHANGE)
     async def logout(
         self, request: Request, kv: Kv, request_id: RequestId
     ) -> Response[DoneResponse]:
@@ -298,14 +270,14 @@ class SessionController(Controller):
             roles = [await kv.users.role(name) for name in own.roles]
             permissions = [permission for role in roles for permission in role.permissions]
         return MeResponse(
-            **leader_fields(kv),
+            **schemas.leader_fields(kv),
             mode=_MODE_NAMES[status.mode],
             user=UNSET if own is None else own.name,
             roles=[] if own is None else list(own.roles),
             permissions=[_permission_item(permission) for permission in permissions],
         )
 
-    @put("/me/password", operation_id="setOwnPassword", responses=_CHANGE)
+    @put("/me/password", operation_id="setOwnPassword", **_CHANGE)
     async def set_own_password(
         self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[PasswordBody]
     ) -> DoneResponse:
@@ -332,14 +304,14 @@ class SessionController(Controller):
             for seen in request.backend.auth.unauthenticated.recent()
         ]
         return ModeResponse(
-            **leader_fields(kv),
+            **schemas.leader_fields(kv),
             mode=_MODE_NAMES[status.mode],
             users=count,
             has_open_peers=request.options.has_open_peers,
             visitors=visitors,
         )
 
-    @put("/mode", operation_id="setUsersMode", responses=_CHANGE)
+    @put("/mode", operation_id="setUsersMode", **_CHANGE)
     async def set_mode(
         self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[ModeBody]
     ) -> DoneResponse:
@@ -348,7 +320,7 @@ class SessionController(Controller):
         Enabling it requires the password of `root`, so that you cannot lock yourself out. Returns
         409 if that user does not exist.
         """
-        change, users = SetMode(_MODES[data.mode]), kv.users
+        change, users = commands.SetMode(_MODES[data.mode]), kv.users
         users.check(change)
         if data.mode == "on":
             if data.password is UNSET:
@@ -424,7 +396,7 @@ class UserController(Controller):
         """
         return _user_response(kv, request_id, await kv.users.user(name))
 
-    @put("/{name:str}", operation_id="addUser", status_code=201, responses=_CHANGE)
+    @put("/{name:str}", operation_id="addUser", status_code=201, responses=_CHANGE_ERRORS)
     async def add(
         self,
         kv: Kv,
@@ -444,7 +416,7 @@ class UserController(Controller):
         )
         return _user_response(kv, request_id, await kv.users.user(name, after_change=True))
 
-    @patch("/{name:str}", operation_id="setPassword", responses=_CHANGE)
+    @patch("/{name:str}", operation_id="setPassword", **_CHANGE)
     async def set_password(
         self,
         request: Request,
@@ -456,29 +428,24 @@ class UserController(Controller):
         """Change a user's password."""
         return await _set_password(request, kv, request_id, name, data)
 
-    @delete("/{name:str}", operation_id="deleteUser", status_code=200, responses=_CHANGE)
+    @delete("/{name:str}", operation_id="deleteUser", **_CHANGE)
     async def delete_user(self, kv: Kv, request_id: RequestId, name: UserInPath) -> DoneResponse:
         """Delete a user and revoke their tokens."""
-        return await _change(kv, request_id, DeleteUser(name))
+        return await _change(kv, request_id, commands.DeleteUser(name))
 
-    @put("/{name:str}/roles/{role:str}", operation_id="grantRole", responses=_CHANGE)
+    @put("/{name:str}/roles/{role:str}", operation_id="grantRole", **_CHANGE)
     async def grant_role(
         self, kv: Kv, request_id: RequestId, name: UserInPath, role: RoleOfUser
     ) -> DoneResponse:
         """Grant a role to a user."""
-        return await _change(kv, request_id, GrantRole(name, role))
+        return await _change(kv, request_id, commands.GrantRole(name, role))
 
-    @delete(
-        "/{name:str}/roles/{role:str}",
-        operation_id="revokeRole",
-        status_code=200,
-        responses=_CHANGE,
-    )
+    @delete("/{name:str}/roles/{role:str}", operation_id="revokeRole", **_CHANGE)
     async def revoke_role(
         self, kv: Kv, request_id: RequestId, name: UserInPath, role: RoleOfUser
     ) -> DoneResponse:
         """Revoke a role from a user."""
-        return await _change(kv, request_id, RevokeRole(name, role))
+        return await _change(kv, request_id, commands.RevokeRole(name, role))
 
 
 # --- Roles -----------------------------------------------------------------------------
@@ -506,12 +473,12 @@ class RolesResponse(IdentifiedResponse, frozen=True, kw_only=True):
     roles: list[RoleItem]
 
 
-class PermissionBody(KeySelector, frozen=True, kw_only=True):
+class PermissionBody(schemas.KeySelector, frozen=True, kw_only=True):
     """Access to the keys selected by `key`, by `prefix`, or by `start` and `end`."""
 
     example: ClassVar = {"access": "both", "prefix": "jobs/"}
 
-    key: Annotated[str, doc("Select only this key.")] | UnsetType = UNSET
+    key: Annotated[str | UnsetType, doc("Select only this key.")] = UNSET
     access: AccessName
 
 
@@ -533,25 +500,20 @@ class RoleController(Controller):
         """Get a role."""
         return _role_response(kv, request_id, await kv.users.role(name))
 
-    @put("/{name:str}", operation_id="addRole", status_code=201, responses=_CHANGE)
+    @put("/{name:str}", operation_id="addRole", status_code=201, responses=_CHANGE_ERRORS)
     async def add(self, kv: Kv, request_id: RequestId, name: RoleInPath) -> RoleResponse:
         """Add a role.
 
         Returns 409 if the role exists.
         """
-        return await _change_role(kv, request_id, name, AddRole(name))
+        return await _change_role(kv, request_id, name, commands.AddRole(name))
 
-    @delete("/{name:str}", operation_id="deleteRole", status_code=200, responses=_CHANGE)
+    @delete("/{name:str}", operation_id="deleteRole", **_CHANGE)
     async def delete_role(self, kv: Kv, request_id: RequestId, name: RoleInPath) -> DoneResponse:
         """Delete a role and revoke it from all users."""
-        return await _change(kv, request_id, DeleteRole(name))
+        return await _change(kv, request_id, commands.DeleteRole(name))
 
-    @post(
-        "/{name:str}/permissions",
-        operation_id="grantPermission",
-        status_code=200,
-        responses=_CHANGE,
-    )
+    @post("/{name:str}/permissions", operation_id="grantPermission", **_CHANGE)
     async def grant_permission(
         self,
         request: Request,
@@ -565,15 +527,10 @@ class RoleController(Controller):
         Replaces an existing permission on exactly the same keys.
         """
         keys = select_fields(data, "permission.", request.options.key_bytes_max).range
-        change = GrantPermission(name, Permission(_ACCESSES[data.access], keys))
+        change = commands.GrantPermission(name, Permission(_ACCESSES[data.access], keys))
         return await _change_role(kv, request_id, name, change)
 
-    @delete(
-        "/{name:str}/permissions",
-        operation_id="revokePermission",
-        status_code=200,
-        responses=_CHANGE,
-    )
+    @delete("/{name:str}/permissions", operation_id="revokePermission", **_CHANGE)
     async def revoke_permission(
         self,
         request: Request,
@@ -589,7 +546,7 @@ class RoleController(Controller):
 
         Returns 409 unless the role has a permission on exactly these keys.
         """
-        change = RevokePermission(name, request.key_range(key, prefix, start, end))
+        change = commands.RevokePermission(name, request.key_range(key, prefix, start, end))
         return await _change_role(kv, request_id, name, change)
 
 
@@ -634,10 +591,9 @@ class TokenItem(Model, frozen=True, kw_only=True):
     is_login: Annotated[bool, doc("Whether it is a login token, which expires when unused.", False)]
     age_seconds: Annotated[float, doc("Seconds since it was created.", 3600)]
     ends_in_seconds: EndsIn | UnsetType = UNSET
-    unused_seconds: (
-        Annotated[float, doc("Approximate seconds since its last use. Absent if never used.")]
-        | UnsetType
-    ) = UNSET
+    unused_seconds: Annotated[
+        float | UnsetType, doc("Approximate seconds since its last use. Absent if never used.")
+    ] = UNSET
     has_two_secrets: Annotated[bool, doc("Whether an old secret is still valid.", False)] = False
 
 
@@ -650,10 +606,9 @@ class TokensResponse(IdentifiedResponse, frozen=True, kw_only=True):
 class EndedResponse(IdentifiedResponse, frozen=True, kw_only=True):
     """The tokens are revoked on every node."""
 
-    ended: (
-        Annotated[int, doc("Number of tokens revoked. Absent if the request is a retry.", 1)]
-        | UnsetType
-    ) = UNSET
+    ended: Annotated[
+        int | UnsetType, doc("Number of tokens revoked. Absent if the request is a retry.", 1)
+    ] = UNSET
 
 
 TokenInPath = Annotated[str, in_path("id", "Token id.", "9f86d081884c7d65")]
@@ -674,7 +629,7 @@ class TokenController(Controller):
         tokens = await map_in_batches(_token_item, await kv.users.tokens(user or ""))
         return TokensResponse(**common_fields(kv, request_id), tokens=list(tokens))
 
-    @post(operation_id="createToken", responses=_CHANGE)
+    @post(operation_id="createToken", responses=_CHANGE_ERRORS)
     async def create(
         self, kv: Kv, request_id: RequestId, data: JSONBody[TokenBody]
     ) -> NewTokenResponse:
@@ -698,24 +653,24 @@ class TokenController(Controller):
             )
         return _new_token_response(kv, request_id, token)
 
-    @delete(operation_id="revokeTokens", status_code=200, responses=_CHANGE)
+    @delete(operation_id="revokeTokens", **_CHANGE)
     async def revoke_all(
         self, kv: Kv, request_id: RequestId, user: TokenUser = None, all_users: AllTokens = False
     ) -> EndedResponse:
         """Revoke the tokens of one user, or of all users."""
         if bool(user) is all_users:
             raise InvalidRequest("give either user=NAME, or all=true for the tokens of all users")
-        return await _revoke(kv, request_id, RevokeAllTokens(user or ""))
+        return await _revoke(kv, request_id, commands.RevokeAllTokens(user or ""))
 
-    @delete("/{id:str}", operation_id="revokeToken", status_code=200, responses=_CHANGE)
+    @delete("/{id:str}", operation_id="revokeToken", **_CHANGE)
     async def revoke(self, kv: Kv, request_id: RequestId, token_id: TokenInPath) -> EndedResponse:
         """Revoke a token.
 
         Returns `ended: 0` if the token does not exist.
         """
-        return await _revoke(kv, request_id, RevokeTokens((token_id,)))
+        return await _revoke(kv, request_id, commands.RevokeTokens((token_id,)))
 
-    @post("/{id:str}/rotate", operation_id="rotateToken", status_code=200, responses=_CHANGE)
+    @post("/{id:str}/rotate", operation_id="rotateToken", **_CHANGE)
     async def rotate(
         self,
         kv: Kv,
@@ -764,7 +719,7 @@ async def _set_password(
 
 async def _change(kv: KvService, request_id: str, change: Change) -> DoneResponse:
     reason = "roles whose names start with kvorum: are built in, and cannot be changed"
-    if change in (DeleteUser(ROOT), DeleteRole(ROOT), RevokeRole(ROOT, ROOT)):
+    if change in _LOCKOUTS:
         reason = "while authentication is enabled, the user root must exist and keep the role root"
     with _rephrased(AuthReason.INVALID, reason):
         await kv.users.change(change, request_id)
@@ -777,7 +732,7 @@ async def _change_role(kv: KvService, request_id: str, name: str, change: Change
 
 
 async def _revoke(
-    kv: KvService, request_id: str, change: RevokeTokens | RevokeAllTokens
+    kv: KvService, request_id: str, change: commands.RevokeTokens | commands.RevokeAllTokens
 ) -> EndedResponse:
     """Revoke tokens, and return a response with their number.
 
@@ -817,12 +772,7 @@ def _done(kv: KvService, request_id: str) -> DoneResponse:
 
 
 def _user_response(kv: KvService, request_id: str, user: UserView) -> UserResponse:
-    return UserResponse(
-        **common_fields(kv, request_id),
-        name=user.name,
-        roles=list(user.roles),
-        has_password=user.has_password,
-    )
+    return UserResponse(**common_fields(kv, request_id), **asdict(_user_item(user)))
 
 
 def _user_item(user: UserView) -> UserItem:
@@ -834,12 +784,7 @@ def _role_item(role: RoleView) -> RoleItem:
 
 
 def _role_response(kv: KvService, request_id: str, role: RoleView) -> RoleResponse:
-    return RoleResponse(
-        **common_fields(kv, request_id),
-        name=role.name,
-        permissions=_role_item(role).permissions,
-        is_fixed=role.is_fixed,
-    )
+    return RoleResponse(**common_fields(kv, request_id), **asdict(_role_item(role)))
 
 
 def _permission_item(permission: Permission) -> PermissionItem:
@@ -856,12 +801,8 @@ def _permission_item(permission: Permission) -> PermissionItem:
 
 
 def _new_token_response(kv: KvService, request_id: str, token: NewToken) -> NewTokenResponse:
-    return NewTokenResponse(
-        **common_fields(kv, request_id),
-        id=token.id,
-        token=token.text,
-        ends_in_seconds=_seconds(token.ends_in_ms),
-    )
+    common, ends_in_s = common_fields(kv, request_id), _seconds(token.ends_in_ms)
+    return NewTokenResponse(**common, id=token.id, token=token.text, ends_in_seconds=ends_in_s)
 
 
 def _token_item(token: TokenView) -> TokenItem:

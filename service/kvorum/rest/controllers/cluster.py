@@ -11,20 +11,9 @@ from litestar import Controller, delete, get, post
 from litestar.params import JSONBody
 from msgspec import UNSET, UnsetType, convert
 
+from kvorum import member_status
 from kvorum.addresses import canonical_address, peer_address
 from kvorum.errors import Conflict, InvalidRequest, OutcomeUnknown
-from kvorum.member_status import (
-    IsFull,
-    KeyCount,
-    MemberId,
-    MemberName,
-    MemberRole,
-    MemberStatusItem,
-    PeerAddress,
-    QuotaBytes,
-    StoreBytes,
-    Term,
-)
 from kvorum.node.service import KvService
 from kvorum.node.status import MembersView, MemberView
 from kvorum.raft.membership import AddLearner, Promote, Remove
@@ -37,7 +26,7 @@ from kvorum.rest.errors import (
     RequestFailed,
 )
 from kvorum.rest.framework import Kv, in_path
-from kvorum.rest.openapi import BODY_ERRORS, errors
+from kvorum.rest.openapi import BODY_ERRORS, Json, errors
 from kvorum.rest.schemas import Model, NodeResponse, RequestBody, Revision, doc, leader_fields
 
 DRAIN_S_MAX = 3600
@@ -65,7 +54,7 @@ class NodeInfo(Model, frozen=True, kw_only=True):
     node_id: OwnName
     cluster_id: ClusterId
     role: Annotated[str, doc("`follower`, `pre-candidate`, `candidate` or `leader`.", "leader")]
-    current_term: Term
+    current_term: member_status.Term
     commit_index: Annotated[int, doc("Last committed log index.", 118)]
     last_applied: Annotated[int, doc("Last applied log index.", 118)]
     last_index: Annotated[int, doc("Last log index on this node.", 118)]
@@ -80,10 +69,10 @@ class NodeInfo(Model, frozen=True, kw_only=True):
 class StoreItem(Model, frozen=True, kw_only=True):
     """Statistics of the responding node's store."""
 
-    keys: KeyCount
-    size_bytes: StoreBytes
-    quota_bytes: QuotaBytes
-    is_full: IsFull
+    keys: member_status.KeyCount
+    size_bytes: member_status.StoreBytes
+    quota_bytes: member_status.QuotaBytes
+    is_full: member_status.IsFull
     revision: Revision
     compacted_revision: Annotated[int, doc("Oldest revision that can be read.", 12)]
     history_revisions: Annotated[int, doc("Number of revisions in the history.", 30)]
@@ -122,7 +111,7 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
 
     node_id: OwnName
     cluster_id: ClusterId
-    term: Term
+    term: member_status.Term
     last_contact_ms: Annotated[
         int | None,
         doc(
@@ -133,7 +122,7 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
     ]
     is_joint: IsJoint
     store: StoreItem
-    members: list[MemberStatusItem]
+    members: list[member_status.MemberStatusItem]
     findings: Annotated[list[FindingItem], doc("Health issues, most severe first.")]
 
 
@@ -195,10 +184,10 @@ class ClusterController(Controller):
 class Member(Model, frozen=True, kw_only=True):
     """A member. Fields that only the leader knows are null on other nodes."""
 
-    id: MemberId
-    name: MemberName
-    address: PeerAddress
-    role: MemberRole
+    id: member_status.MemberId
+    name: member_status.MemberName
+    address: member_status.PeerAddress
+    role: member_status.MemberRole
     is_leader: Annotated[bool, doc("Whether this node considers it the leader.")]
     active: Annotated[bool | None, doc("Whether it responded within the last election timeout.")]
     match_index: Annotated[int | None, doc("Last log index known to be replicated there.", 118)]
@@ -218,7 +207,7 @@ class MembersResponse(NodeResponse, frozen=True, kw_only=True):
         ),
     ]
     is_joint: IsJoint
-    member: Annotated[Member, doc("The member that was added or promoted.")] | UnsetType = UNSET
+    member: Annotated[Member | UnsetType, doc("The member that was added or promoted.")] = UNSET
     members: list[Member]
 
 
@@ -231,7 +220,7 @@ class MemberBody(RequestBody, frozen=True):
 
     example: ClassVar = {"address": "localhost:8006"}
 
-    address: PeerAddress
+    address: member_status.PeerAddress
 
 
 class TransferBody(RequestBody, frozen=True):
@@ -262,6 +251,8 @@ MemberInPath = Annotated[
     ),
 ]
 _CHANGE_ERRORS = (CONFLICT, NO_LEADER, CHANGE_UNCONFIRMED)
+_CHANGE: Json = {"status_code": 200, "responses": errors(UNKNOWN_MEMBER, *_CHANGE_ERRORS)}
+_CHANGE_WITH_BODY = _CHANGE | {"responses": errors(*BODY_ERRORS, UNKNOWN_MEMBER, *_CHANGE_ERRORS)}
 _ANY_TARGET = TransferBody()
 
 
@@ -293,12 +284,7 @@ class MemberController(Controller):
         view = await _confirmed(kv.change_members(AddLearner(address)))
         return _members(kv, view, next((m for m in view.members if m.address == address), None))
 
-    @delete(
-        "/members/{id:str}",
-        operation_id="removeMember",
-        status_code=200,
-        responses=errors(UNKNOWN_MEMBER, *_CHANGE_ERRORS),
-    )
+    @delete("/members/{id:str}", operation_id="removeMember", **_CHANGE)
     async def remove(self, kv: Kv, member: MemberInPath) -> MembersResponse:
         """Remove a member.
 
@@ -308,12 +294,7 @@ class MemberController(Controller):
         node = await _resolve(kv, member)
         return _members(kv, await _confirmed(kv.change_members(Remove(node))))
 
-    @post(
-        "/members/{id:str}/promote",
-        operation_id="promoteMember",
-        status_code=200,
-        responses=errors(UNKNOWN_MEMBER, *_CHANGE_ERRORS),
-    )
+    @post("/members/{id:str}/promote", operation_id="promoteMember", **_CHANGE)
     async def promote(self, kv: Kv, member: MemberInPath) -> MembersResponse:
         """Promote a learner to a voter.
 
@@ -323,12 +304,7 @@ class MemberController(Controller):
         view = await _confirmed(kv.change_members(Promote(node)))
         return _members(kv, view, next((m for m in view.members if m.member == node), None))
 
-    @post(
-        "/members/{id:str}/drain",
-        operation_id="drainMember",
-        status_code=200,
-        responses=errors(*BODY_ERRORS, UNKNOWN_MEMBER, *_CHANGE_ERRORS),
-    )
+    @post("/members/{id:str}/drain", operation_id="drainMember", **_CHANGE_WITH_BODY)
     async def drain(
         self, kv: Kv, member: MemberInPath, data: JSONBody[DrainBody]
     ) -> MembersResponse:
@@ -342,12 +318,7 @@ class MemberController(Controller):
         kv.drain_member(await _resolve(kv, member), data.seconds)
         return _members(kv, kv.members())
 
-    @post(
-        "/transfer",
-        operation_id="transferLeadership",
-        status_code=200,
-        responses=errors(*BODY_ERRORS, UNKNOWN_MEMBER, *_CHANGE_ERRORS),
-    )
+    @post("/transfer", operation_id="transferLeadership", **_CHANGE_WITH_BODY)
     async def transfer(
         self, kv: Kv, data: JSONBody[TransferBody] = _ANY_TARGET
     ) -> LeadershipResponse:

@@ -4,6 +4,7 @@ import asyncio
 import logging
 from asyncio import Future
 from collections.abc import Sequence
+from functools import partial
 from typing import Annotated, Any
 
 from litestar import Controller, delete, get, patch, post, put
@@ -28,7 +29,7 @@ from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 from kvorum.node.types import KeyRead, ReadResult
-from kvorum.rest import schemas
+from kvorum.rest import ranges, schemas
 from kvorum.rest.errors import (
     COMPACTED,
     CONFLICT,
@@ -88,42 +89,11 @@ from kvorum.rest.openapi import (
     ETAG,
     NOT_MODIFIED,
     READ_ERRORS,
-    REPLAYED,
-    WRITE_ERRORS,
     errors,
     header,
+    write_route,
 )
-from kvorum.rest.ranges import (
-    SLICE_ITEMS,
-    new_level_cursor,
-    page_items,
-    page_response,
-    plan_listing,
-    read_page,
-)
-from kvorum.rest.schemas import (
-    PAGE_LIMIT,
-    AcceptedResponse,
-    BatchBody,
-    BatchResponse,
-    CountResponse,
-    FolderItem,
-    HistoryItem,
-    HistoryResponse,
-    KeysDeletedResponse,
-    KeysResponse,
-    KeyValue,
-    LevelResponse,
-    PutBody,
-    ReadResponse,
-    SwapBody,
-    TxnBody,
-    TxnResponse,
-    WriteResponse,
-    common_fields,
-    doc,
-    leader_fields,
-)
+from kvorum.rest.schemas import PAGE_LIMIT, KeyValue, common_fields, doc, leader_fields
 from kvorum.rest.txn import batch_response, parse_batch, parse_txn, txn_response
 from kvorum.rest.types import (
     CHARACTER_BYTES_MAX,
@@ -199,8 +169,11 @@ Prefer = Annotated[
         "`/command/{requestId}`.",
     ),
 ]
-_KEY_WRITE_ERRORS = (CONFLICT, PRECONDITION_FAILED, TOO_LARGE, *WRITE_ERRORS)
-_PUT_RESPONSES = ACCEPTED | errors(*_KEY_WRITE_ERRORS, *BODY_ERRORS, LEASE_NOT_FOUND, FULL)
+_key_write = partial(write_route, CONFLICT, PRECONDITION_FAILED, TOO_LARGE, may_defer=True)
+_PUT = _key_write(*BODY_ERRORS, LEASE_NOT_FOUND, FULL)
+_SWAP = _key_write(*BODY_ERRORS, KEY_NOT_FOUND, VALUE_MISMATCH, FULL)
+_DELETE = _key_write(KEY_NOT_FOUND)
+_RANGE_ERRORS = errors(COMPACTED, TOO_LARGE, *READ_ERRORS)
 
 
 class KeyController(Controller):
@@ -237,7 +210,7 @@ class KeyController(Controller):
         revision: AtRevision = None,
         if_none_match: CachedTag = None,
         prefer: Prefer = None,
-    ) -> Response[ReadResponse | bytes]:
+    ) -> Response[schemas.ReadResponse | bytes]:
         """Read a key.
 
         If `Accept` excludes JSON, for example `application/octet-stream`, the response is the raw
@@ -256,21 +229,21 @@ class KeyController(Controller):
         accept = request.header(b"accept")
         return Response(read_response(kv, name, result, accept, _raw(if_none_match)))
 
-    @put(operation_id="putKeyAgain", responses=_PUT_RESPONSES, response_headers=[REPLAYED])
+    @put(operation_id="putKeyAgain", **_PUT)
     async def put_key(
         self,
         request: Request,
         kv: Kv,
         request_id: RequestId,
         key: Key,
-        data: JSONBody[PutBody | bytes] = b"",
+        data: JSONBody[schemas.PutBody | bytes] = b"",
         lease: KeyLease = None,
         ttl_seconds: KeyTtl = None,
         previous: Previous = False,
         if_match: IfMatch = None,
         if_none_match: IfNoneMatch = None,
         prefer: Prefer = None,
-    ) -> Response[WriteResponse]:
+    ) -> Response[schemas.WriteResponse]:
         """Set a key to JSON or to raw bytes.
 
         A JSON body, including a `+json` type, is handled as in POST. A body of any other type is
@@ -286,26 +259,21 @@ class KeyController(Controller):
         write = KeyWrite(name, with_lifetime(new, lease, ttl_seconds), None, conditions, previous)
         return await _write(kv, request_id, write, prefer)
 
-    @post(
-        operation_id="putKey",
-        status_code=200,
-        responses=_PUT_RESPONSES,
-        response_headers=[REPLAYED],
-    )
+    @post(operation_id="putKey", **_PUT)
     async def post_key(
         self,
         request: Request,
         kv: Kv,
         request_id: RequestId,
         key: Key,
-        data: JSONBody[PutBody],
+        data: JSONBody[schemas.PutBody],
         lease: KeyLease = None,
         ttl_seconds: KeyTtl = None,
         previous: Previous = False,
         if_match: IfMatch = None,
         if_none_match: IfNoneMatch = None,
         prefer: Prefer = None,
-    ) -> Response[WriteResponse]:
+    ) -> Response[schemas.WriteResponse]:
         """Set a key.
 
         Creates the key or replaces its value, and returns after the write is applied.
@@ -315,23 +283,18 @@ class KeyController(Controller):
         write = KeyWrite(name, with_lifetime(new, lease, ttl_seconds), None, conditions, previous)
         return await _write(kv, request_id, write, prefer)
 
-    @patch(
-        operation_id="compareAndSetKey",
-        responses=ACCEPTED
-        | errors(*_KEY_WRITE_ERRORS, *BODY_ERRORS, KEY_NOT_FOUND, VALUE_MISMATCH, FULL),
-        response_headers=[REPLAYED],
-    )
+    @patch(operation_id="compareAndSetKey", **_SWAP)
     async def swap_key(
         self,
         request: Request,
         kv: Kv,
         request_id: RequestId,
         key: Key,
-        data: JSONBody[SwapBody],
+        data: JSONBody[schemas.SwapBody],
         previous: Previous = False,
         if_match: IfMatch = None,
         prefer: Prefer = None,
-    ) -> Response[WriteResponse]:
+    ) -> Response[schemas.WriteResponse]:
         """Compare and set a key.
 
         Stores `newValue` if the key's value equals `oldValue`. Values are compared deeply: `1`
@@ -342,12 +305,7 @@ class KeyController(Controller):
         write = KeyWrite(name, new, expected, preconditions(name, _raw(if_match), b""), previous)
         return await _write(kv, request_id, write, prefer)
 
-    @delete(
-        operation_id="deleteKey",
-        status_code=200,
-        responses=ACCEPTED | errors(*_KEY_WRITE_ERRORS, KEY_NOT_FOUND),
-        response_headers=[REPLAYED],
-    )
+    @delete(operation_id="deleteKey", **_DELETE)
     async def delete_key(
         self,
         request: Request,
@@ -358,16 +316,15 @@ class KeyController(Controller):
         if_match: IfMatch = None,
         if_none_match: IfNoneMatch = None,
         prefer: Prefer = None,
-    ) -> Response[WriteResponse]:
+    ) -> Response[schemas.WriteResponse]:
         """Delete a key.
 
         Returns after the deletion is applied.
         """
         name = _key_bytes(request, key)
         conditions = preconditions(name, _raw(if_match), _raw(if_none_match))
-        return await _write(
-            kv, request_id, KeyWrite(name, None, None, conditions, previous), prefer
-        )
+        write = KeyWrite(name, None, None, conditions, previous)
+        return await _write(kv, request_id, write, prefer)
 
 
 def _key_bytes(request: Request, key: str) -> bytes:
@@ -380,7 +337,7 @@ def _raw(header_value: str | None) -> bytes:
 
 async def _write(
     kv: KvService, request_id: str, write: KeyWrite, prefer: str | None
-) -> Response[WriteResponse]:
+) -> Response[schemas.WriteResponse]:
     kv = authorize_write(kv, write)
     if write.expected is not None and any(c.field is Field.MOD_REVISION for c in write.conditions):
         future = await _submit_conditional_swap(kv, request_id, write)
@@ -422,7 +379,8 @@ def _accepted(kv: KvService, request_id: str, future: "Future[Any]") -> Response
         (b"location", command_location(request_id).encode("ascii")),
         (b"preference-applied", b"respond-async"),
     )
-    return Response(AcceptedResponse(**common_fields(kv, request_id)), headers, status_code=202)
+    body = schemas.AcceptedResponse(**common_fields(kv, request_id))
+    return Response(body, headers, status_code=202)
 
 
 def _log_failure(future: "Future[Any]") -> None:
@@ -451,9 +409,7 @@ class IncrementController(Controller):
     @post(
         "/increment/{key:str}",
         operation_id="incrementKey",
-        status_code=200,
-        responses=errors(CONFLICT, TOO_LARGE, *WRITE_ERRORS, FULL),
-        response_headers=[REPLAYED],
+        **write_route(CONFLICT, TOO_LARGE, FULL),
     )
     async def increment(
         self, request: Request, kv: Kv, request_id: RequestId, key: Key, by: By = 1
@@ -548,7 +504,7 @@ class RangeController(Controller):
     @get(
         "/keys",
         operation_id="listKeys",
-        responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS),
+        responses=_RANGE_ERRORS,
         response_description="A page of keys, one level with `delimiter`, or a count.",
     )
     async def list_keys(
@@ -572,7 +528,7 @@ class RangeController(Controller):
         preview: PreviewLength = None,
         revision: AtRevision = None,
         consistency: Consistency = "linearizable",
-    ) -> KeysResponse | LevelResponse | CountResponse:
+    ) -> schemas.KeysResponse | schemas.LevelResponse | schemas.CountResponse:
         """List keys in order.
 
         Select keys with one of `key`, `prefix` and `start`/`end`; the default is all keys. Follow
@@ -593,31 +549,25 @@ class RangeController(Controller):
             revision=revision or 0,
             stale=consistency == "stale",
         )
-        listing = plan_listing(query)
+        listing = ranges.plan_listing(query)
         if isinstance(listing, LevelCursor):
             return await _list_level(kv, request_id, query, listing)
         if count_only:
             counted = await kv.count(
                 request_id, listing.rest, revision=listing.revision, stale=query.stale
             )
-            return CountResponse(
+            return schemas.CountResponse(
                 **common_fields(kv, request_id),
                 count=counted.count,
                 revision=counted.revision,
                 **staleness_fields(counted.staleness),
             )
         reading: Future[KeyRead] = asyncio.get_running_loop().create_future()
-        read_page(kv, reading, request_id, query, listing)
+        ranges.read_page(kv, reading, request_id, query, listing)
         read = await reading
-        return page_response(kv, read, listing, await _items(read.page.items, query))
+        return ranges.page_response(kv, read, listing, await _items(read.page.items, query))
 
-    @delete(
-        "/keys",
-        operation_id="deleteKeys",
-        status_code=200,
-        responses=errors(CONFLICT, TOO_LARGE, *WRITE_ERRORS),
-        response_headers=[REPLAYED],
-    )
+    @delete("/keys", operation_id="deleteKeys", **write_route(CONFLICT, TOO_LARGE))
     async def delete_keys(
         self,
         request: Request,
@@ -629,7 +579,7 @@ class RangeController(Controller):
         end: SelectEnd = None,
         limit: DeleteLimit = None,
         everything: DeleteAll = False,
-    ) -> Response[KeysDeletedResponse]:
+    ) -> Response[schemas.KeysDeletedResponse]:
         """Delete a range of keys.
 
         Select keys with one of `key`, `prefix` and `start`/`end`. They are deleted at one
@@ -654,7 +604,7 @@ class RangeController(Controller):
             raise command_error(outcome, expected=(Status.EXPIRED,))
         is_at_limit = limit is not None and outcome.changed >= limit
         more = is_at_limit and await _has_keys(kv, request_id, selection.range)
-        body = KeysDeletedResponse(
+        body = schemas.KeysDeletedResponse(
             **common_fields(kv, request_id),
             deleted=outcome.changed,
             more=more,
@@ -662,9 +612,7 @@ class RangeController(Controller):
         )
         return Response(body, replay_headers(outcome))
 
-    @get(
-        "/history", operation_id="keyHistory", responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS)
-    )
+    @get("/history", operation_id="keyHistory", responses=_RANGE_ERRORS)
     async def history(
         self,
         request: Request,
@@ -675,7 +623,7 @@ class RangeController(Controller):
         limit: Limit = PAGE_LIMIT,
         preview: PreviewLength = None,
         consistency: Consistency = "linearizable",
-    ) -> HistoryResponse:
+    ) -> schemas.HistoryResponse:
         """List the changes of a key.
 
         Returns writes and deletions, newest first, back to the last compaction. The list is empty
@@ -691,20 +639,18 @@ class RangeController(Controller):
             stale=consistency == "stale",
         )
         value_bytes_max = (preview or 0) * CHARACTER_BYTES_MAX or RANGE_BYTES_MAX
-        items, size = list[HistoryItem](), 0
+        items, size = list[schemas.HistoryItem](), 0
         for change in read.changes[:limit]:
             if size >= RANGE_BYTES_MAX:
                 break
             age_ms = None if change.time_ms is None else max(0, read.now_ms - change.time_ms)
+            item = partial(schemas.HistoryItem, revision=change.revision, age_ms=age_ms)
             if change.record is None:
-                items.append(HistoryItem(revision=change.revision, deleted=True, age_ms=age_ms))
-                continue
-            fields = preview_fields(change.record, preview or 0)
-            items.append(
-                HistoryItem(revision=change.revision, deleted=False, age_ms=age_ms, **fields)
-            )
-            size += min(len(change.record.value), value_bytes_max)
-        return HistoryResponse(
+                items.append(item(deleted=True))
+            else:
+                items.append(item(deleted=False, **preview_fields(change.record, preview or 0)))
+                size += min(len(change.record.value), value_bytes_max)
+        return schemas.HistoryResponse(
             **common_fields(kv, request_id),
             items=items,
             more=len(read.changes) > len(items),
@@ -715,7 +661,7 @@ class RangeController(Controller):
 
 async def _list_level(
     kv: KvService, request_id: str, query: ListQuery, cursor: LevelCursor
-) -> LevelResponse:
+) -> schemas.LevelResponse:
     read = await kv.level(
         request_id,
         cursor.prefix,
@@ -728,15 +674,13 @@ async def _list_level(
     level = read.level
     next_cursor: str | UnsetType = UNSET
     if level.rest is not None:
-        next_cursor = new_level_cursor(cursor.prefix, cursor.delimiter, level.rest)
+        next_cursor = ranges.new_level_cursor(cursor.prefix, cursor.delimiter, level.rest)
     items = UNSET if query.count_only else await _items(level.items, query)
-    return LevelResponse(
+    folders = [schemas.FolderItem(key_text(f.prefix), f.keys, f.offset) for f in level.folders]
+    return schemas.LevelResponse(
         **common_fields(kv, request_id),
         items=items,
-        folders=[
-            FolderItem(prefix=key_text(folder.prefix), keys=folder.keys, offset=folder.offset)
-            for folder in level.folders
-        ],
+        folders=folders,
         count=level.count,
         more=level.rest is not None,
         cursor=next_cursor,
@@ -748,10 +692,10 @@ async def _list_level(
 async def _items(found: Sequence[tuple[bytes, Record]], query: ListQuery) -> list[KeyValue]:
     """Convert a page of keys to JSON items, yielding to the event loop between batches."""
     items: list[KeyValue] = []
-    for first in range(0, len(found), SLICE_ITEMS):
+    for first in range(0, len(found), ranges.SLICE_ITEMS):
         if first:
             await asyncio.sleep(0)
-        items += page_items(found[first : first + SLICE_ITEMS], query)
+        items += ranges.page_items(found[first : first + ranges.SLICE_ITEMS], query)
     return items
 
 
@@ -769,17 +713,16 @@ async def _has_keys(kv: KvService, request_id: str, keys: KeyRange) -> bool:
 
 # --- /txn and /batch -------------------------------------------------------------------
 
-_TXN_ERRORS = errors(*BODY_ERRORS, LEASE_NOT_FOUND, CONFLICT, *WRITE_ERRORS, FULL)
+_TXN = write_route(*BODY_ERRORS, LEASE_NOT_FOUND, CONFLICT, FULL)
 
 
 class TxnController(Controller):
     tags = ("keys",)
-    response_headers = (REPLAYED,)
 
-    @post("/txn", operation_id="txn", status_code=200, responses=_TXN_ERRORS)
+    @post("/txn", operation_id="txn", **_TXN)
     async def txn(
-        self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[TxnBody]
-    ) -> Response[TxnResponse]:
+        self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[schemas.TxnBody]
+    ) -> Response[schemas.TxnResponse]:
         """Run a transaction.
 
         Runs `then` if all comparisons are true, and otherwise `else`, atomically and at one
@@ -790,10 +733,10 @@ class TxnController(Controller):
         result = await kv.txn(request_id, txn.compares, txn.then, txn.orelse)
         return Response(txn_response(kv, result.outcome, result.results))
 
-    @post("/batch", operation_id="batch", status_code=200, responses=_TXN_ERRORS)
+    @post("/batch", operation_id="batch", **_TXN)
     async def batch(
-        self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[BatchBody]
-    ) -> Response[BatchResponse]:
+        self, request: Request, kv: Kv, request_id: RequestId, data: JSONBody[schemas.BatchBody]
+    ) -> Response[schemas.BatchResponse]:
         """Write several keys atomically.
 
         Applies all operations at one revision, or none of them.

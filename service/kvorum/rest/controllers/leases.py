@@ -5,26 +5,26 @@ from typing import Annotated, ClassVar
 from litestar import Controller, delete, get, post
 from litestar.params import JSONBody
 from msgspec import UNSET, UnsetType
+from msgspec.structs import asdict
 
 from kvorum.mvcc.types import Status
 from kvorum.node.locks import lease_id_for
 from kvorum.node.service import KvService
+from kvorum.node.types import LeaseView
+from kvorum.rest import schemas
 from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, command_error, replay_headers
 from kvorum.rest.framework import Kv, Limit, RequestId, Response, in_path, in_query
 from kvorum.rest.keys import key_text, to_seconds, valid_lease, valid_ttl_ms
-from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, REPLAYED, WRITE_ERRORS, errors, header
-from kvorum.rest.schemas import (
-    LEASE_PATTERN,
-    PAGE_LIMIT,
-    TTL_S_MAX,
-    IdentifiedResponse,
-    Model,
-    More,
-    RequestBody,
-    Revision,
-    common_fields,
-    doc,
+from kvorum.rest.openapi import (
+    BODY_ERRORS,
+    READ_ERRORS,
+    REPLAYED,
+    WRITE_ERRORS,
+    errors,
+    header,
+    write_route,
 )
+from kvorum.rest.schemas import LEASE_PATTERN, IdentifiedResponse, Revision, common_fields, doc
 
 LEASE_KEYS_MAX = 10_000
 
@@ -42,14 +42,14 @@ TtlSeconds = Annotated[
         "Time to live, from 1 second to 365 days. May be fractional.",
         10,
         minimum=1,
-        maximum=TTL_S_MAX,
+        maximum=schemas.TTL_S_MAX,
     ),
 ]
 RemainingSeconds = Annotated[float, doc("Seconds until it expires, as this node estimates.", 7.5)]
 KeyCount = Annotated[int, doc("Number of attached keys.", 3)]
 
 
-class GrantBody(RequestBody, frozen=True):
+class GrantBody(schemas.RequestBody, frozen=True):
     """A new lease. Without `id`, the node generates one."""
 
     example: ClassVar = {"ttlSeconds": 10, "id": "worker-7"}
@@ -81,7 +81,7 @@ class RevokeResponse(IdentifiedResponse, frozen=True, kw_only=True):
     deleted: Annotated[int, doc("Number of keys deleted at once, at most 10,000.", 3)]
 
 
-class LeaseItem(Model, frozen=True, kw_only=True):
+class LeaseItem(schemas.Model, frozen=True):
     """A lease in a list."""
 
     id: LeaseId
@@ -94,7 +94,7 @@ class LeasesResponse(IdentifiedResponse, frozen=True, kw_only=True):
     """A page of leases, ordered by id."""
 
     leases: list[LeaseItem]
-    more: More
+    more: schemas.More
 
 
 class LeaseResponse(IdentifiedResponse, frozen=True, kw_only=True):
@@ -104,7 +104,7 @@ class LeaseResponse(IdentifiedResponse, frozen=True, kw_only=True):
     ttl_seconds: TtlSeconds
     remaining_seconds: RemainingSeconds
     key_count: KeyCount
-    keys: Annotated[list[str], doc("With `keys=true`: the first 10,000 keys.")] | UnsetType = UNSET
+    keys: Annotated[list[str] | UnsetType, doc("With `keys=true`: the first 10,000 keys.")] = UNSET
 
 
 LeaseInPath = Annotated[str, in_path("id", "Lease id.", "worker-7", pattern=LEASE_PATTERN)]
@@ -120,7 +120,7 @@ class LeaseController(Controller):
 
     @get(operation_id="listLeases", responses=errors(*READ_ERRORS))
     async def list_leases(
-        self, kv: Kv, request_id: RequestId, after: After = None, limit: Limit = PAGE_LIMIT
+        self, kv: Kv, request_id: RequestId, after: After = None, limit: Limit = schemas.PAGE_LIMIT
     ) -> LeasesResponse:
         """List leases.
 
@@ -128,15 +128,7 @@ class LeaseController(Controller):
         """
         await kv.catch_up()
         leases = kv.leases(after or "", limit=limit + 1)
-        items = [
-            LeaseItem(
-                id=lease.id,
-                ttl_seconds=to_seconds(lease.ttl_ms),
-                remaining_seconds=to_seconds(lease.remaining_ms),
-                key_count=lease.key_count,
-            )
-            for lease in leases[:limit]
-        ]
+        items = [_item(lease) for lease in leases[:limit]]
         return LeasesResponse(
             **common_fields(kv, request_id), leases=items, more=len(leases) > limit
         )
@@ -183,22 +175,10 @@ class LeaseController(Controller):
         valid_lease(lease_id, "the id in the path")
         await kv.catch_up()
         lease = kv.lease(lease_id, keys_max=LEASE_KEYS_MAX if keys else 0)
-        return LeaseResponse(
-            **common_fields(kv, request_id),
-            id=lease.id,
-            ttl_seconds=to_seconds(lease.ttl_ms),
-            remaining_seconds=to_seconds(lease.remaining_ms),
-            key_count=lease.key_count,
-            keys=[key_text(key) for key in lease.keys] if keys else UNSET,
-        )
+        names = [key_text(key) for key in lease.keys] if keys else UNSET
+        return LeaseResponse(**common_fields(kv, request_id), **asdict(_item(lease)), keys=names)
 
-    @delete(
-        "/{id:str}",
-        operation_id="revokeLease",
-        status_code=200,
-        responses=errors(LEASE_NOT_FOUND, CONFLICT, *WRITE_ERRORS),
-        response_headers=[REPLAYED],
-    )
+    @delete("/{id:str}", operation_id="revokeLease", **write_route(LEASE_NOT_FOUND, CONFLICT))
     async def revoke(
         self, kv: Kv, request_id: RequestId, lease_id: LeaseInPath
     ) -> Response[RevokeResponse]:
@@ -219,9 +199,7 @@ class LeaseController(Controller):
     @post(
         "/{id:str}/keepalive",
         operation_id="keepLeaseAlive",
-        status_code=200,
-        responses=errors(LEASE_NOT_FOUND, CONFLICT, *WRITE_ERRORS),
-        response_headers=[REPLAYED],
+        **write_route(LEASE_NOT_FOUND, CONFLICT),
     )
     async def keep_alive(
         self, kv: Kv, request_id: RequestId, lease_id: LeaseInPath
@@ -241,6 +219,11 @@ class LeaseController(Controller):
             ttl_seconds=to_seconds(lease.ttl_ms),
             remaining_seconds=to_seconds(lease.remaining_ms),
         )
+
+
+def _item(lease: LeaseView) -> LeaseItem:
+    ttl_s, left_s = to_seconds(lease.ttl_ms), to_seconds(lease.remaining_ms)
+    return LeaseItem(lease.id, ttl_s, left_s, lease.key_count)
 
 
 async def _prepare_change(kv: KvService, lease_id: str) -> None:

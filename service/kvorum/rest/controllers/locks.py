@@ -10,6 +10,7 @@ from typing import Annotated, ClassVar
 from litestar import Controller, delete, get, post, put
 from litestar.params import JSONBody
 from msgspec import UNSET, Raw, UnsetType
+from msgspec.structs import asdict
 
 from kvorum.asgi import cancel_on_disconnect
 from kvorum.errors import Conflict, Full, InvalidRequest, WatchEnded
@@ -17,35 +18,15 @@ from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.locks import LeaderWatch, LockService, QueueEntry
 from kvorum.node.service import KvService
+from kvorum.rest import schemas
+from kvorum.rest.controllers import watch
 from kvorum.rest.controllers.leases import LeaseId, TtlSeconds
-from kvorum.rest.controllers.watch import (
-    EVENT_STREAM,
-    HEARTBEAT_S,
-    RETRY,
-    STREAM_HEADERS,
-    HeartbeatSeconds,
-    StreamEvent,
-    cancelled,
-    sse_event,
-    sse_heartbeat,
-)
 from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, TOO_LARGE, quota_detail
 from kvorum.rest.framework import Kv, Limit, Request, RequestId, Stream, in_path, in_query
 from kvorum.rest.json_body import json_value
 from kvorum.rest.keys import NULL, as_json, lifetime, valid_lease
 from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, WRITE_ERRORS, errors
-from kvorum.rest.schemas import (
-    ENVELOPE_BYTES_MAX,
-    LEASE_PATTERN,
-    PAGE_LIMIT,
-    IdentifiedResponse,
-    JsonValue,
-    Model,
-    More,
-    RequestBody,
-    common_fields,
-    doc,
-)
+from kvorum.rest.schemas import PAGE_LIMIT, IdentifiedResponse, More, common_fields, doc
 from kvorum.rest.urls import check_length
 
 WAIT_S_MAX = 60
@@ -67,10 +48,10 @@ ClaimValue = Annotated[
 ]
 
 
-class _ValueBody(RequestBody, frozen=True):
+class _ValueBody(schemas.RequestBody, frozen=True):
     @staticmethod
     def bytes_max(value_bytes_max: int, /) -> int:
-        return value_bytes_max + ENVELOPE_BYTES_MAX
+        return value_bytes_max + schemas.ENVELOPE_BYTES_MAX
 
 
 class LockBody(_ValueBody, frozen=True):
@@ -80,7 +61,7 @@ class LockBody(_ValueBody, frozen=True):
 
     lease: LeaseId | UnsetType = UNSET
     ttl_seconds: TtlSeconds | UnsetType = UNSET
-    value: JsonValue | UnsetType = UNSET
+    value: schemas.JsonValue | UnsetType = UNSET
     wait_seconds: Annotated[
         float,
         doc(
@@ -100,7 +81,7 @@ class ProclaimBody(_ValueBody, frozen=True):
     example: ClassVar = {"lease": "worker-7", "value": "w7, busy"}
 
     lease: LeaseId
-    value: JsonValue
+    value: schemas.JsonValue
 
 
 class ClaimResponse(IdentifiedResponse, frozen=True, kw_only=True):
@@ -114,7 +95,7 @@ class ClaimResponse(IdentifiedResponse, frozen=True, kw_only=True):
     value: ClaimValue
 
 
-class ClaimItem(Model, frozen=True, kw_only=True):
+class ClaimItem(schemas.Model, frozen=True, kw_only=True):
     """A holder, waiter, leader or candidate."""
 
     lease: LeaseId
@@ -154,7 +135,7 @@ class ReleaseResponse(IdentifiedResponse, frozen=True, kw_only=True):
     released: Annotated[bool, doc("Whether it had one.")]
 
 
-class LeaderEvent(Model, frozen=True):
+class LeaderEvent(schemas.Model, frozen=True):
     """The data of a `leader` event."""
 
     name: Name
@@ -168,7 +149,9 @@ After = Annotated[str | None, in_query("Start the page after this name.")]
 ClaimLease = Annotated[
     str,
     in_query(
-        "The lease of the lock waiter or candidate.", pattern=LEASE_PATTERN, examples=["worker-7"]
+        "The lease of the lock waiter or candidate.",
+        pattern=schemas.LEASE_PATTERN,
+        examples=["worker-7"],
     ),
 ]
 
@@ -308,20 +291,22 @@ class ElectionController(Controller):
     @get(
         "/{name:str}/observe",
         operation_id="observeElection",
-        media_type=EVENT_STREAM,
+        media_type=watch.EVENT_STREAM,
         responses=_FIND_ERRORS,
         opt={"events": (LeaderEvent,)},
     )
     async def observe(
-        self, kv: Kv, name: ElectionName, heartbeat_s: HeartbeatSeconds = HEARTBEAT_S
-    ) -> Stream[StreamEvent]:
+        self, kv: Kv, name: ElectionName, heartbeat_s: watch.HeartbeatSeconds = watch.HEARTBEAT_S
+    ) -> Stream[watch.StreamEvent]:
         """Observe the leader of an election.
 
         Streams server-sent events: `leader` (data: `LeaderEvent`) at the start and after each
         change, and `cancelled` at the end, as in `/watch`. The first event is linearizable.
         """
         leaders = await kv.elections.observe(_check_name(name))
-        return Stream(_leader_events(leaders, name, heartbeat_s), leaders.close, STREAM_HEADERS)
+        return Stream(
+            _leader_events(leaders, name, heartbeat_s), leaders.close, watch.STREAM_HEADERS
+        )
 
 
 def _check_name(name: str) -> str:
@@ -413,18 +398,20 @@ async def _leader_events(
     leaders: LeaderWatch[QueueEntry | None], name: str, heartbeat_s: int
 ) -> AsyncGenerator[bytes, None]:
     def event(leader: QueueEntry | None) -> bytes:
-        return sse_event(b"leader", LeaderEvent(name, None if leader is None else _item(leader)))
+        return watch.sse_event(
+            b"leader", LeaderEvent(name, None if leader is None else _item(leader))
+        )
 
-    yield RETRY + event(leaders.leader)
+    yield watch.RETRY + event(leaders.leader)
     try:
         while True:
             changes = await leaders.next(heartbeat_s)
             if not changes:
-                yield sse_heartbeat()
+                yield watch.sse_heartbeat()
             for leader in changes:
                 yield event(leader)
     except WatchEnded as end:
-        yield cancelled(end)
+        yield watch.cancelled(end)
 
 
 def _item(claim: QueueEntry) -> ClaimItem:
@@ -433,12 +420,5 @@ def _item(claim: QueueEntry) -> ClaimItem:
 
 
 def _claim_response(kv: KvService, request_id: str, claim: QueueEntry) -> ClaimResponse:
-    return ClaimResponse(
-        **common_fields(kv, request_id),
-        name=claim.name,
-        held=claim.is_held,
-        lease=claim.lease,
-        token=claim.token,
-        position=claim.position,
-        value=as_json(claim.value) or NULL,
-    )
+    common = common_fields(kv, request_id)
+    return ClaimResponse(**common, name=claim.name, held=claim.is_held, **asdict(_item(claim)))

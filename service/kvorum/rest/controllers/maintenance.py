@@ -11,54 +11,20 @@ from msgspec import UNSET, Raw, UnsetType, convert
 
 from kvorum.asgi import NO_STORE, Headers, encode_json
 from kvorum.errors import Compacted, InvalidRequest
+from kvorum.mvcc import commands
 from kvorum.mvcc.auth import OPERATOR, described
-from kvorum.mvcc.commands import (
-    Advertise,
-    Begin,
-    ChangeUsers,
-    Command,
-    Compact,
-    Compare,
-    CompareAndSet,
-    Delete,
-    EtcdOp,
-    EtcdTxn,
-    Field,
-    Increment,
-    Introduce,
-    LeaseGrant,
-    LeaseKeepAlive,
-    LeaseRevoke,
-    NestedOp,
-    Put,
-    PutOp,
-    ReadOp,
-    SetAlarm,
-    Txn,
-    UpdateOp,
-)
 from kvorum.mvcc.types import Status
 from kvorum.node.snapshots import Backup
 from kvorum.node.status import LogEntry
 from kvorum.node.types import Action
+from kvorum.rest import schemas
 from kvorum.rest.errors import COMPACTED, CONFLICT, command_error, replay_headers
 from kvorum.rest.framework import Consistency, Kv, Request, RequestId, Response, Stream, in_query
 from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import NULL, as_json, key_text, to_base64, to_seconds
 from kvorum.rest.middleware import context_of
-from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, REPLAYED, WRITE_ERRORS, errors, header
-from kvorum.rest.schemas import (
-    BYTES_TYPE,
-    PAGE_LIMIT,
-    IdentifiedResponse,
-    JsonValue,
-    Model,
-    NodeResponse,
-    RequestBody,
-    common_fields,
-    doc,
-    leader_fields,
-)
+from kvorum.rest.openapi import BODY_ERRORS, READ_ERRORS, errors, header, write_route
+from kvorum.rest.schemas import BYTES_TYPE, JsonValue, Model, common_fields, doc, leader_fields
 from kvorum.rest.txn import RELATIONS, TARGETS
 
 _CHUNK_BYTES = 256 << 10
@@ -89,9 +55,8 @@ class LogCommand(Model, frozen=True, kw_only=True, omit_defaults=False):
         doc(
             "`set`, `compare_and_set` or `delete`. For all other types, `newValue` is an object "
             "with the details: `put` (with a lease, TTL or content type), `txn`, `increment`, "
-            "`lease_grant`, "
-            "`lease_keepalive`, `lease_revoke`, `compact`, `introduce` (the SELF_ID and data "
-            "directory id of the member `key`) and `advertise` (its client address).",
+            "`lease_grant`, `lease_keepalive`, `lease_revoke`, `compact`, `introduce` (the SELF_ID "
+            "and data directory id of the member `key`) and `advertise` (its client address).",
             "set",
         ),
     ]
@@ -107,7 +72,7 @@ class LogItem(Model, frozen=True):
     membership: LogMembership | UnsetType = UNSET
 
 
-class ClusterLogResponse(NodeResponse, frozen=True, kw_only=True):
+class ClusterLogResponse(schemas.NodeResponse, frozen=True, kw_only=True):
     """A page of the log."""
 
     entries: list[LogItem]
@@ -116,18 +81,18 @@ class ClusterLogResponse(NodeResponse, frozen=True, kw_only=True):
     next_from: Annotated[int | None, doc("`from` of the next page, or null on the last page.", 101)]
 
 
-class CompactBody(RequestBody, frozen=True):
+class CompactBody(schemas.RequestBody, frozen=True):
     """The history to keep. Give exactly one of the two fields."""
 
     example: ClassVar = {"keepRevisions": 1000}
 
-    revision: Annotated[int, doc("Oldest revision to keep.", 9000, minimum=1)] | UnsetType = UNSET
-    keep_revisions: (
-        Annotated[int, doc("Number of past revisions to keep.", 1000, minimum=0)] | UnsetType
-    ) = UNSET
+    revision: Annotated[int | UnsetType, doc("Oldest revision to keep.", 9000, minimum=1)] = UNSET
+    keep_revisions: Annotated[
+        int | UnsetType, doc("Number of past revisions to keep.", 1000, minimum=0)
+    ] = UNSET
 
 
-class CompactResponse(IdentifiedResponse, frozen=True, kw_only=True):
+class CompactResponse(schemas.IdentifiedResponse, frozen=True, kw_only=True):
     """The history before `compactedRevision` is discarded."""
 
     compacted_revision: Annotated[int, doc("Oldest revision that can be read.", 9000)]
@@ -157,7 +122,11 @@ async def _may_compact(connection: ASGIConnection[Any, Any, Any, Any], _handler:
 class MaintenanceController(Controller):
     @get("/cluster/log", operation_id="clusterLog", tags=["cluster"], responses=errors())
     async def log(
-        self, request: Request, kv: Kv, first_index: LogFrom = 1, limit: LogLimit = PAGE_LIMIT
+        self,
+        request: Request,
+        kv: Kv,
+        first_index: LogFrom = 1,
+        limit: LogLimit = schemas.PAGE_LIMIT,
     ) -> ClusterLogResponse:
         """Read this node's Raft log.
 
@@ -188,10 +157,8 @@ class MaintenanceController(Controller):
         "/compact",
         operation_id="compact",
         tags=["operations"],
-        status_code=200,
         guards=[_may_compact],
-        responses=errors(*BODY_ERRORS, CONFLICT, COMPACTED, *WRITE_ERRORS),
-        response_headers=[REPLAYED],
+        **write_route(*BODY_ERRORS, CONFLICT, COMPACTED),
     )
     async def compact(
         self, kv: Kv, request_id: RequestId, data: JSONBody[CompactBody]
@@ -308,47 +275,47 @@ def _log_items(entry: LogEntry) -> list[LogItem]:
     membership: LogMembership | UnsetType = UNSET
     if entry.membership is not None:
         membership = convert(entry.membership, LogMembership, from_attributes=True)
-    commands: list[LogCommand | None] = [_log_command(command) for command in entry.commands]
+    logged: list[LogCommand | None] = [_log_command(command) for command in entry.commands]
     return [
         LogItem(entry.index, entry.term, entry.committed, command, membership)
-        for command in commands or [None]
+        for command in logged or [None]
     ]
 
 
-def _log_command(command: Command) -> LogCommand:  # noqa: C901, PLR0912 - one case per command
+def _log_command(command: commands.Command) -> LogCommand:  # noqa: C901, PLR0912 - one case per command
     key, old = "", NULL
     new: object
     match command:
-        case Put() if command.content_type or command.lease or command.ttl_ms:
+        case commands.Put() if command.content_type or command.lease or command.ttl_ms:
             kind, key, new = "put", key_text(command.key), _put_details(command)
-        case Put():
+        case commands.Put():
             kind, key, new = "set", key_text(command.key), Raw(command.value)
-        case CompareAndSet():
+        case commands.CompareAndSet():
             kind, key, new = "compare_and_set", key_text(command.key), Raw(command.value)
             old = Raw(command.expected)
-        case Delete():
+        case commands.Delete():
             kind, key, new = "delete", key_text(command.key), None
-        case Increment():
+        case commands.Increment():
             kind, key, new = "increment", key_text(command.key), {"by": command.by}
-        case Introduce():
+        case commands.Introduce():
             kind, key, new = "introduce", command.member, {"name": command.name, "uid": command.uid}
-        case Advertise():
+        case commands.Advertise():
             kind, key, new = "advertise", command.member, {"etcdAddress": command.etcd_address}
-        case Txn() | EtcdTxn():
+        case commands.Txn() | commands.EtcdTxn():
             kind, new = "txn", _txn_details(command)
-        case LeaseGrant(_, lease, ttl_ms):
+        case commands.LeaseGrant(_, lease, ttl_ms):
             kind, new = "lease_grant", {"lease": lease, "ttlSeconds": to_seconds(ttl_ms)}
-        case LeaseKeepAlive(_, lease):
+        case commands.LeaseKeepAlive(_, lease):
             kind, new = "lease_keepalive", {"lease": lease}
-        case LeaseRevoke(_, lease):
+        case commands.LeaseRevoke(_, lease):
             kind, new = "lease_revoke", {"lease": lease}
-        case ChangeUsers(_, change):
+        case commands.ChangeUsers(_, change):
             kind, new = "users", described(change)
-        case Compact(_, revision):
+        case commands.Compact(_, revision):
             kind, new = "compact", {"revision": revision}
-        case Begin():
+        case commands.Begin():
             kind, new = "begin", {}
-        case SetAlarm(_, member, is_on):
+        case commands.SetAlarm(_, member, is_on):
             kind, new = "set_alarm", {"member": member, "isOn": is_on}
         case _:
             assert_never(command)
@@ -357,7 +324,7 @@ def _log_command(command: Command) -> LogCommand:  # noqa: C901, PLR0912 - one c
     )
 
 
-def _put_details(put: Put | PutOp) -> dict[str, Any]:
+def _put_details(put: commands.Put | commands.PutOp) -> dict[str, Any]:
     fields: dict[str, Any] = {"value": Raw(put.value)}
     if put.content_type:
         fields = {"valueBase64": to_base64(put.value), "contentType": put.content_type}
@@ -368,7 +335,7 @@ def _put_details(put: Put | PutOp) -> dict[str, Any]:
     return fields
 
 
-def _txn_details(txn: Txn | EtcdTxn | NestedOp) -> dict[str, Any]:
+def _txn_details(txn: commands.Txn | commands.EtcdTxn | commands.NestedOp) -> dict[str, Any]:
     return {
         "compare": [_compare_details(compare) for compare in txn.compares],
         "then": [_operation_details(op) for op in txn.then],
@@ -376,13 +343,13 @@ def _txn_details(txn: Txn | EtcdTxn | NestedOp) -> dict[str, Any]:
     }
 
 
-def _compare_details(compare: Compare) -> dict[str, Any]:
+def _compare_details(compare: commands.Compare) -> dict[str, Any]:
     fields = _selector(compare.key, compare.end)
     fields |= {"target": _TARGET_NAMES[compare.field], "op": _OPERATOR_NAMES[compare.relation]}
     operand = compare.operand
     if isinstance(operand, int):
         return fields | {"value": operand}
-    if compare.field is Field.LEASE:
+    if compare.field is commands.Field.LEASE:
         return fields | {"value": key_text(operand)}
     # An operand has no content type, so this is only a guess for display.
     if as_json(operand) is None:
@@ -390,15 +357,15 @@ def _compare_details(compare: Compare) -> dict[str, Any]:
     return fields | {"value": Raw(operand)}
 
 
-def _operation_details(op: EtcdOp) -> dict[str, Any]:
-    if isinstance(op, NestedOp):
+def _operation_details(op: commands.EtcdOp) -> dict[str, Any]:
+    if isinstance(op, commands.NestedOp):
         return {"txn": _txn_details(op)}
-    if isinstance(op, ReadOp):
+    if isinstance(op, commands.ReadOp):
         return {"get": {"revision": op.revision}}
-    if isinstance(op, UpdateOp):
+    if isinstance(op, commands.UpdateOp):
         kept = {"keepsValue": op.keeps_value, "keepsLease": op.keeps_lease}
         return {"put": _operation_details(op.put)["put"] | kept}
-    if isinstance(op, PutOp):
+    if isinstance(op, commands.PutOp):
         return {"put": {"key": key_text(op.key)} | _put_details(op)}
     return {"delete": _selector(op.key, op.end) | ({"limit": op.limit} if op.limit else {})}
 

@@ -8,6 +8,7 @@ their encoded events.
 import asyncio
 from collections.abc import AsyncGenerator, Iterator
 from contextlib import aclosing
+from dataclasses import dataclass
 from functools import partial
 from itertools import groupby
 from typing import Annotated, Any, Literal, cast
@@ -72,8 +73,8 @@ class StreamEvent(Model, frozen=True, kw_only=True):
         Literal["opened", "change", "bookmark", "leader", "cancelled"], doc("Event type.", "opened")
     ]
     data: Annotated[str, doc("JSON text, as described by the operation.", '{"revision":41}')]
-    id: Annotated[str, doc("Revision after which to resume.", "41")] | UnsetType = UNSET
-    retry: Annotated[int, doc("Milliseconds to wait before reconnecting.", 1000)] | UnsetType = (
+    id: Annotated[str | UnsetType, doc("Revision after which to resume.", "41")] = UNSET
+    retry: Annotated[int | UnsetType, doc("Milliseconds to wait before reconnecting.", 1000)] = (
         UNSET
     )
 
@@ -98,13 +99,10 @@ class WatchEvent(Model, frozen=True, kw_only=True):
     mod_revision: schemas.ModRevision | UnsetType = UNSET
     version: schemas.Version | UnsetType = UNSET
     lease: schemas.Lease | UnsetType = UNSET
-    previous: (
-        Annotated[
-            schemas.KeyValue | None,
-            doc("With `previous=true`: the key before the change, or null if it did not exist."),
-        ]
-        | UnsetType
-    ) = UNSET
+    previous: Annotated[
+        schemas.KeyValue | UnsetType | None,
+        doc("With `previous=true`: the key before the change, or null if it did not exist."),
+    ] = UNSET
 
 
 class WatchChange(Model, frozen=True):
@@ -230,13 +228,9 @@ class WatchController(Controller):
         watch = kv.watch(
             keys, from_revision=from_revision, puts="put" in types, deletes="delete" in types
         )
-        stream = WatchStream(
-            watch,
-            EventFormat(previous, preview or 0),
-            last_id=watch.revision if from_revision is None else from_revision - 1,
-            heartbeat_s=heartbeat_s,
-            bookmarks=bookmarks,
-        )
+        last_id = watch.revision if from_revision is None else from_revision - 1
+        event_format = EventFormat(previous, preview or 0)
+        stream = WatchStream(watch, event_format, last_id, heartbeat_s, bookmarks)
         backend, unread = request.backend, request.scope["state"].get(UNREAD)
         chunks = stream.chunks(backend.watch_frames, backend.progress_notifier, unread)
         # With this header, a client that is disconnected before the first event can resume.
@@ -328,28 +322,20 @@ class EventFormat(Struct, frozen=True):
         return WatchEvent(type="put", key=key, previous=previous, **fields)
 
 
+@dataclass(eq=False)
 class WatchStream:
     """The events of one watch. ``last_id`` is the revision after which the client would resume."""
 
-    def __init__(
-        self,
-        watch: Watch,
-        event_format: EventFormat,
-        *,
-        last_id: int,
-        heartbeat_s: float,
-        bookmarks: bool,
-    ) -> None:
-        self._watch = watch
-        self._format = event_format
-        self._last_id = last_id
-        self._heartbeat_s = heartbeat_s
-        self._bookmarks = bookmarks
+    watch: Watch
+    event_format: EventFormat
+    last_id: int
+    heartbeat_s: float
+    bookmarks: bool
 
     def keep_resumable(self, compaction_horizon: int, /) -> None:
         """Send a heartbeat with a newer event id if the client's last one nears compaction."""
-        if self._last_id < compaction_horizon:
-            self._watch.wake(timed_out=True)
+        if self.last_id < compaction_horizon:
+            self.watch.wake(timed_out=True)
 
     async def chunks(
         self,
@@ -361,26 +347,25 @@ class WatchStream:
 
         References to sent data are dropped, because the next change may be hours away.
         """
-        cache = self._format.cache(caches)
-        yield RETRY + sse_event(b"opened", WatchOpened(self._watch.revision), self._last_id)
+        cache = self.event_format.cache(caches)
+        yield RETRY + sse_event(b"opened", WatchOpened(self.watch.revision), self.last_id)
         with progress_notifier.register(self):
             try:
                 while True:
-                    changes = await self._watch.next(self._heartbeat_s)
+                    changes = await self.watch.next(self.heartbeat_s)
                     if not changes:
                         yield self._heartbeat()
                         continue
-                    self._last_id = changes[-1].revision
+                    self.last_id = changes[-1].revision
                     for group, is_large in self._split_large(changes):
                         if is_large and unread is not None:
                             yield b""  # Returns when the client has read the earlier chunks.
-                            async with aclosing(
-                                unread.wait_for_capacity(self._heartbeat_s)
-                            ) as waiting:
+                            waiting = unread.wait_for_capacity(self.heartbeat_s)
+                            async with aclosing(waiting):
                                 async for _ in waiting:
                                     yield sse_heartbeat()
                         for chunk in (
-                            self._format.encode_large(cache, group[0])
+                            self.event_format.encode_large(cache, group[0])
                             if is_large
                             else cache.parts(group)
                         ):
@@ -395,14 +380,14 @@ class WatchStream:
                 yield cancelled(end, None if end.reason == "compacted" else end.resume_revision - 1)
 
     def _heartbeat(self) -> bytes:
-        before, self._last_id = self._last_id, max(self._last_id, self._watch.progress)
-        if self._bookmarks:
-            return sse_event(b"bookmark", WatchBookmark(self._last_id), self._last_id)
-        return sse_heartbeat(self._last_id if self._last_id > before else None)
+        before, self.last_id = self.last_id, max(self.last_id, self.watch.progress)
+        if self.bookmarks:
+            return sse_event(b"bookmark", WatchBookmark(self.last_id), self.last_id)
+        return sse_heartbeat(self.last_id if self.last_id > before else None)
 
     def _split_large(self, changes: Changes) -> Iterator[tuple[Changes, bool]]:
         """Group changes for sending: each large one alone, others together. Flag the large ones."""
-        estimate = self._format.estimate_bytes
+        estimate = self.event_format.estimate_bytes
         if estimate(changes) <= LARGE_BYTES:
             yield changes, False
             return
