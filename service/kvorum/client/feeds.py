@@ -211,7 +211,7 @@ def _stream(
         query=query,
         headers=(("accept", "text/event-stream"), ("cache-control", "no-store"), *headers),
         is_stream=True,
-        read_timeout_s=2 * heartbeat_s + 3,  # The stream is dead after two missed heartbeats.
+        read_timeout_s=_read_timeout_s(heartbeat_s),
         prefers_leader=False,
     )
 
@@ -223,6 +223,11 @@ def _head(response: Response) -> Response:
             f"{response.endpoint} returned {kind or 'no content type'} instead of an event stream"
         )
     return response
+
+
+def _read_timeout_s(heartbeat_s: float) -> float:
+    """Return the time after which an idle stream counts as dead: two missed heartbeats."""
+    return 2 * heartbeat_s + 3
 
 
 def _parsed(data: str, shape: type[S]) -> S:
