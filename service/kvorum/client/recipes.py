@@ -9,7 +9,7 @@ import math
 import os
 import re
 from collections.abc import Callable, Iterable
-from copy import deepcopy
+from copy import copy, deepcopy
 from dataclasses import replace
 from datetime import UTC, date, datetime, timedelta
 from functools import partial
@@ -97,7 +97,12 @@ class Update:
 
         def found(item: KeyValue) -> Any:
             self._found = item
-            return decode(item, self._kind)
+            if self._kind is not type(self._default) or not isinstance(self._default, dict):
+                return decode(item, self._kind)
+            mapping = copy(self._default)  # msgspec cannot build a Counter or a defaultdict.
+            mapping.clear()
+            mapping.update(decode(item, dict))
+            return mapping
 
         def missing(error: ClientError) -> Any:
             if not isinstance(error, NotFound) or self._default is MISSING:
@@ -221,7 +226,9 @@ def _stored_tick(tick: object) -> int | float | str:
         return tick.isoformat()
     if isinstance(tick, float) and math.isfinite(tick):
         return int(tick) if tick.is_integer() else tick
-    if isinstance(tick, int) or (isinstance(tick, str) and len(tick) <= 128):
+    if isinstance(tick, int) and not isinstance(tick, bool):  # A stored bool would be unreadable.
+        return tick
+    if isinstance(tick, str) and len(tick) <= 128:
         return tick
     raise InvalidRequest(
         f"a tick must be a number, datetime, date or string of up to 128 characters, not {tick!r}"

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, timedelta, timezone
@@ -84,6 +85,20 @@ async def test_update_keeps_the_lease_and_content_type(
     assert (after.raw, after.lease, after.content_type) == (b"ab", before.lease, "text/plain")
 
 
+@pytest.mark.parametrize("default", [Counter(b=5), defaultdict(int, b=5)])
+async def test_update_reads_a_value_as_the_mapping_class_of_its_default(
+    client: Any, other: Client, name: str, default: dict[str, int]
+) -> None:
+    def count(hits: dict[str, int]) -> dict[str, int]:
+        hits["a"] += 1
+        return hits
+
+    assert await settled(client.update(name, count, default)) == {"a": 1, "b": 5}
+    other.put(name, {"c": 2})
+    assert await settled(client.update(name, count, default)) == {"a": 1, "c": 2}
+    assert default == {"b": 5}
+
+
 async def test_update_gives_up_after_its_timeout(client: Any, other: Client, name: str) -> None:
     def interfere(_: object) -> str:
         other.put(name, "theirs")
@@ -144,7 +159,7 @@ async def test_once_compares_instants_and_rejects_unordered_ticks(other: Client,
     assert other.once(name, noon)
     assert not other.once(name, noon.astimezone(timezone(timedelta(hours=2))))
     assert not other.once(name, int(noon.timestamp()))
-    for tick in (date(2030, 1, 1), None, float("nan")):
+    for tick in (date(2030, 1, 1), None, float("nan"), True):
         with pytest.raises(InvalidRequest, match="tick"):
             other.once(name, tick)  # type: ignore[arg-type]
 
