@@ -87,9 +87,8 @@ class Tokens(Namespace):
 
     async def list(self, user: str = "", *, timeout_s: Duration | None = None) -> tuple[Token, ...]:
         """Return the tokens of ``user``, or of all users, oldest first."""
-        return await self._run(
-            auth_list("tokens", Token, (("user", user),) if user else ()), timeout_s
-        )
+        query = (("user", user),) if user else ()
+        return await self._run(auth_list("tokens", Token, query), timeout_s)
 
     async def create(
         self,

@@ -113,7 +113,9 @@ class Client(BaseClient):
         socket_file: str | Path | None = None,
     ) -> None:
         urls = parse_endpoints(endpoints)
-        limits = Limits(*(to_seconds(s) for s in (timeout_s, connect_timeout_s, attempt_timeout_s)))
+        limits = Limits(
+            to_seconds(timeout_s), to_seconds(connect_timeout_s), to_seconds(attempt_timeout_s)
+        )
         identity = Identity(authorization(user, password, token), renew_token)
         tls = tls_context(urls, ca_file, cert_file, key_file)
         config = Config(urls, limits, identity, tls, transport, socket_file, tracer_provider)

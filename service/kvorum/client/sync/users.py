@@ -88,7 +88,8 @@ class Tokens(Namespace):
 
     def list(self, user: str = "", *, timeout_s: Duration | None = None) -> tuple[Token, ...]:
         """Return the tokens of ``user``, or of all users, oldest first."""
-        return self._run(auth_list("tokens", Token, (("user", user),) if user else ()), timeout_s)
+        query = (("user", user),) if user else ()
+        return self._run(auth_list("tokens", Token, query), timeout_s)
 
     def create(
         self,

@@ -251,8 +251,9 @@ MemberInPath = Annotated[
     ),
 ]
 _CHANGE_ERRORS = (CONFLICT, NO_LEADER, CHANGE_UNCONFIRMED)
-_CHANGE: Json = {"status_code": 200, "responses": errors(UNKNOWN_MEMBER, *_CHANGE_ERRORS)}
-_CHANGE_WITH_BODY = _CHANGE | {"responses": errors(*BODY_ERRORS, UNKNOWN_MEMBER, *_CHANGE_ERRORS)}
+_MEMBER_ERRORS = (UNKNOWN_MEMBER, *_CHANGE_ERRORS)
+_CHANGE: Json = {"status_code": 200, "responses": errors(*_MEMBER_ERRORS)}
+_CHANGE_WITH_BODY: Json = {"status_code": 200, "responses": errors(*BODY_ERRORS, *_MEMBER_ERRORS)}
 _ANY_TARGET = TransferBody()
 
 
