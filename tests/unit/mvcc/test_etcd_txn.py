@@ -39,7 +39,7 @@ KEYS = 300
 DELETE_ALL = EtcdTxn("all", (), (DeleteOp(b"k", b"l"),))
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(apply, "DELETE_KEYS_MAX", 100)
     monkeypatch.setattr(apply, "STEP_KEYS", 70)
@@ -85,6 +85,7 @@ def pauses(machine: StateMachine, data: bytes) -> Iterator[None]:
         outcomes = machine.resume()
 
 
+@pytest.mark.usefixtures("small_steps")
 @pytest.mark.parametrize(
     "data",
     [
@@ -115,6 +116,7 @@ def test_readers_and_snapshots_never_see_part_of_a_large_revision(data: bytes) -
         assert (contents(state, revision), contents(state, 5)) == (before, past)
 
 
+@pytest.mark.usefixtures("small_steps")
 def test_a_snapshot_replaces_a_partly_applied_entry() -> None:
     machine, leader = filled(), filled()
     run(leader, DELETE_ALL)
@@ -126,6 +128,7 @@ def test_a_snapshot_replaces_a_partly_applied_entry() -> None:
     assert (machine.state_hash, machine.key_count) == (leader.state_hash, 0)
 
 
+@pytest.mark.usefixtures("small_steps")
 @pytest.mark.parametrize(("level", "revisions"), [(ETCD_TXN_LEVEL - 1, 7), (ETCD_TXN_LEVEL, 4)])
 def test_leases_that_expire_together_are_split_only_below_format_8(
     level: int, revisions: int
