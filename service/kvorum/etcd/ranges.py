@@ -194,9 +194,9 @@ class _Body:
     def add(self, items: Sequence[Item]) -> Building[None]:
         yield from self.reservation.add(size_of_pairs(items, keys_only=self._keys_only))
         self._buffer.writelines(self._parts)
-        self._parts = parts = []
+        self._parts.clear()
         for key, record in items:
-            add_pair(parts, KVS, key, record, keys_only=self._keys_only)
+            add_pair(self._parts, KVS, key, record, keys_only=self._keys_only)
 
     def finish(self, rest: pb.RangeResponse) -> bytes:
         """Return the encoded keys, merged with the other fields of the response."""
