@@ -98,7 +98,7 @@ STATES = (
         "overwritten-key-keeps-its-lease",
         "a key that is put without a lease still ends with the one it had",
         ("twin", "simulator"),
-        (Edit(Execution, "execute", "if old is not None and old.lease:", "if False:"),),
+        (Edit(Execution, "_put_plainly", "if old is not None and old.lease:", "if False:"),),
     ),
     Mutant(
         "time-goes-back",

@@ -559,20 +559,10 @@ class Execution:
     def execute(self, command: Command, time_ms: int, index: int) -> Outcome:  # noqa: PLR0911
         """Apply a command from log entry ``index`` at log time ``time_ms``."""
         match command:
-            case Put():  # Sub-patterns are slower than reading the attributes.
-                store, key, value = self._store, command.key, command.value
-                content_type = command.content_type
-                if (
-                    command.ttl_ms
-                    or command.lease
-                    or store.size_bytes + KEY_BYTES + len(key) + len(value) + len(content_type)
-                    > self._quota.limit_bytes
-                ):
+            case Put():
+                if not self._put_plainly(command):
                     return self._put(command, time_ms)
-                revision = store.next_revision()
-                old = store.put_at(revision, key, value, "", content_type)
-                if old is not None and old.lease:
-                    self._writes.release(old.lease, key)
+                revision = self._store.revision
                 return Outcome(command.request_id, _SUCCESS, SUCCESS_MESSAGE, revision, time_ms, 1)
             case CompareAndSet():
                 return self._compare_and_set(command, time_ms)
@@ -655,6 +645,17 @@ class Execution:
 
     # --- Keys -----------------------------------------------------------------------------
 
+    def _put_plainly(self, put: Put | PutOp) -> bool:
+        """Apply a put at a new revision, unless it has a lease or TTL or needs a quota check."""
+        store, key, value, content_type = self._store, put.key, put.value, put.content_type
+        size_bytes = store.size_bytes + KEY_BYTES + len(key) + len(value) + len(content_type)
+        if put.ttl_ms or put.lease or size_bytes > self._quota.limit_bytes:
+            return False
+        old = store.put_at(store.next_revision(), key, value, "", content_type)
+        if old is not None and old.lease:
+            self._writes.release(old.lease, key)
+        return True
+
     def _put(self, command: Put, time_ms: int) -> Outcome:
         """Apply a put that has a lease or TTL, or that needs a quota check."""
         lease: Lease | None = None
@@ -714,11 +715,13 @@ class Execution:
         if holds is None:
             return self._outcome(command, Status.TOO_MANY, TOO_MANY_COMPARED_MESSAGE, time_ms)
         ops = command.then if holds else command.orelse
-        try:
-            branch = Branch(self._store, self._leases, self._quota, ops, time_ms)
-        except BranchRejected as error:
-            return self._outcome(command, error.status, error.message, time_ms)
-        changed = branch.apply(self._writes, self._leases, time_ms)
+        changed = 1
+        if not (len(ops) == 1 and isinstance(ops[0], PutOp) and self._put_plainly(ops[0])):
+            try:
+                branch = Branch(self._store, self._leases, self._quota, ops, time_ms)
+            except BranchRejected as error:
+                return self._outcome(command, error.status, error.message, time_ms)
+            changed = branch.apply(self._writes, self._leases, time_ms)
         if holds:
             return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
         return self._outcome(command, Status.OTHERWISE, OTHERWISE_MESSAGE, time_ms, changed)

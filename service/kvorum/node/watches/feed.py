@@ -333,7 +333,7 @@ def is_cacheable(changes: Changes) -> bool:
 
 def _replaced_bytes(events: Iterable[Event]) -> int:
     """Return the total size of the events' previous values, which only they may keep in memory."""
-    return sum(len(event.previous.value) for event in events if event.previous is not None)
+    return sum([len(event.previous.value) for event in events if event.previous is not None])
 
 
 def joined(frames: Iterable[bytes]) -> Iterator[bytes]:
