@@ -3,6 +3,9 @@
 import asyncio
 import re
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass
+from functools import partial
 from hashlib import sha256
 from typing import Final, NamedTuple
 from zlib import crc32
@@ -67,62 +70,20 @@ def _digest(key: bytes, record: Record) -> bytes:
     return b"%d %d %d %d %b%b%b" % (*numbers, key, record.value, record.lease.encode())
 
 
-# --- Snapshots ------------------------------------------------------------------------------------
-
-CHUNK_BYTES = 32 << 10
-_BLOCK_BYTES = 512
-"""etcd clients reject a snapshot whose size is not a multiple of this."""
-
-
-async def send_snapshot(
-    node: KvService, headers: Headers, messages: Messages[pb.EmptyRequest], version: str
-) -> None:
-    """Stream a kvorum backup in chunks, followed by its SHA-256, for ``etcdctl snapshot save``.
-
-    Like etcd, a member without a leader sends its local state, unless it is still catching up after
-    a restart. Raises ``Rejected`` or ``OSError``.
-    """
-    try:
-        backup = await node.open_backup()
-    except NoLeader:
-        if not is_present(node):
-            raise
-        backup = await node.open_backup(stale=True)
-    try:
-        padding = -backup.size_bytes % _BLOCK_BYTES
-        size_bytes, offset, digest = backup.size_bytes + padding, 0, sha256()
-        while offset < size_bytes:
-            chunk = await backup.read(offset, CHUNK_BYTES)
-            if len(chunk) < CHUNK_BYTES:
-                chunk += bytes(min(padding, size_bytes - offset - len(chunk)))
-            if not chunk:
-                raise OSError(f"{backup.name} ends at byte {offset} of {backup.size_bytes}")
-            offset += len(chunk)
-            digest.update(chunk)
-            await messages.send(_chunk_response(headers, chunk, size_bytes - offset, version))
-        await messages.send(_chunk_response(headers, digest.digest(), 0, version))
-    finally:
-        backup.close()
-
-
-def _chunk_response(
-    headers: Headers, data: bytes, remaining: int, version: str
-) -> pb.SnapshotResponse:
-    return pb.SnapshotResponse(
-        header=headers.now(), blob=data, remaining_bytes=remaining, version=version
-    )
-
-
 # --- Maintenance service --------------------------------------------------------------------------
 
 VERSION, STORAGE_VERSION = "3.6.0", "3.6"
 """The etcd version to report. Some clients enable features depending on it."""
 _DB_BYTES_MIN: Final = 4096
 """One page. etcd's database is never empty, and tools divide by its size."""
+CHUNK_BYTES: Final = 32 << 10
+_BLOCK_BYTES: Final = 512
+"""etcd clients reject a snapshot whose size is not a multiple of this."""
 _PREVIOUS_VERSION: Final = "3.5"
 _VERSION: Final = re.compile(r"(\d+\.\d+)(?:\.\d+)?")
 
 
+@dataclass
 class Maintenance:
     """The ``Maintenance`` service for one caller.
 
@@ -130,14 +91,9 @@ class Maintenance:
     CORRUPT.
     """
 
-    def __init__(self, node: KvService, own: KvService, headers: Headers) -> None:
-        """Create etcd's ``Maintenance`` service for the caller whose service is ``node``.
-
-        ``own`` is the node's unrestricted service.
-        """
-        self._node = node
-        self._own = own
-        self._headers = headers
+    _node: KvService
+    _own: KvService  # the node's unrestricted service
+    _headers: Headers
 
     def handlers(self) -> Handlers:
         return service(
@@ -194,7 +150,7 @@ class Maintenance:
             await self._node.catch_up()
             if request.alarm in (pb.NONE, pb.NOSPACE):
                 members = self._alarmed()
-        else:
+        elif request.action in (pb.AlarmRequest.ACTIVATE, pb.AlarmRequest.DEACTIVATE):
             self._node.check_role(OPERATOR, Action("setAlarm"))
             if request.alarm == pb.CORRUPT and request.action == pb.AlarmRequest.ACTIVATE:
                 raise EtcdError.CORRUPT_ALARM_UNSUPPORTED.error()
@@ -270,19 +226,40 @@ class Maintenance:
         return pb.HeaderResponse()
 
     async def _snapshot(self, messages: Messages[pb.EmptyRequest]) -> None:
+        """Stream a kvorum backup in chunks, then its SHA-256, for ``etcdctl snapshot save``.
+
+        Like etcd, a member without a leader sends its local state, unless it is still catching up
+        after a restart. Raises ``Rejected`` or ``OSError``.
+        """
         await messages.receive()
-        await send_snapshot(self._node, self._headers, messages, VERSION)
+        try:
+            backup = await self._node.open_backup()
+        except NoLeader:
+            if not is_present(self._node):
+                raise
+            backup = await self._node.open_backup(stale=True)
+        response = partial(pb.SnapshotResponse, version=VERSION)
+        size_bytes, digest = backup.size_bytes + -backup.size_bytes % _BLOCK_BYTES, sha256()
+        with closing(backup):
+            for offset in range(0, size_bytes, CHUNK_BYTES):
+                chunk = await backup.read(offset, CHUNK_BYTES)
+                end = offset + len(chunk)
+                if len(chunk) < CHUNK_BYTES and end < backup.size_bytes:
+                    raise OSError(f"{backup.name} ends at byte {end} of {backup.size_bytes}")
+                chunk = chunk.ljust(min(CHUNK_BYTES, size_bytes - offset), b"\0")
+                digest.update(chunk)
+                header, left = self._headers.now(), size_bytes - offset - len(chunk)
+                await messages.send(response(header=header, blob=chunk, remaining_bytes=left))
+            await messages.send(response(header=self._headers.now(), blob=digest.digest()))
 
 
 # --- Health service -------------------------------------------------------------------------------
-
-INTERVAL_S = 0.5
 
 
 class Health:
     """The gRPC health service. It reports the node's readiness for every service name."""
 
-    def __init__(self, node: KvService, *, interval_s: float = INTERVAL_S) -> None:
+    def __init__(self, node: KvService, *, interval_s: float = 0.5) -> None:
         self._node = node
         self._interval_s = interval_s
 

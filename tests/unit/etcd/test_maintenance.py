@@ -1,12 +1,14 @@
 """The ``etcdserverpb.Maintenance`` and gRPC health services on an in-memory node."""
 
 import asyncio
+from hashlib import sha256
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
 from kvorum.errors import FutureRevision, NoLeader
 from kvorum.etcd.api import member_number
-from kvorum.etcd.maintenance import PAGE_KEYS, Health, hash_keys
+from kvorum.etcd.maintenance import CHUNK_BYTES, PAGE_KEYS, Health, hash_keys
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import Put
@@ -51,6 +53,45 @@ async def test_a_full_store_is_an_alarm() -> None:
     await node.put("2", b"b", b"1" * 700)  # rejected
     assert await alarms(node) == [pb.NOSPACE]
     assert "alarm:NOSPACE" in (await status(node)).errors[0]
+
+
+async def test_an_unknown_alarm_action_changes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    set_alarm = AsyncMock()
+    monkeypatch.setattr(FakeService, "set_alarm", set_alarm, raising=False)
+    request = pb.AlarmRequest(action=pb.AlarmRequest.AlarmAction.ValueType(7), alarm=pb.NOSPACE)
+    response = await ask(node_services(FakeService()), f"{PATH}Alarm", request, pb.AlarmResponse)
+    assert not response.alarms
+    set_alarm.assert_not_called()
+
+
+async def snapshot(monkeypatch: pytest.MonkeyPatch, content: bytes, size_bytes: int) -> bytes:
+    """Stream a backup that declares ``size_bytes``, and whose file has ``content``."""
+    read = AsyncMock(side_effect=lambda offset, size: content[offset : offset + size])
+    backup = Mock(size_bytes=size_bytes, read=read)
+    monkeypatch.setattr(FakeService, "open_backup", AsyncMock(return_value=backup), raising=False)
+    call = FakeStreamCall()
+    call.request(pb.EmptyRequest())
+    try:
+        await node_services(FakeService()).stream[f"{PATH}Snapshot"](call)
+    finally:
+        backup.close.assert_called_once()
+    return b"".join(response.blob for response in call.sent(pb.SnapshotResponse))
+
+
+@pytest.mark.parametrize("size_bytes", [1, 512, CHUNK_BYTES - 1, CHUNK_BYTES, CHUNK_BYTES + 1])
+async def test_a_snapshot_is_padded_and_ends_with_its_hash(
+    monkeypatch: pytest.MonkeyPatch, size_bytes: int
+) -> None:
+    padded = b"x" * size_bytes + bytes(-size_bytes % 512)
+    sent = await snapshot(monkeypatch, b"x" * size_bytes, size_bytes)
+    assert sent == padded + sha256(padded).digest()
+
+
+async def test_a_truncated_backup_is_not_sent_as_a_valid_snapshot(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    with pytest.raises(OSError, match="ends at byte 100 of 1000"):
+        await snapshot(monkeypatch, b"x" * 100, 1000)
 
 
 async def test_leadership_goes_to_the_member_with_that_number() -> None:
