@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import yaml
 
-from kvorum.settings.model import Settings
+from kvorum.settings.model import FIELDS, Settings
 from tools.generated_files import ROOT, bring_up_to_date
 
 CHART = ROOT / "deploy" / "helm" / "kvorum"
@@ -101,7 +101,7 @@ def schema(former: str) -> str:
 def settings_schema() -> dict[str, object]:
     """Return the JSON Schema of each variable. Numbers may also be written as strings."""
     return {
-        name: {"description": field["description"]} | ({} if name in OWNED else _kind(field))
+        name: {"description": FIELDS[name].description} | ({} if name in OWNED else _kind(field))
         for name, field in Settings.model_json_schema()["properties"].items()
     }
 

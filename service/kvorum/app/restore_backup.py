@@ -227,35 +227,32 @@ def load_backup(
     etcd snapshots need random access and archives a local file, so they may be copied to an unnamed
     file in ``scratch``, by default the temporary directory. ``check_hash`` applies to etcd's hash.
     """
-    with closing(fs.open_to_read(path)) as reader:
+
+    def load_etcd(database: BinaryIO, report: Progress) -> Backup:
+        with _errors_with(path):
+            machine, digest, warnings = read_snapshot(database, report, check_hash=check_hash)
+        return Backup(_ETCD_HEAD, machine, size_bytes, digest, warnings)
+
+    with ExitStack() as stack:
+        reader = stack.enter_context(closing(fs.open_to_read(path)))
         size_bytes, start = reader.size_bytes(), reader.read(0, META_BYTES)
         is_packed = start.startswith((_GZIP, _ZIP))
         if not is_packed and not is_etcd_snapshot(start):
             return _load_kvorum(fs, path, progress)
         is_local = isinstance(reader, OsReader)
-        with path.open("rb") if is_local else _spooled(chunks_of(reader), scratch) as file:
-            if not is_packed:
-                return _load_etcd(file, path, size_bytes, progress, check_hash=check_hash)
-            with closing(_unpacked(file, path)) as chunks:
-                content = Download(chunks, size_bytes)
-                start = content.read(0, META_BYTES)
-                if not is_etcd_snapshot(start):
-                    return _load_kvorum(content, path, lambda *_: progress(file.tell(), size_bytes))
-                limited = _limited(
-                    chunks_of(content),
-                    path,
-                    database_bytes(start),
-                    size_bytes,
-                    lambda: progress(file.tell(), 2 * size_bytes),
-                )
-                with _spooled(limited, scratch) as database:
-                    return _load_etcd(
-                        database,
-                        path,
-                        size_bytes,
-                        lambda done, total: progress(total + done, 2 * total),
-                        check_hash=check_hash,
-                    )
+        opened = path.open("rb") if is_local else _spooled(chunks_of(reader), scratch)
+        file = stack.enter_context(opened)
+        if not is_packed:
+            return load_etcd(file, progress)
+        content = Download(stack.enter_context(closing(_unpacked(file, path))), size_bytes)
+        start = content.read(0, META_BYTES)
+        if not is_etcd_snapshot(start):
+            return _load_kvorum(content, path, lambda *_: progress(file.tell(), size_bytes))
+        # Decompressing is the first half of the progress, and loading the second.
+        chunks = _limited(chunks_of(content), path, database_bytes(start), size_bytes)
+        chunks = reporting(chunks, lambda _: progress(file.tell(), 2 * size_bytes))
+        unpacked = stack.enter_context(_spooled(chunks, scratch))
+        return load_etcd(unpacked, lambda done, total: progress(total + done, 2 * total))
 
 
 def _load_kvorum(fs: Opener, path: Path, progress: Progress) -> Backup:
@@ -265,14 +262,6 @@ def _load_kvorum(fs: Opener, path: Path, progress: Progress) -> Backup:
         backup = loading.finish()
     progress(backup.size_bytes, backup.size_bytes)
     return backup
-
-
-def _load_etcd(
-    file: BinaryIO, path: Path, size_bytes: int, progress: Progress, *, check_hash: bool
-) -> Backup:
-    with _errors_with(path):
-        machine, digest, warnings = read_snapshot(file, progress, check_hash=check_hash)
-    return Backup(_ETCD_HEAD, machine, size_bytes, digest, warnings)
 
 
 def chunks_of(reader: Reader) -> Iterator[bytes]:
@@ -315,11 +304,7 @@ def _only_member(file: BinaryIO) -> IO[bytes]:
 
 
 def _limited(
-    chunks: Iterable[bytes],
-    path: Path,
-    declared_bytes: int,
-    packed_bytes: int,
-    on_chunk: Callable[[], None],
+    chunks: Iterable[bytes], path: Path, declared_bytes: int, packed_bytes: int
 ) -> Iterator[bytes]:
     """Yield the chunks of a decompressed etcd snapshot, unless it is implausibly large."""
     bomb = SnapshotDamaged(
@@ -333,7 +318,6 @@ def _limited(
         left_bytes -= len(chunk)
         if left_bytes < 0:
             raise bomb
-        on_chunk()
         yield chunk
 
 
@@ -372,37 +356,6 @@ class Restored(Struct, frozen=True):
     is_open: bool = True  # authentication is not enforced
 
 
-def restored_cluster_id(
-    backup: Backup,
-    members: Sequence[str],
-    bump_revision: int,
-    restore_id: RestoreId,
-    revision: int,
-    *,
-    with_users: bool,
-) -> str:
-    """Derive the new cluster's id, 16 hex digits, from every input of the restore.
-
-    Members that would start with different state, or that come from different restores, get
-    different ids and reject each other. The starting ``revision`` is included because releases may
-    compute it differently.
-    """
-    last = backup.head.last
-    inputs = [
-        "restored",
-        backup.head.cluster_id,
-        backup.digest,
-        f"{last.term}.{last.index}",
-        str(bump_revision),
-        restore_id.text,
-        str(revision),
-        *sorted(members),
-    ]
-    if not with_users:
-        inputs.append("without users")
-    return hashlib.sha256("\n".join(inputs).encode()).hexdigest()[:16]
-
-
 def restore_backup(
     fs: FileSystem,
     backup: Backup,
@@ -430,11 +383,16 @@ def restore_backup(
     """
     machine, former_revision = backup.machine, backup.machine.revision
     revision = _first_revision(former_revision, bump_revision, restore_id)
-    cluster_id = restored_cluster_id(
-        backup, members, bump_revision, restore_id, revision, with_users=with_users
-    )
+    # The id covers every input, so members with different state, or from different restores, reject
+    # each other. That includes the revision, because releases may compute it differently.
+    last = backup.head.last
+    inputs = ["restored", backup.head.cluster_id, backup.digest, f"{last.term}.{last.index}"]
+    inputs += [str(bump_revision), restore_id.text, str(revision), *sorted(members)]
+    if not with_users:
+        inputs.append("without users")
+    cluster_id = hashlib.sha256("\n".join(inputs).encode()).hexdigest()[:16]
     voters = tuple(NodeId(member) for member in sorted(members))
-    head = Head(cluster_id, backup.head.last, Membership(voters))
+    head = Head(cluster_id, last, Membership(voters))
     identity = Identity(format_at(machine.level), node_id, address, uid, cluster_id, ())
     machine.rebase(revision - former_revision, with_users=with_users)
     with closing(machine.freeze()) as frozen:

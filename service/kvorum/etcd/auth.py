@@ -5,8 +5,9 @@ Users and roles are shared with the REST API.
 
 import re
 from base64 import b64decode
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
 
@@ -21,11 +22,11 @@ from kvorum.errors import (
     Unauthenticated,
     UserChangeRefused,
 )
-from kvorum.etcd.api import Headers, Messages, async_unary, service, stream
+from kvorum.etcd.api import METHODS, Headers, Messages, async_unary, service, stream
 from kvorum.etcd.convert import key_range
 from kvorum.etcd.errors import EtcdError, raise_unavailable
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Handlers, Status, StreamHandler, host_of
+from kvorum.http2.calls import CallFailed, Handlers, Status, host_of
 from kvorum.mvcc.auth import FIXED_ROLES, ROOT
 from kvorum.mvcc.commands import (
     Access,
@@ -44,7 +45,7 @@ from kvorum.mvcc.commands import (
     SetPassword,
 )
 from kvorum.mvcc.format_level import BCRYPT_LEVEL
-from kvorum.mvcc.types import EVERYTHING, KeyRange, single_key
+from kvorum.mvcc.types import EVERYTHING, single_key
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.types import Action
@@ -52,63 +53,47 @@ from kvorum.security import NAME_CHARACTERS_MAX
 
 BCRYPT_HASH: Final = re.compile(rb"\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}")
 """A bcrypt hash with a cost of at most 16. Checking a costlier one would block all other logins."""
+_ALL: Final = pb.Permission(permType=pb.Permission.READWRITE, range_end=b"\0")
+"""The permission that is shown for the ``root`` role, which has none stored."""
 
 
-def change_handler(
-    node: KvService,
-    headers: Headers,
-    request_type: type[Message],
-    to_change: Callable[[Any], Change],
-) -> StreamHandler:
-    """Return a root-only gRPC handler that changes users or roles.
+@dataclass
+class Auth:
+    """The ``Auth`` service for one caller, except for ``Authenticate``.
 
-    ``to_change`` converts the request to the change to apply.
+    A user without a password cannot log in. Built-in roles can be granted and read, but are not
+    listed.
     """
 
-    async def handle(request: Message) -> pb.HeaderResponse:
-        try:
-            change = to_change(request)
-        except CallFailed:  # only root is told what is wrong with the request
-            node.check_role(ROOT, Action("changeUsers"))
-            raise
-        node.check_role(ROOT, Action(change=change))
-        await node.users.change(change)
-        return pb.HeaderResponse(header=headers.now())
-
-    return async_unary(request_type, handle)
-
-
-class Users:
-    """The user methods for one caller. A user without a password cannot call ``Authenticate``."""
-
-    def __init__(self, node: KvService, headers: Headers) -> None:
-        self._node = node
-        self._headers = headers
+    _node: KvService
+    _headers: Headers
 
     def handlers(self) -> Handlers:
-        change = partial(change_handler, self._node, self._headers)
-        return service(
-            "etcdserverpb.Auth",
-            stream={
-                "UserAdd": async_unary(pb.AuthUserAddRequest, self._add),
-                "UserGet": async_unary(pb.AuthUserGetRequest, self._get),
-                "UserList": async_unary(pb.EmptyRequest, self._list),
-                "UserChangePassword": async_unary(
-                    pb.AuthUserChangePasswordRequest, self._set_password
-                ),
-                "UserDelete": change(
-                    pb.AuthUserDeleteRequest, lambda request: DeleteUser(request.name)
-                ),
-                "UserGrantRole": change(
-                    pb.AuthUserGrantRoleRequest,
-                    lambda request: GrantRole(request.user, request.role),
-                ),
-                "UserRevokeRole": change(
-                    pb.AuthUserRevokeRoleRequest,
-                    lambda request: RevokeRole(request.name, request.role),
-                ),
-            },
-        )
+        methods: dict[str, Callable[[Any], Coroutine[Any, Any, Message]]] = {
+            "AuthEnable": self._enable,
+            "AuthStatus": self._status,
+            "UserAdd": self._add,
+            "UserChangePassword": self._set_password,
+            "UserGet": self._get_user,
+            "UserList": self._list_users,
+            "RoleGet": self._get_role,
+            "RoleList": self._list_roles,
+            **{name: partial(self._change, convert) for name, convert in _CHANGES.items()},
+        }
+        handlers = {name: async_unary(METHODS[name].request, run) for name, run in methods.items()}
+        return service("etcdserverpb.Auth", stream=handlers)
+
+    async def _change(
+        self, convert: Callable[[Any], Change], request: Message
+    ) -> pb.HeaderResponse:
+        try:
+            change = convert(request)
+        except CallFailed:  # only root is told what is wrong with the request
+            self._node.check_role(ROOT, Action("changeUsers"))
+            raise
+        self._node.check_role(ROOT, Action(change=change))
+        await self._node.users.change(change)
+        return pb.HeaderResponse(header=self._headers.now())
 
     async def _add(self, request: pb.AuthUserAddRequest) -> pb.HeaderResponse:
         self._node.check_role(ROOT, Action(change=AddUser(request.name)))
@@ -145,33 +130,23 @@ class Users:
             f"level {BCRYPT_LEVEL}",
         )
 
-    async def _get(self, request: pb.AuthUserGetRequest) -> pb.AuthUserGetResponse:
+    async def _get_user(self, request: pb.AuthUserGetRequest) -> pb.AuthUserGetResponse:
         user = await self._node.users.user(request.name)
         return pb.AuthUserGetResponse(header=self._headers.now(), roles=user.roles)
 
-    async def _list(self, _request: pb.EmptyRequest) -> pb.AuthUserListResponse:
+    async def _list_users(self, _request: pb.EmptyRequest) -> pb.AuthUserListResponse:
         names = [user.name for user in await self._node.users.users()]
         return pb.AuthUserListResponse(header=self._headers.now(), users=names)
 
+    async def _get_role(self, request: pb.AuthRoleGetRequest) -> pb.AuthRoleGetResponse:
+        role = await self._node.users.role(request.role)
+        permissions = (_ALL,) if role.name == ROOT else map(_permission_to_pb, role.permissions)
+        return pb.AuthRoleGetResponse(header=self._headers.now(), perm=permissions)
 
-class Auth:
-    """The ``AuthEnable``, ``AuthDisable`` and ``AuthStatus`` methods for one caller."""
-
-    def __init__(self, node: KvService, headers: Headers) -> None:
-        self._node = node
-        self._headers = headers
-
-    def handlers(self) -> Handlers:
-        return service(
-            "etcdserverpb.Auth",
-            stream={
-                "AuthStatus": async_unary(pb.EmptyRequest, self._status),
-                "AuthEnable": async_unary(pb.EmptyRequest, self._enable),
-                "AuthDisable": change_handler(
-                    self._node, self._headers, pb.EmptyRequest, lambda _: SetMode(Mode.OFF)
-                ),
-            },
-        )
+    async def _list_roles(self, _request: pb.EmptyRequest) -> pb.AuthRoleListResponse:
+        names = [role.name for role in await self._node.users.roles()]
+        added = [name for name in names if name not in FIXED_ROLES]
+        return pb.AuthRoleListResponse(header=self._headers.now(), roles=added)
 
     async def _enable(self, _request: pb.EmptyRequest) -> pb.HeaderResponse:
         self._node.check_role(ROOT, Action(change=SetMode(Mode.ON)))
@@ -197,24 +172,20 @@ class Auth:
         self._node.check_role(ROOT, Action("view"))
         status = await self._node.users.status()
         return pb.AuthStatusResponse(
-            header=self._headers.now(),
-            enabled=status.mode is Mode.ON,
-            authRevision=status.revision,
+            header=self._headers.now(), enabled=status.mode is Mode.ON, authRevision=status.revision
         )
 
 
+@dataclass
 class Logins:
     """The ``Authenticate`` method, which issues tokens to unauthenticated clients."""
 
-    def __init__(self, auth: Authenticator, headers: Headers) -> None:
-        self._auth = auth
-        self._headers = headers
+    _auth: Authenticator
+    _headers: Headers
 
     def handlers(self) -> Handlers:
-        return service(
-            "etcdserverpb.Auth",
-            stream={"Authenticate": stream(pb.AuthenticateRequest, self._authenticate)},
-        )
+        handler = stream(pb.AuthenticateRequest, self._authenticate)
+        return service("etcdserverpb.Auth", stream={"Authenticate": handler})
 
     async def _authenticate(self, messages: Messages[pb.AuthenticateRequest]) -> None:
         """Serve ``Authenticate``, and report transient errors as UNAVAILABLE.
@@ -254,47 +225,6 @@ class Logins:
         await messages.send(pb.AuthenticateResponse(header=self._headers.now(), token=token.text))
 
 
-_ALL: Final = pb.Permission(permType=pb.Permission.READWRITE, range_end=b"\0")
-"""The permission that is shown for the ``root`` role, which has none stored."""
-
-
-class Roles:
-    """The role methods for one caller.
-
-    Built-in roles can be granted and read, but are not listed.
-    """
-
-    def __init__(self, node: KvService, headers: Headers) -> None:
-        self._node = node
-        self._headers = headers
-
-    def handlers(self) -> Handlers:
-        change = partial(change_handler, self._node, self._headers)
-        return service(
-            "etcdserverpb.Auth",
-            stream={
-                "RoleAdd": change(pb.AuthRoleAddRequest, lambda request: AddRole(request.name)),
-                "RoleGet": async_unary(pb.AuthRoleGetRequest, self._get),
-                "RoleList": async_unary(pb.EmptyRequest, self._list),
-                "RoleDelete": change(
-                    pb.AuthRoleDeleteRequest, lambda request: DeleteRole(request.role)
-                ),
-                "RoleGrantPermission": change(pb.AuthRoleGrantPermissionRequest, _granted),
-                "RoleRevokePermission": change(pb.AuthRoleRevokePermissionRequest, _revoked),
-            },
-        )
-
-    async def _get(self, request: pb.AuthRoleGetRequest) -> pb.AuthRoleGetResponse:
-        role = await self._node.users.role(request.role)
-        permissions = (_ALL,) if role.name == ROOT else map(_permission_to_pb, role.permissions)
-        return pb.AuthRoleGetResponse(header=self._headers.now(), perm=permissions)
-
-    async def _list(self, _request: pb.EmptyRequest) -> pb.AuthRoleListResponse:
-        names = [role.name for role in await self._node.users.roles()]
-        added = [name for name in names if name not in FIXED_ROLES]
-        return pb.AuthRoleListResponse(header=self._headers.now(), roles=added)
-
-
 def _granted(request: pb.AuthRoleGrantPermissionRequest) -> GrantPermission:
     """Convert a ``RoleGrantPermission`` request to a store command, or raise ``CallFailed``."""
     if not request.HasField("perm") or request.perm.permType not in pb.Permission.Type.values():
@@ -306,21 +236,25 @@ def _granted(request: pb.AuthRoleGrantPermissionRequest) -> GrantPermission:
     return GrantPermission(request.name, Permission(Access(request.perm.permType), keys))
 
 
-def _revoked(request: pb.AuthRoleRevokePermissionRequest) -> RevokePermission:
-    return RevokePermission(request.role, key_range(request.key, request.range_end))
+_CHANGES: Final[dict[str, Callable[[Any], Change]]] = {
+    "AuthDisable": lambda _: SetMode(Mode.OFF),
+    "UserDelete": lambda request: DeleteUser(request.name),
+    "UserGrantRole": lambda request: GrantRole(request.user, request.role),
+    "UserRevokeRole": lambda request: RevokeRole(request.name, request.role),
+    "RoleAdd": lambda request: AddRole(request.name),
+    "RoleDelete": lambda request: DeleteRole(request.role),
+    "RoleGrantPermission": _granted,
+    "RoleRevokePermission": lambda r: RevokePermission(r.role, key_range(r.key, r.range_end)),
+}
+"""The root-only methods whose request converts directly to a change."""
 
 
 def _permission_to_pb(permission: Permission) -> pb.Permission:
     r"""Convert a permission to protobuf. As in etcd, ``\0`` to ``\0`` means all keys."""
     keys = permission.keys
+    end = b"\0" if keys.end is None else keys.end
     return pb.Permission(
         permType=pb.Permission.Type.ValueType(permission.access),
         key=b"\0" if keys == EVERYTHING else keys.start,
-        range_end=_range_end(keys),
+        range_end=b"" if keys == single_key(keys.start) else end,
     )
-
-
-def _range_end(keys: KeyRange) -> bytes:
-    if keys == single_key(keys.start):
-        return b""
-    return b"\0" if keys.end is None else keys.end

@@ -1,6 +1,7 @@
 """The ``etcdserverpb.Cluster`` service: list, add, promote, move and remove members."""
 
 from collections.abc import Awaitable, Callable, Iterable
+from dataclasses import dataclass
 from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
@@ -31,22 +32,14 @@ from kvorum.raft.membership import AddLearner, Move, Promote, Remove
 from kvorum.raft.types import NodeId
 
 
+@dataclass
 class Cluster:
     """The ``Cluster`` service for one caller. As in etcd, its response headers have revision 0."""
 
-    def __init__(
-        self,
-        node: KvService,
-        headers: Headers,
-        etcd_address_of: Callable[[str], str],
-    ) -> None:
-        """Create etcd's ``Cluster`` (membership) service for one caller.
-
-        ``etcd_address_of`` returns the address at which a member serves etcd's API, or "".
-        """
-        self._node = node
-        self._headers = headers
-        self._etcd_address_of = etcd_address_of
+    _node: KvService
+    _headers: Headers
+    _etcd_address_of: Callable[[str], str]
+    """Returns the address at which a member serves etcd's API, or ""."""
 
     def handlers(self) -> Handlers:
         return service(
@@ -123,9 +116,8 @@ class Cluster:
 
     async def _find(self, operation: str, number: int) -> MemberView:
         """Check that the caller may change members, and return the one with this etcd ID."""
-        self._node.check_role(
-            OPERATOR, Action(operation, member_id_from_number(self._node, number))
-        )
+        action = Action(operation, member_id_from_number(self._node, number))
+        self._node.check_role(OPERATOR, action)
         await self._node.catch_up()
         return find_member(self._node, number)
 

@@ -7,7 +7,6 @@ guarantees that a write was not applied; "request timed out" means that its outc
 import asyncio
 from collections.abc import Mapping
 from enum import Enum
-from types import MappingProxyType
 from typing import Final, NoReturn
 
 from kvorum.errors import (
@@ -62,10 +61,7 @@ class EtcdError(Enum):
     )
     MEMBER_URLS = Status.INVALID_ARGUMENT, "given member URLs are invalid"
     USER_EMPTY = Status.INVALID_ARGUMENT, "user name is empty"
-    AUTH_FAILED = (
-        Status.INVALID_ARGUMENT,
-        "authentication failed, invalid user ID or password",
-    )
+    AUTH_FAILED = Status.INVALID_ARGUMENT, "authentication failed, invalid user ID or password"
     ROLE_EMPTY = Status.INVALID_ARGUMENT, "role name is empty"
     NO_PERMISSION_GIVEN = Status.INVALID_ARGUMENT, "permission not given"
     INVALID_AUTH = Status.INVALID_ARGUMENT, "invalid auth management"
@@ -128,22 +124,20 @@ class EtcdError(Enum):
         return CallFailed(self.status, self.text)
 
 
-_BY_EXCEPTION: Mapping[type[KvorumError], EtcdError] = MappingProxyType(
-    {
-        Compacted: EtcdError.COMPACTED,
-        Forbidden: EtcdError.PERMISSION_DENIED,
-        Full: EtcdError.NO_SPACE,
-        FutureRevision: EtcdError.FUTURE_REVISION,
-        LeaseNotFound: EtcdError.LEASE_NOT_FOUND,
-        NoLeader: EtcdError.NO_LEADER,
-        OutcomeUnknown: EtcdError.TIMED_OUT,
-        Overloaded: EtcdError.TOO_MANY_REQUESTS,
-        Stopped: EtcdError.STOPPED,
-        TooLarge: EtcdError.TOO_LARGE,
-        Unauthenticated: EtcdError.INVALID_TOKEN,
-        WatchEnded: EtcdError.STOPPED,
-    }
-)
+_BY_EXCEPTION: Mapping[type[KvorumError], EtcdError] = {
+    Compacted: EtcdError.COMPACTED,
+    Forbidden: EtcdError.PERMISSION_DENIED,
+    Full: EtcdError.NO_SPACE,
+    FutureRevision: EtcdError.FUTURE_REVISION,
+    LeaseNotFound: EtcdError.LEASE_NOT_FOUND,
+    NoLeader: EtcdError.NO_LEADER,
+    OutcomeUnknown: EtcdError.TIMED_OUT,
+    Overloaded: EtcdError.TOO_MANY_REQUESTS,
+    Stopped: EtcdError.STOPPED,
+    TooLarge: EtcdError.TOO_LARGE,
+    Unauthenticated: EtcdError.INVALID_TOKEN,
+    WatchEnded: EtcdError.STOPPED,
+}
 
 _OWN_LIMITS: Final = (TooLarge, UserLimited)
 """Limits that etcd does not have. Their message is appended to etcd's closest error string."""
@@ -152,31 +146,20 @@ _OWN_LIMIT_MESSAGES = frozenset(
 )
 """The messages of such limits that are enforced when a write is applied."""
 
-_BY_WRITE_STATUS: Mapping[WriteStatus, EtcdError] = MappingProxyType(
-    {
-        WriteStatus.COMPACTED: EtcdError.COMPACTED,
-        WriteStatus.CONFLICT: EtcdError.LEASE_EXISTS,
-        WriteStatus.EXPIRED: EtcdError.TIMED_OUT,
-        WriteStatus.FULL: EtcdError.NO_SPACE,
-        WriteStatus.FUTURE_REVISION: EtcdError.FUTURE_REVISION,
-        WriteStatus.KEY_NOT_FOUND: EtcdError.KEY_NOT_FOUND,
-        WriteStatus.LEASE_NOT_FOUND: EtcdError.LEASE_NOT_FOUND,
-        WriteStatus.TOO_MANY: EtcdError.TOO_LARGE,
-    }
-)
-
-
-_USER_ERRORS: Mapping[str, EtcdError] = MappingProxyType(
-    {
-        kind.value[1]: kind
-        for kind in (
-            EtcdError.USER_EMPTY,
-            EtcdError.ROLE_EMPTY,
-            EtcdError.AUTH_FAILED,
-            EtcdError.INVALID_AUTH,
-        )
-    }
-)
+_BY_WRITE_STATUS: Mapping[WriteStatus, EtcdError] = {
+    WriteStatus.COMPACTED: EtcdError.COMPACTED,
+    WriteStatus.CONFLICT: EtcdError.LEASE_EXISTS,
+    WriteStatus.EXPIRED: EtcdError.TIMED_OUT,
+    WriteStatus.FULL: EtcdError.NO_SPACE,
+    WriteStatus.FUTURE_REVISION: EtcdError.FUTURE_REVISION,
+    WriteStatus.KEY_NOT_FOUND: EtcdError.KEY_NOT_FOUND,
+    WriteStatus.LEASE_NOT_FOUND: EtcdError.LEASE_NOT_FOUND,
+    WriteStatus.TOO_MANY: EtcdError.TOO_LARGE,
+}
+_USER_ERRORS: Mapping[str, EtcdError] = {
+    EtcdError[name].value[1]: EtcdError[name]
+    for name in ("USER_EMPTY", "ROLE_EMPTY", "AUTH_FAILED", "INVALID_AUTH")
+}
 """The store already uses etcd's strings for user errors. Only these need a status of their own."""
 
 

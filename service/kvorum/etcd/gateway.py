@@ -22,7 +22,6 @@ from contextlib import asynccontextmanager, suppress
 from http.client import responses
 from io import BytesIO
 from itertools import chain
-from types import MappingProxyType
 from typing import Any, Final, cast
 from urllib.parse import parse_qs
 
@@ -90,7 +89,7 @@ def error_response(failure: CallFailed, *, is_stream: bool = False) -> EncodedRe
     """
     error = _stream_details(failure) if is_stream else failure.text
     content = {"error": error, "code": int(failure.status), "message": failure.text}
-    response = json_response(_http_status(failure), content)
+    response = json_response(_STATUSES.get(failure.status, 500), content)
     if failure.status is Status.UNAUTHENTICATED:  # grpc-gateway uses the message as the challenge
         return replace(response, headers=((b"www-authenticate", failure.text.encode()),))
     return response
@@ -102,7 +101,7 @@ def stream_error(failure: CallFailed) -> bytes:
 
 
 def _stream_details(failure: CallFailed) -> Mapping[str, Any]:
-    status = _http_status(failure)
+    status = _STATUSES.get(failure.status, 500)
     return {
         "grpc_code": int(failure.status),
         "http_code": status,
@@ -112,14 +111,12 @@ def _stream_details(failure: CallFailed) -> Mapping[str, Any]:
     }
 
 
-def _http_status(failure: CallFailed) -> int:
-    return _STATUSES.get(failure.status, 500)
-
-
 # --- gRPC calls over HTTP/1.1 ---------------------------------------------------------------------
 
 _CONVERSION_FACTOR = 2
 """A response counts twice while it is converted, because it is also held as JSON text."""
+_Send = Callable[[bytes], Awaitable[None]]
+_More = Callable[[], Awaitable[Iterator[bytes]]] | None
 
 
 class JsonCall:
@@ -138,10 +135,7 @@ class JsonCall:
         self.certificate = certificate_in(scope)
 
     def on_end(self, ended: Callable[[], None]) -> None:
-        """Ignore the cancellation callback, which HTTP gateway calls do not need.
-
-        Unary calls always finish, and streaming handlers are cancelled instead.
-        """
+        """Do nothing: unary calls always finish, and streaming handlers are cancelled instead."""
 
 
 class GatewayMemory:
@@ -188,13 +182,7 @@ class JsonStreamCall(JsonCall):
     """
 
     def __init__(
-        self,
-        path: str,
-        scope: HTTPScope,
-        *,
-        requests: Iterator[bytes],
-        send: Callable[[bytes], Awaitable[None]],
-        more: Callable[[], Awaitable[Iterator[bytes]]] | None = None,
+        self, path: str, scope: HTTPScope, requests: Iterator[bytes], send: _Send, more: _More
     ) -> None:
         super().__init__(path, scope)
         self._requests = requests
@@ -252,14 +240,9 @@ def requests_in(request_type: type[Message], body: bytes) -> Iterator[bytes]:
         while at < len(text):
             fields, end = _decoder.raw_decode(text, at)
             yield _encoded(request_type, fields)
-            at = _end_of_blank(text, end)
+            at = blank.end() if (blank := _BLANK.match(text, end)) else end
     except (json_format.ParseError, ValueError, RecursionError) as error:
         raise CallFailed(Status.INVALID_ARGUMENT, f"invalid request body: {error}") from error
-
-
-def _end_of_blank(text: str, at: int) -> int:
-    blank = _BLANK.match(text, at)
-    return at if blank is None else blank.end()
 
 
 def _encoded(request_type: type[Message], fields: object) -> bytes:
@@ -365,7 +348,6 @@ def _text(message: Message) -> bytes:
 
 # --- Gateway --------------------------------------------------------------------------------------
 
-
 _TOKEN_COOKIE: Final = re.compile(rb"(?:^|;) *token=([^;]+)")
 
 
@@ -378,22 +360,14 @@ class JsonLines:
         self.has_started = False
 
     async def add(self, message: bytes) -> None:
-        text = await to_json(self._response_type, message)
-        await self._put(b'{"result":%b}\n' % text)
+        await self.put(b'{"result":%b}\n' % await to_json(self._response_type, message))
 
-    async def _put(self, line: bytes, *, more: bool = True) -> None:
+    async def put(self, line: bytes, *, more: bool = True) -> None:
         if not self.has_started:
             self.has_started = True
             headers = [(b"content-type", JSON_TYPE), (b"cache-control", NO_STORE)]
             await self._send({"type": "http.response.start", "status": 200, "headers": headers})
         await self._send({"type": "http.response.body", "body": line, "more_body": more})
-
-    async def end(self) -> None:
-        await self._put(b"", more=False)
-
-    async def fail(self, failure: CallFailed) -> None:
-        """Send an error as the last line."""
-        await self._put(stream_error(failure) + b"\n", more=False)
 
 
 class WebSocket:
@@ -494,12 +468,7 @@ class Gateway:
         await response(scope, receive, send)
 
     async def stream(
-        self,
-        method: Method,
-        scope: HTTPScope,
-        receive: Receive,
-        send: Send,
-        more: Callable[[], Awaitable[Iterator[bytes]]] | None = None,
+        self, method: Method, scope: HTTPScope, receive: Receive, send: Send, more: _More = None
     ) -> None:
         """Serve a streaming method, and send its responses and any error."""
         lines = JsonLines(send, method.response)
@@ -507,16 +476,16 @@ class Gateway:
             body = await self._read_body(receive)
             requests = requests_in(method.request, body)
             requests = chain((next(requests),), requests)  # fail early if the first is invalid
-            call = JsonStreamCall(method.path, scope, requests=requests, send=lines.add, more=more)
+            call = JsonStreamCall(method.path, scope, requests, lines.add, more)
             async with _deadline(call):
                 await self._run_until_disconnect(call, receive)
         except CallFailed as failure:
             if lines.has_started:
-                await lines.fail(failure)
+                await lines.put(stream_error(failure) + b"\n", more=False)
             else:
                 await error_response(failure, is_stream=True)(scope, receive, send)
         else:
-            await lines.end()
+            await lines.put(b"", more=False)
 
     async def _read_body(self, receive: Receive) -> bytes:
         """Return the body. Raise ``CallFailed`` if it exceeds a limit or the client disconnects."""
@@ -539,7 +508,7 @@ class Gateway:
         async def keep(message: bytes) -> None:
             messages.append(message)
 
-        steps = JsonStreamCall(call.path, call.scope, requests=iter((request,)), send=keep)
+        steps = JsonStreamCall(call.path, call.scope, iter((request,)), keep, more=None)
         await self._run_until_disconnect(steps, receive)  # a client that left must not get a lock
         if not messages:
             raise CallFailed(Status.CANCELLED, "the client disconnected before the response")
@@ -572,29 +541,22 @@ _ROUTES = {
     "lock": "lock=Lock unlock=Unlock",
     "election": "campaign=Campaign proclaim=Proclaim leader=Leader observe=Observe resign=Resign",
 }
-
-
-def _routes() -> dict[str, str]:
-    routes = {"/v3/watch": "Watch"}
-    for folder, names in _ROUTES.items():
-        for path, _, name in (each.partition("=") for each in names.split()):
-            routes[f"/v3/{folder}/{path}"] = name
-            if folder == "lease":
-                routes[f"/v3/kv/lease/{path}"] = name  # the older path of these methods
-    return routes
-
-
-ROUTES: Mapping[str, str] = MappingProxyType(_routes())
+ROUTES: Mapping[str, str] = {"/v3/watch": "Watch"} | {
+    f"/v3/{folder}/{path}": name
+    for folder, names in (*_ROUTES.items(), ("kv/lease", _ROUTES["lease"]))  # also its older path
+    for path, name in (each.split("=") for each in names.split())
+}
 
 
 # --- Application ----------------------------------------------------------------------------------
 
-_NOT_FOUND = json_response(404, {"code": int(Status.NOT_FOUND), "message": "Not Found"})
-_NOT_ALLOWED = json_response(
-    501, {"code": int(Status.UNIMPLEMENTED), "message": "Method Not Allowed"}
-)
+
+def _status_response(status: Status, message: str) -> EncodedResponse:
+    return json_response(_STATUSES[status], {"code": int(status), "message": message})
 
 
+_NOT_FOUND = _status_response(Status.NOT_FOUND, "Not Found")
+_NOT_ALLOWED = _status_response(Status.UNIMPLEMENTED, "Method Not Allowed")
 _NO_PAGE = EncodedResponse(404, b"404 page not found\n", TEXT_TYPE)
 _ONLY_GET = EncodedResponse(405, b"Method Not Allowed\n", TEXT_TYPE, ((b"allow", b"GET"),))
 _VERSIONS = json_response(200, dict.fromkeys(("etcdserver", "etcdcluster", "storage"), VERSION))
@@ -670,9 +632,7 @@ class EtcdHttp:
         try:
             self._check(scope)
         except InvalidRequest as error:
-            return json_response(
-                403, {"code": int(Status.PERMISSION_DENIED), "message": str(error)}
-            )
+            return _status_response(Status.PERMISSION_DENIED, str(error))
         return None
 
     async def _websocket(self, handshake: Mapping[str, Any], receive: Receive, send: Send) -> None:

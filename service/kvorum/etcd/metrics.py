@@ -8,7 +8,6 @@ import asyncio
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from time import perf_counter
-from types import MappingProxyType
 
 from prometheus_client import CollectorRegistry
 from prometheus_client.metrics_core import (
@@ -56,11 +55,7 @@ class CallCounts(Collector):
     """Counts calls by method and status. Unknown methods are not counted, to bound the series."""
 
     def __init__(self, durations: Mapping[str, Distribution]) -> None:
-        """Create the metrics of etcd gRPC calls.
-
-        ``durations`` has a latency histogram per ``package.Service/Method``.
-        """
-        self._durations = durations
+        self._durations = durations  # by package.Service/Method
         self._by_path: dict[str, _MethodStats] = {}
 
     @property
@@ -90,11 +85,8 @@ class CallCounts(Collector):
             counted = _CountedCall(call, counts)
             try:
                 handler(counted, request)
-            except CallFailed as failed:
-                counted.failed(failed.status)
-                raise
-            except Exception:
-                counted.failed(Status.INTERNAL)
+            except Exception as error:
+                counted.failed(error.status if isinstance(error, CallFailed) else Status.INTERNAL)
                 raise
 
         return handle
@@ -106,17 +98,14 @@ class CallCounts(Collector):
             counts.started += 1
             try:
                 await handler(_CountedStream(call, counts))
-            except CallFailed as failed:
-                counts.failed[failed.status] += 1
-                raise
             except asyncio.CancelledError:
                 counts.failed[Status.CANCELLED] += 1
                 raise
-            except Exception:
-                counts.failed[Status.INTERNAL] += 1
+            except Exception as error:
+                status = error.status if isinstance(error, CallFailed) else Status.INTERNAL
+                counts.failed[status] += 1
                 raise
-            else:
-                counts.succeeded += 1
+            counts.succeeded += 1
 
         return handle
 
@@ -135,11 +124,8 @@ class CallCounts(Collector):
         started = CounterMetricFamily(
             "grpc_server_started", "etcd API calls started.", labels=_METHOD
         )
-        handled = CounterMetricFamily(
-            "grpc_server_handled",
-            "etcd API calls completed, by status code.",
-            labels=(*_METHOD, "grpc_code"),
-        )
+        text, names = "etcd API calls completed, by status code.", (*_METHOD, "grpc_code")
+        handled = CounterMetricFamily("grpc_server_handled", text, labels=names)
         durations = HistogramMetricFamily(
             "grpc_server_handling_seconds", "Duration of frequent etcd API calls.", labels=_METHOD
         )
@@ -153,11 +139,8 @@ class CallCounts(Collector):
                 handled.add_metric((*labels, go_status_name(status)), count)
         yield from (started, handled, durations)
         for direction, count in (("sent", self.sent_bytes), ("received", self.received_bytes)):
-            yield CounterMetricFamily(
-                f"etcd_network_client_grpc_{direction}_bytes",
-                f"Message bytes {direction} in etcd API calls.",
-                value=count,
-            )
+            text = f"Message bytes {direction} in etcd API calls."
+            yield CounterMetricFamily(f"etcd_network_client_grpc_{direction}_bytes", text, count)
         for kind, name in _REQUESTS.items():
             counts_of_kind = self._by_path.get(METHODS[name].path)
             count = 0 if counts_of_kind is None else counts_of_kind.started
@@ -230,35 +213,31 @@ class _CountedStream(CallWrapper):
 
 
 _BYTES = "etcd_mvcc_db_total_size_in"
-
-
-NAMES: Mapping[str, tuple[str, ...]] = MappingProxyType(
-    {
-        "kvorum_has_leader": ("etcd_server_has_leader",),
-        "kvorum_is_leader": ("etcd_server_is_leader",),
-        "kvorum_is_learner": ("etcd_server_is_learner",),
-        "kvorum_leader_changes": ("etcd_server_leader_changes_seen",),
-        "kvorum_commit_index": ("etcd_server_proposals_committed_total",),
-        "kvorum_applied_index": ("etcd_server_proposals_applied_total",),
-        "kvorum_proposals_pending": ("etcd_server_proposals_pending",),
-        "kvorum_proposals_failed": ("etcd_server_proposals_failed",),
-        "kvorum_store_quota_bytes": ("etcd_server_quota_backend_bytes",),
-        "kvorum_store_bytes": (f"{_BYTES}_bytes", f"{_BYTES}_use_in_bytes"),
-        "kvorum_wal_fsync_duration_seconds": ("etcd_disk_wal_fsync_duration_seconds",),
-        "kvorum_apply_duration_seconds": ("etcd_disk_backend_commit_duration_seconds",),
-        "kvorum_peer_sent_bytes": ("etcd_network_peer_sent_bytes",),
-        "kvorum_peer_received_bytes": ("etcd_network_peer_received_bytes",),
-        "kvorum_peer_dropped_messages": ("etcd_network_peer_sent_failures",),
-        "kvorum_peer_round_trip_seconds": ("etcd_network_peer_round_trip_time_seconds",),
-        "kvorum_reads_failed": ("etcd_server_read_indexes_failed",),
-        "kvorum_snapshot_duration_seconds": ("etcd_debugging_snap_save_total_duration_seconds",),
-        "kvorum_keys": ("etcd_debugging_mvcc_keys_total",),
-        "kvorum_revision": ("etcd_debugging_mvcc_current_revision",),
-        "kvorum_compacted_revision": ("etcd_debugging_mvcc_compact_revision",),
-        "kvorum_watchers": ("etcd_debugging_mvcc_watcher_total",),
-        "kvorum_watch_events_sent": ("etcd_debugging_mvcc_events",),
-    }
-)
+NAMES: Mapping[str, tuple[str, ...]] = {
+    "kvorum_has_leader": ("etcd_server_has_leader",),
+    "kvorum_is_leader": ("etcd_server_is_leader",),
+    "kvorum_is_learner": ("etcd_server_is_learner",),
+    "kvorum_leader_changes": ("etcd_server_leader_changes_seen",),
+    "kvorum_commit_index": ("etcd_server_proposals_committed_total",),
+    "kvorum_applied_index": ("etcd_server_proposals_applied_total",),
+    "kvorum_proposals_pending": ("etcd_server_proposals_pending",),
+    "kvorum_proposals_failed": ("etcd_server_proposals_failed",),
+    "kvorum_store_quota_bytes": ("etcd_server_quota_backend_bytes",),
+    "kvorum_store_bytes": (f"{_BYTES}_bytes", f"{_BYTES}_use_in_bytes"),
+    "kvorum_wal_fsync_duration_seconds": ("etcd_disk_wal_fsync_duration_seconds",),
+    "kvorum_apply_duration_seconds": ("etcd_disk_backend_commit_duration_seconds",),
+    "kvorum_peer_sent_bytes": ("etcd_network_peer_sent_bytes",),
+    "kvorum_peer_received_bytes": ("etcd_network_peer_received_bytes",),
+    "kvorum_peer_dropped_messages": ("etcd_network_peer_sent_failures",),
+    "kvorum_peer_round_trip_seconds": ("etcd_network_peer_round_trip_time_seconds",),
+    "kvorum_reads_failed": ("etcd_server_read_indexes_failed",),
+    "kvorum_snapshot_duration_seconds": ("etcd_debugging_snap_save_total_duration_seconds",),
+    "kvorum_keys": ("etcd_debugging_mvcc_keys_total",),
+    "kvorum_revision": ("etcd_debugging_mvcc_current_revision",),
+    "kvorum_compacted_revision": ("etcd_debugging_mvcc_compact_revision",),
+    "kvorum_watchers": ("etcd_debugging_mvcc_watcher_total",),
+    "kvorum_watch_events_sent": ("etcd_debugging_mvcc_events",),
+}
 """The etcd names of kvorum's metrics. Counters omit ``_total``, which the library adds."""
 
 

@@ -7,6 +7,7 @@ import asyncio
 import ssl
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import AsyncExitStack, aclosing
+from functools import partial
 from itertools import groupby
 from typing import Final, NamedTuple, Protocol, TypeVar
 
@@ -121,10 +122,7 @@ class Store(Protocol):
         """Return the TTL that a lease was granted with, or 0 if it no longer exists."""
 
     async def hold(self, lease: str, ttl_s: float) -> bool:
-        """Renew a lease, or grant it with this ID if it is missing.
-
-        Return True if it was granted.
-        """
+        """Renew a lease, or grant it with this ID if it is missing. Return True if granted."""
 
 
 # --- Endpoint failover ----------------------------------------------------------------------------
@@ -140,8 +138,6 @@ _AUTHENTICATE: Final = "/etcdserverpb.Auth/Authenticate"
 _BUSY: Final = "too many requests"
 _STALE_TOKEN: Final = ("invalid auth token", "revision of auth store is old", "user name is empty")
 """etcd's errors for a token that has expired, predates a permission change, or is missing."""
-
-
 M = TypeVar("M", bound=Message)
 
 
@@ -168,17 +164,13 @@ class FailoverClient:
         self._connecting = asyncio.Lock()
 
     async def client(self) -> Client:
-        """Return the connection to the current endpoint.
-
-        Raise ``OSError`` if it cannot be opened.
-        """
+        """Return the connection to the current endpoint, or raise ``OSError``."""
         async with self._connecting:
             if self._client is None:
                 host, port = self._endpoints[self._number % len(self._endpoints)]
                 async with asyncio.timeout(CONNECT_S):
-                    self._client = await self._open.enter_async_context(
-                        connect(host, port, tls=self._tls)
-                    )
+                    connecting = connect(host, port, tls=self._tls)
+                    self._client = await self._open.enter_async_context(connecting)
             return self._client
 
     async def token(self, client: Client) -> Metadata:
@@ -200,9 +192,8 @@ class FailoverClient:
                     if is_transient(error):
                         raise
                     if "authentication is not enabled" not in error.text:
-                        raise StoreFailed(
-                            f"cannot log in to etcd as {name}: {error.text}"
-                        ) from error
+                        reason = f"cannot log in to etcd as {name}: {error.text}"
+                        raise StoreFailed(reason) from error
                     self._token = ()
             return self._token
 
@@ -321,14 +312,11 @@ class EtcdStore:
     async def page(
         self, after: bytes | None = None, *, revision: int = 0, keys_only: bool = False
     ) -> Page:
-        request = pb.RangeRequest(
-            key=self._start if after is None else after + b"\0",
-            range_end=self._end,
-            limit=self._page_keys,
-            revision=revision,
-            keys_only=keys_only,
+        start = self._start if after is None else after + b"\0"
+        request = partial(
+            pb.RangeRequest, key=start, range_end=self._end, revision=revision, keys_only=keys_only
         )
-        response = await self._range(request, smaller=_limit_to_one(request))
+        response = await self._range(request(limit=self._page_keys), smaller=request(limit=1))
         if count := len(response.kvs):
             fitting = PAGE_BYTES * count // response.ByteSize()
             self._page_keys = max(1, min(PAGE_KEYS, GROWTH * count, fitting))
@@ -389,10 +377,7 @@ class EtcdStore:
             await asyncio.sleep(PAUSE_S)
 
     async def _watch(self, client: Client, revision: int) -> AsyncGenerator[Sequence[Change], None]:
-        """Yield the changes of one watch stream.
-
-        The first batch is empty and confirms the watch.
-        """
+        """Yield the changes of one watch stream. The first batch is empty and confirms it."""
         create = pb.WatchCreateRequest(
             key=self._start, range_end=self._end, start_revision=revision
         )
@@ -458,13 +443,6 @@ async def _keep_alive(client: Client) -> None:
 
 def _failure(reason: str) -> StoreFailed:
     return StoreFailed(f"etcd: {reason}{_ADVICE.get(reason, '')}")
-
-
-def _limit_to_one(request: pb.RangeRequest) -> pb.RangeRequest:
-    alone = pb.RangeRequest()
-    alone.CopyFrom(request)
-    alone.limit = 1
-    return alone
 
 
 def _entry(pair: pb.KeyValue) -> Entry:

@@ -7,7 +7,7 @@ from typing import Final
 
 from kvorum.errors import KvorumError, NoLeader
 from kvorum.etcd.api import Callers, Headers, failure
-from kvorum.etcd.auth import Auth, Logins, Roles, Users
+from kvorum.etcd.auth import Auth, Logins
 from kvorum.etcd.cluster import Cluster
 from kvorum.etcd.concurrency import Candidates, Elections, Locks, queues_of, with_unknown_status
 from kvorum.etcd.errors import failure_of
@@ -177,10 +177,6 @@ def services(
         locks, elections = Locks(node, headers, candidates), Elections(headers, candidates)
         return _merge((locks.handlers(), elections.handlers()))
 
-    def auth_handlers(node: KvService) -> Handlers:
-        parts = Auth(node, headers), Users(node, headers), Roles(node, headers)
-        return _merge(part.handlers() for part in parts)
-
     gate = LeaderGate(own, wait_limits)
     watches = Watches(callers, own, headers, gate, progress_s=progress_s)
     key_handlers = _merge(
@@ -197,7 +193,7 @@ def services(
         (
             Health(own).handlers(),
             Logins(auth, headers).handlers(),
-            per_caller(auth_handlers),
+            per_caller(lambda node: Auth(node, headers).handlers()),
             per_caller(lambda node: Cluster(node, headers, etcd_address_of).handlers()),
             per_caller(lambda node: Maintenance(node, own, headers).handlers()),
         )

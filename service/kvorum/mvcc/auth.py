@@ -7,7 +7,7 @@ Rows are immutable and are kept in insertion order. That order follows from the 
 give equal snapshots on every node.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from enum import StrEnum
 from hashlib import blake2b
 from typing import Any, Final, NamedTuple, assert_never
@@ -118,12 +118,8 @@ class Token(Row, frozen=True):
     @property
     def due_ms(self) -> int:
         """The time at which the token or one of its secrets next expires, or 0 for never."""
-        secret_end_ms = self.secrets[-1].end_ms
-        return (
-            min(self.end_ms, secret_end_ms)
-            if self.end_ms and secret_end_ms
-            else (self.end_ms or secret_end_ms)
-        )
+        own_ms, secret_ms = self.end_ms, self.secrets[-1].end_ms
+        return min(own_ms, secret_ms) if own_ms and secret_ms else own_ms or secret_ms
 
 
 class Counters(Row, frozen=True):
@@ -140,10 +136,7 @@ class Counters(Row, frozen=True):
     last_number: int = 0  # the last User.number assigned
 
     def has_same_permissions(self, other: "Counters") -> bool:
-        """Return whether the auth mode, users and roles are unchanged since ``other``.
-
-        Tokens may have changed.
-        """
+        """Return whether nothing but tokens has changed since ``other``."""
         return self.revision == other.revision and self.mode is other.mode
 
 
@@ -162,23 +155,19 @@ class Tokens:
     Modify them only through ``UsersTable``, which hashes them.
     """
 
-    __slots__ = ("_by_id", "_by_user", "_due")
+    __slots__ = ("_by_user", "_due", "by_id")
 
     def __init__(self) -> None:
-        self._by_id: dict[str, Token] = {}
+        self.by_id: dict[str, Token] = {}
         self._by_user: dict[int, dict[str, None]] = {}
         self._due: OrderedKeys[tuple[int, str]] = OrderedKeys()
 
     def __len__(self) -> int:
-        return len(self._by_id)
-
-    @property
-    def by_id(self) -> Mapping[str, Token]:
-        return self._by_id
+        return len(self.by_id)
 
     def of_user(self, number: int) -> Iterator[Token]:
         """Iterate over a user's tokens, oldest first. They must not change meanwhile."""
-        return map(self._by_id.__getitem__, self._by_user.get(number, ()))
+        return map(self.by_id.__getitem__, self._by_user.get(number, ()))
 
     @property
     def due_ms(self) -> int | None:
@@ -187,22 +176,22 @@ class Tokens:
 
     def due(self) -> Token:
         """Return the token that is next to expire or lose a secret. One must exist."""
-        return self._by_id[self._due.first()[1]]
+        return self.by_id[self._due.first()[1]]
 
     def put(self, token: Token) -> None:
         """Add a token, or replace the one with the same ID."""
-        old = self._by_id.get(token.id)
+        old = self.by_id.get(token.id)
         if old is None:
             self._by_user.setdefault(token.user, {})[token.id] = None
         elif old.due_ms:
             self._due.remove((old.due_ms, old.id))
-        self._by_id[token.id] = token
+        self.by_id[token.id] = token
         if token.due_ms:
             self._due.add((token.due_ms, token.id))
 
     def remove(self, token: Token) -> None:
         """Remove a token, which must be present."""
-        del self._by_id[token.id]
+        del self.by_id[token.id]
         ids = self._by_user[token.user]
         del ids[token.id]
         if not ids:
@@ -252,18 +241,19 @@ class _Tally:
 class UsersTable:
     """All users, roles and tokens.
 
-    Its mappings are live: read them at once and do not keep them.
+    Its mappings are live: read them at once and do not keep them. Modify them only through its
+    methods, which maintain the hash.
     """
 
-    __slots__ = ("_by_number", "_roles", "_tally", "_token_tally", "_tokens", "_users", "counters")
+    __slots__ = ("_by_number", "_tally", "_token_tally", "counters", "roles", "tokens", "users")
 
     def __init__(self) -> None:
         self.counters = Counters()
-        self._users: dict[str, User] = {}
+        self.users: dict[str, User] = {}
         self._by_number: dict[int, str] = {}
-        self._roles: dict[str, Role] = {}
+        self.roles: dict[str, Role] = {}  # without the built-in ones
         self._tally = _Tally()  # of users and roles
-        self._tokens = Tokens()
+        self.tokens = Tokens()
         self._token_tally = _Tally()
 
     # --- Reading --------------------------------------------------------------------------
@@ -276,7 +266,7 @@ class UsersTable:
     @property
     def least_level(self) -> int:
         """The lowest format level at which every node can use this table."""
-        if any(user.has_bcrypt_hash for user in self._users.values()):
+        if any(user.has_bcrypt_hash for user in self.users.values()):
             return BCRYPT_LEVEL
         return FIRST_LEVEL if self.is_untouched else USERS_LEVEL
 
@@ -284,22 +274,9 @@ class UsersTable:
     def mode(self) -> Mode:
         return self.counters.mode
 
-    @property
-    def users(self) -> Mapping[str, User]:
-        return self._users
-
-    @property
-    def roles(self) -> Mapping[str, Role]:
-        """The custom roles by name, excluding the built-in ones."""
-        return self._roles
-
-    @property
-    def tokens(self) -> Tokens:
-        return self._tokens
-
     def user_of(self, number: int) -> User | None:
         name = self._by_number.get(number)
-        return None if name is None else self._users[name]
+        return None if name is None else self.users[name]
 
     @property
     def size_bytes(self) -> int:
@@ -315,9 +292,9 @@ class UsersTable:
     def view(self) -> UsersView:
         return UsersView(
             self.counters,
-            tuple(self._users.values()),
-            tuple(self._roles.values()),
-            tuple(self._tokens.by_id.values()),
+            tuple(self.users.values()),
+            tuple(self.roles.values()),
+            tuple(self.tokens.by_id.values()),
         )
 
     # --- Writing --------------------------------------------------------------------------
@@ -336,42 +313,37 @@ class UsersTable:
             revoked_index=index if revokes else counters.revoked_index,
         )
 
-    def take_over(self, other: "UsersTable") -> None:
-        """Copy the users, roles, tokens and counters of ``other`` into this empty table."""
-        self.load(other.users.values(), other.roles.values(), other.tokens.by_id.values())
-        self.counters = other.counters
-
     def put_user(self, user: User) -> None:
-        self._tally.count(self._users.get(user.name), user)
-        self._users[user.name] = user
+        self._tally.count(self.users.get(user.name), user)
+        self.users[user.name] = user
         self._by_number[user.number] = user.name
 
     def put_role(self, role: Role) -> None:
-        self._tally.count(self._roles.get(role.name), role)
-        self._roles[role.name] = role
+        self._tally.count(self.roles.get(role.name), role)
+        self.roles[role.name] = role
 
     def put_token(self, token: Token) -> None:
-        self._token_tally.count(self._tokens.by_id.get(token.id), token)
-        self._tokens.put(token)
+        self._token_tally.count(self.tokens.by_id.get(token.id), token)
+        self.tokens.put(token)
 
     def remove_user(self, user: User) -> None:
         """Remove a user and all of its tokens."""
-        self.remove_tokens(tuple(self._tokens.of_user(user.number)))
+        self.remove_tokens(tuple(self.tokens.of_user(user.number)))
         self._tally.count(user, None)
-        del self._users[user.name], self._by_number[user.number]
+        del self.users[user.name], self._by_number[user.number]
 
     def remove_role(self, role: Role) -> None:
         self._tally.count(role, None)
-        del self._roles[role.name]
+        del self.roles[role.name]
 
     def remove_tokens(self, tokens: Iterable[Token]) -> None:
         for token in tokens:
             self._token_tally.count(token, None)
-            self._tokens.remove(token)
+            self.tokens.remove(token)
 
     def remove_all_tokens(self) -> None:
         """Drop all tokens at once, because removing them one by one would stall every node."""
-        self._tokens, self._token_tally = Tokens(), _Tally()
+        self.tokens, self._token_tally = Tokens(), _Tally()
 
     def load(self, users: Iterable[User], roles: Iterable[Role], tokens: Iterable[Token]) -> None:
         """Add users, roles and tokens from a snapshot.
@@ -379,15 +351,15 @@ class UsersTable:
         Raises ``ValueError`` for duplicates or orphaned tokens.
         """
         for user in users:
-            if user.name in self._users or user.number in self._by_number:
+            if user.name in self.users or user.number in self._by_number:
                 raise ValueError(f"user {user.name!r} appears twice")
             self.put_user(user)
         for role in roles:
-            if role.name in self._roles:
+            if role.name in self.roles:
                 raise ValueError(f"role {role.name!r} appears twice")
             self.put_role(role)
         for token in tokens:
-            if token.id in self._tokens.by_id or token.user not in self._by_number:
+            if token.id in self.tokens.by_id or token.user not in self._by_number:
                 raise ValueError(f"token {token.id} appears twice, or has no user")
             self.put_token(token)
 
@@ -565,9 +537,7 @@ PERMISSIONS_MAX: Final = 1_000
 
 
 def change_role(
-    table: UsersTable,
-    change: AddRole | DeleteRole | GrantPermission | RevokePermission,
-    index: int,
+    table: UsersTable, change: AddRole | DeleteRole | GrantPermission | RevokePermission, index: int
 ) -> None:
     """Apply a change to a role. Raises :class:`AuthChangeRejected`."""
     match change:
@@ -575,7 +545,10 @@ def change_role(
             _add_role(table, name, index)
         case DeleteRole(name):
             _keep_root(table, name == ROOT)
-            _delete_role(table, _role(table, name), index)
+            table.remove_role(_role(table, name))
+            for user in tuple(user for user in table.users.values() if name in user.roles):
+                table.put_user(without_role(user, name))
+            table.changed(index, revokes=True)
         case GrantPermission(name, permission):
             _grant_permission(table, _role(table, name), permission, index)
         case RevokePermission(name, keys):
@@ -610,13 +583,6 @@ def _add_role(table: UsersTable, name: str, index: int) -> None:
         raise AuthChangeRejected(AuthReason.FULL)
     table.put_role(Role(name, ()))
     table.changed(index)
-
-
-def _delete_role(table: UsersTable, role: Role, index: int) -> None:
-    table.remove_role(role)
-    for user in tuple(user for user in table.users.values() if role.name in user.roles):
-        table.put_user(without_role(user, role.name))
-    table.changed(index, revokes=True)
 
 
 def _grant_permission(table: UsersTable, role: Role, permission: Permission, index: int) -> None:
@@ -695,10 +661,15 @@ def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> 
         raise AuthChangeRejected(AuthReason.AUTH_FAILED)
     if change.id in table.tokens.by_id:
         raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
-    if change.idle_ms:
-        _evict_login(table, user)
-    else:
-        _check_name(table, user, change)
+    is_login = bool(change.idle_ms)
+    others = [one for one in table.tokens.of_user(user.number) if one.is_login == is_login]
+    if is_login:
+        if len(others) >= LOGINS_MAX:  # Evict one, so that old logins cannot lock a user out.
+            table.remove_tokens((min(others, key=lambda one: (one.used_ms, one.made_ms)),))
+    elif any(one.name == change.name for one in others):
+        raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
+    elif len(others) >= SERVICE_TOKENS_MAX:
+        raise AuthChangeRejected(AuthReason.FULL)
     if len(table.tokens) >= TOKENS_MAX or table.size_bytes >= BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
     token = Token(
@@ -715,25 +686,6 @@ def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> 
     table.changed(index, counts=False)
 
 
-def _check_name(table: UsersTable, user: User, change: AddToken) -> None:
-    """Reject a new service token if its name is taken or its user is at the token limit."""
-    others = [one.name for one in table.tokens.of_user(user.number) if not one.is_login]
-    if change.name in others:
-        raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
-    if len(others) >= SERVICE_TOKENS_MAX:
-        raise AuthChangeRejected(AuthReason.FULL)
-
-
-def _evict_login(table: UsersTable, user: User) -> None:
-    """Remove the user's least recently used login token if the user is at the login limit.
-
-    Old logins thus cannot lock a user out.
-    """
-    logins = [one for one in table.tokens.of_user(user.number) if one.is_login]
-    if len(logins) >= LOGINS_MAX:
-        table.remove_tokens((min(logins, key=lambda one: (one.used_ms, one.made_ms)),))
-
-
 def _rotate(table: UsersTable, change: RotateToken, index: int, now_ms: int) -> None:
     token = table.tokens.by_id.get(change.id)
     if token is None or token.is_login:
@@ -747,8 +699,7 @@ def _rotate(table: UsersTable, change: RotateToken, index: int, now_ms: int) -> 
 
 
 def _revoke(table: UsersTable, tokens: Iterable[Token], index: int) -> None:
-    revoked = tuple(tokens)
-    if revoked:
+    if revoked := tuple(tokens):
         table.remove_tokens(revoked)
         table.changed(index, revokes=True, counts=False)
 
@@ -818,4 +769,5 @@ def _set_up(table: UsersTable, change: SetUp, index: int, *, has_keys: bool) -> 
     for user in change.users:
         change_user(trial, user, index)
     _set_mode(trial, Mode.OPTIONAL if has_keys else Mode.ON, index)
-    table.take_over(trial)
+    table.load(trial.users.values(), trial.roles.values(), ())
+    table.counters = trial.counters

@@ -226,7 +226,10 @@ def _number_less(x: Number, y: Number) -> bool:
     sign_x, sign_y = _sign(x), _sign(y)
     if sign_x != sign_y:
         return sign_x < sign_y
-    return _magnitude_less(x, y) if sign_x > 0 else _magnitude_less(y, x)
+    (_, digits_a, exponent_a), (_, digits_b, exponent_b) = (x, y) if sign_x > 0 else (y, x)
+    if exponent_a == exponent_b:
+        return digits_a < digits_b
+    return _integer_less(exponent_a, exponent_b)
 
 
 def _sign(number: Number) -> int:
@@ -234,15 +237,6 @@ def _sign(number: Number) -> int:
     if not digits:
         return 0
     return -1 if sign else 1
-
-
-def _magnitude_less(x: Number, y: Number) -> bool:
-    """Return whether the normalized JSON number ``x`` has a smaller magnitude than ``y``."""
-    _, digits_x, exponent_x = x
-    _, digits_y, exponent_y = y
-    if exponent_x == exponent_y:
-        return digits_x < digits_y
-    return _integer_less(exponent_x, exponent_y)
 
 
 def _integer_less(a: str, b: str) -> bool:

@@ -8,7 +8,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pydantic import ValidationError
-from pydantic_core import ErrorDetails
 
 from kvorum.addresses import collide
 from kvorum.errors import ConfigurationError
@@ -41,23 +40,17 @@ class Problem(NamedTuple):
     hint: str
 
 
-def problems_in(values: Mapping[str, str]) -> list[Problem]:
-    """Validate each variable separately, and return the problems."""
+def problems_in(values: Mapping[str, str]) -> Iterator[Problem]:
+    """Validate each variable separately, and yield the problems."""
     try:
         Settings.model_validate(values)
     except ValidationError as error:
-        details = error.errors()
-        return [_problem(each) for each in details if each["type"] != _DERIVED_ERROR]
-    return []
-
-
-def _problem(details: ErrorDetails) -> Problem:
-    variable = str(details["loc"][0])
-    template = _WORDING.get(details["type"])
-    values = {"input": details["input"], **details.get("ctx", {})}
-    return Problem(
-        variable, template.format(**values) if template else details["msg"], hint_for(variable)
-    )
+        for each in error.errors():
+            if each["type"] != _DERIVED_ERROR:
+                name, wording = str(each["loc"][0]), _WORDING.get(each["type"])
+                found = {"input": each["input"], **each.get("ctx", {})}
+                what = wording.format(**found) if wording else each["msg"]
+                yield Problem(name, what, hint_for(name))
 
 
 def hint_for(variable: str) -> str:
@@ -71,11 +64,8 @@ def configuration_error(source: str, problems: Sequence[Problem]) -> Configurati
     """Combine all problems into one error, keeping their order."""
     count = "1 problem" if len(problems) == 1 else f"{len(problems)} problems"
     lines = [f"{source}: {count} in the configuration"]
-    for problem in problems:
-        lines.append(
-            f"  {problem.variable} {problem.what}" if problem.variable else f"  {problem.what}"
-        )
-        lines.append(f"      {problem.hint}")
+    for variable, what, hint in problems:
+        lines += [f"  {variable} {what}" if variable else f"  {what}", f"      {hint}"]
     return ConfigurationError("\n".join(lines))
 
 
@@ -324,25 +314,19 @@ def _faults_in(values: Mapping[str, str]) -> dict[str, str]:
 
 
 def _validate(values: dict[str, str], problems: list[Problem]) -> Settings:
-    found = problems_in(values)
+    found = list(problems_in(values))
     wrong = {problem.variable for problem in found}
     reported = {problem.variable for problem in problems if problem.what.startswith("is missing")}
     problems += [problem for problem in found if problem.variable not in reported]
-    settings = Settings.model_validate(_without_invalid(values, wrong))
+    # To check the others, drop the invalid variables, or use an example for a required one.
+    valid = {name: value for name, value in values.items() if name not in wrong}
+    required = (name for name in wrong if FIELDS[name].is_required())
+    examples = {name: str((FIELDS[name].examples or [""])[0]) for name in required}
+    settings = Settings.model_validate(valid | examples)
     rules = (_timeouts, _addresses, _sizes, _replica, _tls, _client_certificates)
     conflicts = chain.from_iterable(rule(settings) for rule in rules)
     problems += [problem for involved, problem in conflicts if not involved & wrong]
     return settings
-
-
-def _without_invalid(values: dict[str, str], wrong: set[str]) -> dict[str, str]:
-    """Return ``values`` with the ``wrong`` variables removed or, if required, set to examples.
-
-    This allows the remaining variables to be validated.
-    """
-    kept = {name: value for name, value in values.items() if name not in wrong}
-    required = (name for name in wrong if FIELDS[name].is_required())
-    return kept | {name: str((FIELDS[name].examples or [""])[0]) for name in required}
 
 
 Conflicts = Iterator[tuple[set[str], Problem]]
@@ -351,14 +335,12 @@ Conflicts = Iterator[tuple[set[str], Problem]]
 
 def _timeouts(settings: Settings) -> Conflicts:
     low, high = settings.min_election_timeout_ms, settings.max_election_timeout_ms
-    broadcast = settings.broadcast_time_ms
+    name, broadcast = "MIN_ELECTION_TIMEOUT_MS", settings.broadcast_time_ms
     if low >= high:
-        name = "MIN_ELECTION_TIMEOUT_MS"
         what = f"{low} is not less than MAX_ELECTION_TIMEOUT_MS, {high}"
         hint = "The timeout is chosen at random in this range; a wide range avoids split votes."
         yield {name, "MAX_ELECTION_TIMEOUT_MS"}, Problem(name, what, hint)
     if low < 2 * broadcast:
-        name = "MIN_ELECTION_TIMEOUT_MS"
         what = f"{low} is less than twice BROADCAST_TIME_MS, {broadcast}"
         hint = (
             "One late heartbeat would start an election. Five to ten times BROADCAST_TIME_MS "
@@ -400,10 +382,8 @@ def _sizes(settings: Settings) -> Conflicts:
     if reserved_bytes > settings.key_bytes_max:
         name = "EXECUTED_COMMANDS_KEY"
         what = f"has {reserved_bytes} bytes, more than KEY_BYTES_MAX, {settings.key_bytes_max}"
-        yield (
-            {name, "KEY_BYTES_MAX"},
-            Problem(name, what, "The key size limit applies to it too. Shorten it."),
-        )
+        hint = "The key size limit applies to it too. Shorten it."
+        yield {name, "KEY_BYTES_MAX"}, Problem(name, what, hint)
     write_bytes = settings.key_bytes_max + 2 * settings.value_bytes_max
     if write_bytes > settings.pending_bytes_max:
         name = "PENDING_BYTES_MAX"

@@ -1,6 +1,7 @@
 """The configuration variables of a node, with their defaults, bounds and descriptions.
 
-The descriptions and examples also appear in error messages and in ``kvorum variables``.
+Each field's docstring is its description, which also appears in error messages, in the manual and
+in ``kvorum variables``.
 """
 
 import re
@@ -8,9 +9,16 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Annotated, Literal
 
-from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, field_validator
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    BeforeValidator,
+    ConfigDict,
+    Field,
+    ValidationInfo,
+    field_validator,
+)
 from pydantic.fields import FieldInfo
-from pydantic_settings import BaseSettings, NoDecode, PydanticBaseSettingsSource, SettingsConfigDict
 
 from kvorum.addresses import base_url, canonical_address, canonical_origin, host_name, peer_address
 from kvorum.settings.tracing import otlp_endpoint, resource_attributes
@@ -53,12 +61,7 @@ def _not_blank(value: object) -> object:
     return value
 
 
-def _path_or_none(value: object) -> object:
-    return None if value == "" else value
-
-
 def _lower_case(value: object) -> object:
-    """Convert a setting's value to lower case if it is a string, so that any case is accepted."""
     return value.lower() if isinstance(value, str) else value
 
 
@@ -71,6 +74,10 @@ def _host_names(value: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(name if name == "*" else host_name(name) for name in value)
 
 
+def _origins(value: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(canonical_origin(origin) for origin in value)
+
+
 def _alias_pattern(value: str) -> str:
     try:
         host_name(value.replace("{}", "node"))
@@ -79,10 +86,6 @@ def _alias_pattern(value: str) -> str:
     if "{}" not in value:
         raise ValueError("must be a host name that contains {}, such as {}-peer.kv.example")
     return value
-
-
-def _origins(value: tuple[str, ...]) -> tuple[str, ...]:
-    return tuple(canonical_origin(origin) for origin in value)
 
 
 def _unless_blank(check: Callable[[str], str]) -> AfterValidator:
@@ -95,409 +98,207 @@ OptionalPeerAddress = Annotated[str, _unless_blank(peer_address)]
 AliasPattern = Annotated[str, _unless_blank(_alias_pattern)]
 OptionalUrl = Annotated[str, _unless_blank(base_url)]
 PeerAddress = Annotated[str, AfterValidator(peer_address)]
-PeerAddresses = Annotated[tuple[PeerAddress, ...], NoDecode, BeforeValidator(_split_list)]
+PeerAddresses = Annotated[tuple[PeerAddress, ...], BeforeValidator(_split_list)]
 NodeName = Annotated[str, AfterValidator(_node_id)]
-HostNames = Annotated[
-    tuple[str, ...], NoDecode, BeforeValidator(_split_list), AfterValidator(_host_names)
-]
-Origins = Annotated[
-    tuple[str, ...], NoDecode, BeforeValidator(_split_list), AfterValidator(_origins)
-]
-OptionalPath = Annotated[Path | None, BeforeValidator(_path_or_none)]
+HostNames = Annotated[tuple[str, ...], BeforeValidator(_split_list), AfterValidator(_host_names)]
+Origins = Annotated[tuple[str, ...], BeforeValidator(_split_list), AfterValidator(_origins)]
+OptionalPath = Annotated[Path | None, BeforeValidator(lambda value: None if value == "" else value)]
 TlsMode = Annotated[Literal["off", "optional", "required"], BeforeValidator(_lower_case)]
 LogLevel = Annotated[Literal["debug", "info", "warning", "error"], BeforeValidator(_level)]
 LogFormat = Annotated[Literal["auto", "human", "json"], BeforeValidator(_lower_case)]
 OtlpEndpoint = Annotated[str, AfterValidator(otlp_endpoint)]
-ResourceAttributes = Annotated[dict[str, str], NoDecode, BeforeValidator(resource_attributes)]
+ResourceAttributes = Annotated[dict[str, str], BeforeValidator(resource_attributes)]
 
 
-class Settings(BaseSettings):
+class Settings(BaseModel):
     """The immutable settings of a node. Create them with ``load_settings``."""
 
-    model_config = SettingsConfigDict(
-        frozen=True, extra="forbid", alias_generator=str.upper, populate_by_name=True
+    model_config = ConfigDict(
+        frozen=True,
+        extra="forbid",
+        alias_generator=str.upper,
+        validate_default=True,
+        use_attribute_docstrings=True,
     )
 
     _notes: tuple[str, ...] = ()
 
-    executed_commands_key: str = Field(
-        "_executed",
-        min_length=1,
-        description="Reserved key for the outcomes of executed commands. Never change it: nodes "
-        "with different values reject each other.",
-        examples=["_executed"],
-    )
-    self_address: PeerAddress = Field(
-        "localhost:8001",
-        description="Address at which the other nodes reach this node (gRPC).",
-        examples=["localhost:8001"],
-    )
-    self_id: NodeName = Field(
-        description="Name of this node, unique in the cluster. A standalone node defaults to the "
-        "name stored in DATA_DIR, or at its first start to the host name.",
-        examples=["Node-1"],
-    )
-    other_nodes: PeerAddresses = Field(
-        (),
-        description="Comma-separated SELF_ADDRESS of the other nodes, used at the first start. "
-        "Empty for a single node.",
-        examples=["localhost:8002,localhost:8003"],
-    )
-    read_replica: bool = Field(
-        False,
-        description="If true, this node joins the running cluster of OTHER_NODES automatically, "
-        "serves reads and watches, and does not vote. Do not list it in OTHER_NODES of the other "
-        "nodes.",
-        examples=["true"],
-    )
-    broadcast_time_ms: int = Field(
-        100,
-        ge=1,
-        le=60_000,
-        description="Interval between the leader's heartbeats.",
-        examples=["100"],
-    )
-    min_election_timeout_ms: int = Field(
-        500,
-        ge=2,
-        le=600_000,
-        description="Minimum time without a leader before a node starts an election.",
-        examples=["500"],
-    )
-    max_election_timeout_ms: int = Field(
-        700,
-        ge=2,
-        le=600_000,
-        description="Maximum time without a leader before a node starts an election.",
-        examples=["700"],
-    )
-    rest_address: ListenAddress = Field(
-        "localhost:8081",
-        description="Address on which this node serves the REST API.",
-        examples=["localhost:8081"],
-    )
+    executed_commands_key: str = Field("_executed", min_length=1, examples=["_executed"])
+    """Reserved key for the outcomes of executed commands. Never change it: nodes with different
+    values reject each other."""
+    self_address: PeerAddress = Field("localhost:8001", examples=["localhost:8001"])
+    """Address at which the other nodes reach this node (gRPC)."""
+    self_id: NodeName = Field(examples=["Node-1"])
+    """Name of this node, unique in the cluster. A standalone node defaults to the name stored in
+    DATA_DIR, or at its first start to the host name."""
+    other_nodes: PeerAddresses = Field((), examples=["localhost:8002,localhost:8003"])
+    """Comma-separated SELF_ADDRESS of the other nodes, used at the first start. Empty for a single
+    node."""
+    read_replica: bool = Field(False, examples=["true"])
+    """If true, this node joins the running cluster of OTHER_NODES automatically, serves reads and
+    watches, and does not vote. Do not list it in OTHER_NODES of the other nodes."""
+    broadcast_time_ms: int = Field(100, ge=1, le=60_000, examples=["100"])
+    """Interval between the leader's heartbeats."""
+    min_election_timeout_ms: int = Field(500, ge=2, le=600_000, examples=["500"])
+    """Minimum time without a leader before a node starts an election."""
+    max_election_timeout_ms: int = Field(700, ge=2, le=600_000, examples=["700"])
+    """Maximum time without a leader before a node starts an election."""
+    rest_address: ListenAddress = Field("localhost:8081", examples=["localhost:8081"])
+    """Address on which this node serves the REST API."""
 
     listen_address: ListenAddress = Field(
-        default_factory=lambda data: data.get("self_address", ""),
-        description="Address on which this node listens for peers (default: SELF_ADDRESS).",
-        examples=["0.0.0.0:8001"],
+        default_factory=lambda data: data.get("self_address", ""), examples=["0.0.0.0:8001"]
     )
-    peer_alias: AliasPattern = Field(
-        "",
-        description="A second host name at which each peer is dialled, with {} for the first "
-        "label of its own name. Use names whose IP addresses never change, so that DNS caches "
-        "cannot delay a reconnection. Empty: none.",
-        examples=["{}-peer.kv.example"],
-    )
-    rest_url: OptionalUrl = Field(
-        "",
-        description="URL at which browsers reach this particular node, for links in the console. "
-        "Empty: no link.",
-        examples=["https://node1.kv.example/"],
-    )
-    etcd_address: OptionalAddress = Field(
-        "",
-        description="Address on which this node serves the etcd v3 API. Empty: disabled.",
-        examples=["localhost:2379"],
-    )
-    etcd_advertise_address: OptionalPeerAddress = Field(
-        "",
-        description="Address at which clients reach this node's etcd API, for member lists. "
-        "Empty: ETCD_ADDRESS, with the host of SELF_ADDRESS in place of 0.0.0.0 or [::].",
-        examples=["node1.kv.example:2379"],
-    )
-    etcd_max_txn_ops: int = Field(
-        128,
-        ge=1,
-        le=100_000,
-        description="Maximum comparisons, and operations per branch, in an etcd transaction. "
-        "More fail with `too many operations in txn request`.",
-    )
-    etcd_max_request_bytes: int = Field(
-        1_572_864,
-        ge=1024,
-        le=10 * MIB,
-        description="Maximum size of an etcd put or transaction. A larger one fails with "
-        "`request is too large`. VALUE_BYTES_MAX also applies to each value.",
-    )
-    etcd_progress_interval_s: int = Field(
-        5,
-        ge=1,
-        le=3600,
-        description="Interval in seconds between progress notifications, for etcd watches that "
-        "request them.",
-    )
-    tls_cert_file: OptionalPath = Field(
-        None,
-        description="PEM file with the server certificate for clients, including any intermediate "
-        "CAs. Reloaded when it changes.",
-        examples=["/etc/kvorum/tls/tls.crt"],
-    )
-    tls_key_file: OptionalPath = Field(
-        None,
-        description="PEM file with the private key for TLS_CERT_FILE.",
-        examples=["/etc/kvorum/tls/tls.key"],
-    )
-    tls_client_ca_file: OptionalPath = Field(
-        None,
-        description="PEM file with the CAs that sign client certificates. If unset, client "
-        "certificates are not requested.",
-        examples=["/etc/kvorum/tls/ca.crt"],
-    )
-    tls_client_cert_required: bool = Field(
-        False,
-        description="If true, reject clients without a certificate signed by TLS_CLIENT_CA_FILE. "
-        "Only /livez, /readyz and /metrics at REST_ADDRESS are exempt.",
-        examples=["true"],
-    )
+    """Address on which this node listens for peers (default: SELF_ADDRESS)."""
+    peer_alias: AliasPattern = Field("", examples=["{}-peer.kv.example"])
+    """A second host name at which each peer is dialled, with {} for the first label of its own
+    name. Use names whose IP addresses never change, so that DNS caches cannot delay a reconnection.
+    Empty: none."""
+    rest_url: OptionalUrl = Field("", examples=["https://node1.kv.example/"])
+    """URL at which browsers reach this particular node, for links in the console. Empty: no
+    link."""
+    etcd_address: OptionalAddress = Field("", examples=["localhost:2379"])
+    """Address on which this node serves the etcd v3 API. Empty: disabled."""
+    etcd_advertise_address: OptionalPeerAddress = Field("", examples=["node1.kv.example:2379"])
+    """Address at which clients reach this node's etcd API, for member lists. Empty: ETCD_ADDRESS,
+    with the host of SELF_ADDRESS in place of 0.0.0.0 or [::]."""
+    etcd_max_txn_ops: int = Field(128, ge=1, le=100_000)
+    """Maximum comparisons, and operations per branch, in an etcd transaction. More fail with `too
+    many operations in txn request`."""
+    etcd_max_request_bytes: int = Field(1_572_864, ge=1024, le=10 * MIB)
+    """Maximum size of an etcd put or transaction. A larger one fails with `request is too large`.
+    VALUE_BYTES_MAX also applies to each value."""
+    etcd_progress_interval_s: int = Field(5, ge=1, le=3600)
+    """Interval in seconds between progress notifications, for etcd watches that request them."""
+    tls_cert_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/tls.crt"])
+    """PEM file with the server certificate for clients, including any intermediate CAs. Reloaded
+    when it changes."""
+    tls_key_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/tls.key"])
+    """PEM file with the private key for TLS_CERT_FILE."""
+    tls_client_ca_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/ca.crt"])
+    """PEM file with the CAs that sign client certificates. If unset, client certificates are not
+    requested."""
+    tls_client_cert_required: bool = Field(False, examples=["true"])
+    """If true, reject clients without a certificate signed by TLS_CLIENT_CA_FILE. Only /livez,
+    /readyz and /metrics at REST_ADDRESS are exempt."""
     tls_mode: TlsMode = Field(
         default_factory=lambda data: "required" if data.get("tls_cert_file") else "off",
-        description="TLS on REST_ADDRESS and ETCD_ADDRESS: off, optional (TLS and plain text on "
-        "the same ports) or required (default: required if TLS_CERT_FILE is set).",
         examples=["optional"],
     )
-    peer_tls_cert_file: OptionalPath = Field(
-        None,
-        description="PEM file with the certificate that identifies this node to its peers. It "
-        "must be valid for the host of SELF_ADDRESS, as both server and client.",
-        examples=["/etc/kvorum/peers/tls.crt"],
-    )
-    peer_tls_key_file: OptionalPath = Field(
-        None,
-        description="PEM file with the private key for PEER_TLS_CERT_FILE.",
-        examples=["/etc/kvorum/peers/tls.key"],
-    )
-    peer_tls_ca_file: OptionalPath = Field(
-        None,
-        description="PEM file with the CAs that sign the peer certificates of all nodes.",
-        examples=["/etc/kvorum/peers/ca.crt"],
-    )
+    """TLS on REST_ADDRESS and ETCD_ADDRESS: off, optional (TLS and plain text on the same ports) or
+    required (default: required if TLS_CERT_FILE is set)."""
+    peer_tls_cert_file: OptionalPath = Field(None, examples=["/etc/kvorum/peers/tls.crt"])
+    """PEM file with the certificate that identifies this node to its peers. It must be valid for
+    the host of SELF_ADDRESS, as both server and client."""
+    peer_tls_key_file: OptionalPath = Field(None, examples=["/etc/kvorum/peers/tls.key"])
+    """PEM file with the private key for PEER_TLS_CERT_FILE."""
+    peer_tls_ca_file: OptionalPath = Field(None, examples=["/etc/kvorum/peers/ca.crt"])
+    """PEM file with the CAs that sign the peer certificates of all nodes."""
     peer_tls_mode: TlsMode = Field(
         default_factory=lambda data: "required" if data.get("peer_tls_cert_file") else "off",
-        description="TLS between nodes: off, optional (with peers that support it) or required "
-        "(default: required if PEER_TLS_CERT_FILE is set).",
         examples=["optional"],
     )
-    cluster_secret_file: OptionalPath = Field(
-        None,
-        description="File with shared secrets that authenticate peers without TLS. The first line "
-        "is sent to peers, and every line is accepted from them. A line with only - also accepts "
-        "peers without a secret.",
-        examples=["/etc/kvorum/peers/secret"],
-    )
+    """TLS between nodes: off, optional (with peers that support it) or required (default: required
+    if PEER_TLS_CERT_FILE is set)."""
+    cluster_secret_file: OptionalPath = Field(None, examples=["/etc/kvorum/peers/secret"])
+    """File with shared secrets that authenticate peers without TLS. The first line is sent to
+    peers, and every line is accepted from them. A line with only - also accepts peers without a
+    secret."""
     data_dir: Annotated[Path, BeforeValidator(_not_blank)] = Field(
         default_factory=lambda data: Path("data") / data.get("self_id", ""),
-        description="Directory for this node's data (default: data/<SELF_ID>, or kvorum-data "
-        "without SELF_ID). Relative to the env file, if there is one.",
         examples=["/var/lib/kvorum"],
     )
-    allowed_hosts: HostNames = Field(
-        (),
-        description="Host names accepted in HTTP requests, besides the node's own, localhost and "
-        "IP addresses. *: any. Empty: any, unless REST_ADDRESS is reachable only from this "
-        "machine.",
-        examples=["kv.example"],
-    )
-    allowed_origins: Origins = Field(
-        (),
-        description="Comma-separated origins whose web pages may read and write through this node "
-        "(CORS).",
-        examples=["https://console.example"],
-    )
-    auth_setup_dir: OptionalPath = Field(
-        None,
-        description="Directory with the initial users of a new cluster: one file per user, "
-        "containing the password. root is required; jobs may change members and take backups.",
-        examples=["/etc/kvorum/users"],
-    )
-    token_ttl_s: int = Field(
-        3600,
-        ge=60,
-        le=366 * 86_400,
-        description="Seconds for which a login token stays valid after its last use.",
-    )
-    stale_rights_s_max: int = Field(
-        60,
-        ge=0,
-        le=366 * 86_400,
-        description="With authentication enabled, a node that may be more than this many seconds "
-        "out of date rejects stale reads and new watches, because permissions may have been "
-        "revoked. 0: no limit.",
-    )
-    user_requests_per_s_max: int = Field(
-        0,
-        ge=0,
-        le=10_000_000,
-        description="Maximum requests per second for each user on each node. Further requests get "
-        "429. 0: no limit.",
-    )
-    user_watches_max: int = Field(
-        0,
-        ge=0,
-        le=1_000_000,
-        description="Maximum open watches for each user on each node. Further watches get 429. 0: "
-        "no limit.",
-    )
-    audit_log: str = Field(
-        "",
-        description="File for the audit log, in JSON lines. -: standard output. Empty: disabled.",
-        examples=["/var/log/kvorum/audit.jsonl"],
-    )
-    audit_reads: bool = Field(
-        False, description="If true, AUDIT_LOG also records reads and watches."
-    )
-    key_bytes_max: int = Field(
-        1024, ge=1, le=65_535, description="Maximum size of a key, in UTF-8 bytes."
-    )
-    value_bytes_max: int = Field(
-        1_572_864, ge=1, le=4 * MIB, description="Maximum size of a value, in bytes."
-    )
-    request_timeout_ms: int = Field(
-        5000, ge=10, le=600_000, description="Time after which the node gives up on a request."
-    )
-    outcomes_count_max: int = Field(
-        100_000,
-        ge=1000,
-        le=100_000_000,
-        description="Maximum number of write outcomes kept to deduplicate retries.",
-    )
-    outcomes_age_s_max: int = Field(
-        3600,
-        ge=1,
-        le=366 * 86_400,
-        description="Seconds for which write outcomes are kept. They are always kept for at least "
-        "20.",
-    )
-    history_revisions_max: int = Field(
-        100_000,
-        ge=2000,  # More than one log entry can create.
-        le=100_000_000,
-        description="Maximum number of past revisions kept for reads and watches.",
-    )
-    history_age_s_max: int = Field(
-        3600,
-        ge=1,
-        le=366 * 86_400,
-        description="Maximum age of past revisions, in seconds. If it is unset and ETCD_ADDRESS is "
-        "set, they are kept for a year, because etcd does not compact by age either.",
-    )
-    history_bytes_max: int = Field(
-        64 * MIB,
-        ge=MIB,
-        le=1 << 40,
-        description="Maximum bytes of keys and values in past revisions.",
-    )
-    quota_bytes: int = Field(
-        2048 * MIB,
-        ge=0,
-        le=1 << 44,
-        description="Store size in bytes at which writes are rejected until keys are deleted. 0: "
-        "no limit. Use the same value on all nodes.",
-    )
-    lease_checkpoint_ms: int = Field(
-        1000,
-        ge=50,
-        le=600_000,
-        description="Maximum time by which a leader change can extend a lease.",
-    )
-    watchers_max: int = Field(
-        20_000,
-        ge=1,
-        le=1_000_000,
-        description="Maximum open watches on this node. Further watches get 429.",
-    )
-    watch_buffer_events_max: int = Field(
-        10_000,
-        ge=16,
-        le=10_000_000,
-        description="Maximum events buffered for one watch. A slower reader is disconnected.",
-    )
-    pending_writes_max: int = Field(
-        10_000,
-        ge=1,
-        le=10_000_000,
-        description="Maximum number of pending writes. Further writes get 429.",
-    )
-    pending_bytes_max: int = Field(
-        64 * MIB,
-        ge=1,
-        le=16 << 30,
-        description="Maximum bytes of pending writes. Further writes get 429.",
-    )
-    pending_reads_max: int = Field(
-        20_000,
-        ge=1,
-        le=10_000_000,
-        description="Maximum number of pending reads. Further reads get 429.",
-    )
-    wal_segment_bytes: int = Field(
-        64 * MIB,
-        ge=64 << 10,
-        le=1 << 30,
-        description="Size of one segment file of the write-ahead log.",
-    )
-    snapshot_entries: int = Field(
-        100_000,
-        ge=1,
-        le=1_000_000_000,
-        description="Number of log entries after which a snapshot is taken.",
-    )
-    snapshot_bytes: int = Field(
-        64 * MIB,
-        ge=1,
-        le=1 << 40,
-        description="Bytes of log after which a snapshot is taken. For a larger store, the "
-        "threshold is the size of the last snapshot, or of the next one if that would be smaller.",
-    )
-    snapshot_keep_entries: int = Field(
-        10_000,
-        ge=0,
-        le=1_000_000_000,
-        description="Maximum number of log entries kept before a snapshot, so that slightly "
-        "lagging nodes can catch up without one.",
-    )
-    state_check_interval_s: int = Field(
-        10,
-        ge=0,
-        le=86_400,
-        description="Interval in seconds at which nodes compare hashes of their state. 0: "
-        "disabled. Use the same value on all nodes.",
-    )
-    log_level: LogLevel = Field(
-        "info", description="Minimum log level: debug, info, warning or error."
-    )
-    log_format: LogFormat = Field(
-        "auto",
-        description="Log format: human, json, or auto (human on a terminal, otherwise json).",
-    )
+    """Directory for this node's data (default: data/<SELF_ID>, or kvorum-data without SELF_ID).
+    Relative to the env file, if there is one."""
+    allowed_hosts: HostNames = Field((), examples=["kv.example"])
+    """Host names accepted in HTTP requests, besides the node's own, localhost and IP addresses. *:
+    any. Empty: any, unless REST_ADDRESS is reachable only from this machine."""
+    allowed_origins: Origins = Field((), examples=["https://console.example"])
+    """Comma-separated origins whose web pages may read and write through this node (CORS)."""
+    auth_setup_dir: OptionalPath = Field(None, examples=["/etc/kvorum/users"])
+    """Directory with the initial users of a new cluster: one file per user, containing the
+    password. root is required; jobs may change members and take backups."""
+    token_ttl_s: int = Field(3600, ge=60, le=366 * 86_400)
+    """Seconds for which a login token stays valid after its last use."""
+    stale_rights_s_max: int = Field(60, ge=0, le=366 * 86_400)
+    """With authentication enabled, a node that may be more than this many seconds out of date
+    rejects stale reads and new watches, because permissions may have been revoked. 0: no limit."""
+    user_requests_per_s_max: int = Field(0, ge=0, le=10_000_000)
+    """Maximum requests per second for each user on each node. Further requests get 429. 0: no
+    limit."""
+    user_watches_max: int = Field(0, ge=0, le=1_000_000)
+    """Maximum open watches for each user on each node. Further watches get 429. 0: no limit."""
+    audit_log: str = Field("", examples=["/var/log/kvorum/audit.jsonl"])
+    """File for the audit log, in JSON lines. -: standard output. Empty: disabled."""
+    audit_reads: bool = False
+    """If true, AUDIT_LOG also records reads and watches."""
+    key_bytes_max: int = Field(1024, ge=1, le=65_535)
+    """Maximum size of a key, in UTF-8 bytes."""
+    value_bytes_max: int = Field(1_572_864, ge=1, le=4 * MIB)
+    """Maximum size of a value, in bytes."""
+    request_timeout_ms: int = Field(5000, ge=10, le=600_000)
+    """Time after which the node gives up on a request."""
+    outcomes_count_max: int = Field(100_000, ge=1000, le=100_000_000)
+    """Maximum number of write outcomes kept to deduplicate retries."""
+    outcomes_age_s_max: int = Field(3600, ge=1, le=366 * 86_400)
+    """Seconds for which write outcomes are kept. They are always kept for at least 20."""
+    # The minimum is more revisions than one log entry can create.
+    history_revisions_max: int = Field(100_000, ge=2000, le=100_000_000)
+    """Maximum number of past revisions kept for reads and watches."""
+    history_age_s_max: int = Field(3600, ge=1, le=366 * 86_400)
+    """Maximum age of past revisions, in seconds. If it is unset and ETCD_ADDRESS is set, they are
+    kept for a year, because etcd does not compact by age either."""
+    history_bytes_max: int = Field(64 * MIB, ge=MIB, le=1 << 40)
+    """Maximum bytes of keys and values in past revisions."""
+    quota_bytes: int = Field(2048 * MIB, ge=0, le=1 << 44)
+    """Store size in bytes at which writes are rejected until keys are deleted. 0: no limit. Use the
+    same value on all nodes."""
+    lease_checkpoint_ms: int = Field(1000, ge=50, le=600_000)
+    """Maximum time by which a leader change can extend a lease."""
+    watchers_max: int = Field(20_000, ge=1, le=1_000_000)
+    """Maximum open watches on this node. Further watches get 429."""
+    watch_buffer_events_max: int = Field(10_000, ge=16, le=10_000_000)
+    """Maximum events buffered for one watch. A slower reader is disconnected."""
+    pending_writes_max: int = Field(10_000, ge=1, le=10_000_000)
+    """Maximum number of pending writes. Further writes get 429."""
+    pending_bytes_max: int = Field(64 * MIB, ge=1, le=16 << 30)
+    """Maximum bytes of pending writes. Further writes get 429."""
+    pending_reads_max: int = Field(20_000, ge=1, le=10_000_000)
+    """Maximum number of pending reads. Further reads get 429."""
+    wal_segment_bytes: int = Field(64 * MIB, ge=64 << 10, le=1 << 30)
+    """Size of one segment file of the write-ahead log."""
+    snapshot_entries: int = Field(100_000, ge=1, le=1_000_000_000)
+    """Number of log entries after which a snapshot is taken."""
+    snapshot_bytes: int = Field(64 * MIB, ge=1, le=1 << 40)
+    """Bytes of log after which a snapshot is taken. For a larger store, the threshold is the size
+    of the last snapshot, or of the next one if that would be smaller."""
+    snapshot_keep_entries: int = Field(10_000, ge=0, le=1_000_000_000)
+    """Maximum number of log entries kept before a snapshot, so that slightly lagging nodes can
+    catch up without one."""
+    state_check_interval_s: int = Field(10, ge=0, le=86_400)
+    """Interval in seconds at which nodes compare hashes of their state. 0: disabled. Use the same
+    value on all nodes."""
+    log_level: LogLevel = "info"
+    """Minimum log level: debug, info, warning or error."""
+    log_format: LogFormat = "auto"
+    """Log format: human, json, or auto (human on a terminal, otherwise json)."""
 
-    otel_exporter_otlp_endpoint: OtlpEndpoint = Field(
-        "",
-        description="URL of the trace collector (OTLP over gRPC). Empty: tracing is disabled. "
-        "Headers, certificates and the timeout come from the standard OpenTelemetry variables.",
-        examples=["http://localhost:4317"],
+    otel_exporter_otlp_endpoint: OtlpEndpoint = Field("", examples=["http://localhost:4317"])
+    """URL of the trace collector (OTLP over gRPC). Empty: tracing is disabled. Headers,
+    certificates and the timeout come from the standard OpenTelemetry variables."""
+    otel_traces_sampler: Annotated[SamplerName, BeforeValidator(_lower_case)] = (
+        "parentbased_traceidratio"
     )
-    otel_traces_sampler: Annotated[SamplerName, BeforeValidator(_lower_case)] = Field(
-        "parentbased_traceidratio",
-        description="Sampler for traces. The parentbased_ samplers follow the client's decision, "
-        "if it sent one.",
-    )
-    otel_traces_sampler_arg: float = Field(
-        0.01,
-        ge=0,
-        le=1,
-        allow_inf_nan=False,
-        description="Fraction of requests that the traceidratio samplers trace, from 0 to 1.",
-    )
-    otel_service_name: Annotated[str, BeforeValidator(_not_blank)] = Field(
-        "kvorum", description="Service name in traces."
-    )
+    """Sampler for traces. The parentbased_ samplers follow the client's decision, if it sent
+    one."""
+    otel_traces_sampler_arg: float = Field(0.01, ge=0, le=1, allow_inf_nan=False)
+    """Fraction of requests that the traceidratio samplers trace, from 0 to 1."""
+    otel_service_name: Annotated[str, BeforeValidator(_not_blank)] = "kvorum"
+    """Service name in traces."""
     otel_resource_attributes: ResourceAttributes = Field(
-        {},
-        description="Additional resource attributes for traces, as comma-separated name=value "
-        "pairs.",
-        examples=["deployment.environment.name=production"],
+        {}, examples=["deployment.environment.name=production"]
     )
+    """Additional resource attributes for traces, as comma-separated name=value pairs."""
 
     @field_validator("*", mode="before")
     @classmethod
@@ -526,18 +327,6 @@ class Settings(BaseSettings):
             raise ValueError(f"{', '.join(twice)} is listed more than once")
         return tuple(address for address in value if address != info.data.get("self_address"))
 
-    @classmethod
-    def settings_customise_sources(
-        cls,
-        settings_cls: type[BaseSettings],
-        init_settings: PydanticBaseSettingsSource,
-        env_settings: PydanticBaseSettingsSource,
-        dotenv_settings: PydanticBaseSettingsSource,
-        file_secret_settings: PydanticBaseSettingsSource,
-    ) -> tuple[PydanticBaseSettingsSource, ...]:
-        """Make pydantic read settings only from constructor arguments, not from the environment."""
-        return (init_settings,)
-
     @property
     def members(self) -> tuple[str, ...]:
         """The peer addresses of all initial members, sorted to be the same on every node."""
@@ -564,6 +353,8 @@ FIELDS: dict[str, FieldInfo] = {
     name.upper(): field for name, field in Settings.model_fields.items()
 }
 """All settings, keyed by the name of their environment variable."""
+for _field in FIELDS.values():
+    _field.description = " ".join((_field.description or "").split())  # unwrap the docstring
 
 
 def describe_variables() -> str:

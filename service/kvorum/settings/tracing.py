@@ -13,7 +13,6 @@ ENDPOINT = "OTEL_EXPORTER_OTLP_ENDPOINT"
 _TRACES_ENDPOINT = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
 _EXPORTER = "OTEL_TRACES_EXPORTER"
 _ONLY_OTLP = "only otlp and none are supported"
-_PREFIX = "OTEL_"
 _PORTS = {"http": 4317, "https": 443}
 """The default ports: a collector's for http, and a TLS proxy's for https."""
 _ATTRIBUTE = re.compile(r"[A-Za-z0-9_.\-*/]{1,255}")
@@ -30,15 +29,17 @@ def take_tracing(
     given = {
         name: value.strip()
         for name, value in environ.items()
-        if name.startswith(_PREFIX) and value.strip()
+        if name.startswith("OTEL_") and value.strip()
     }
     if endpoint := given.get(_TRACES_ENDPOINT):
         values[ENDPOINT] = given[ENDPOINT] = endpoint
     warnings = list(_drop_unreadable(values, given, faults_in))
-    if values.get(ENDPOINT) and _is_off(given):
+    exporter = given.get(_EXPORTER, "otlp").lower()
+    is_off = exporter == "none" or given.get("OTEL_SDK_DISABLED", "").lower() == "true"
+    if values.get(ENDPOINT) and is_off:
         values[ENDPOINT] = ""
-    if values.get(ENDPOINT):
-        exporters = _exporters_in(given)
+    elif values.get(ENDPOINT):
+        exporters = [name.strip() for name in exporter.split(",") if name.strip()]
         if "otlp" in exporters and len(exporters) > 1:
             warnings.append(f"{_EXPORTER}: {_ONLY_OTLP}; others are ignored")
         if why := _unsupported_exporter_reason(given, exporters):
@@ -58,17 +59,6 @@ def _drop_unreadable(
                 yield f"{name} {what}: tracing is disabled"
             else:
                 yield f"{variable} {what}: it is ignored"
-
-
-def _is_off(given: Mapping[str, str]) -> bool:
-    """Return whether tracing is explicitly disabled."""
-    is_disabled = given.get("OTEL_SDK_DISABLED", "").lower() == "true"
-    return is_disabled or given.get(_EXPORTER, "").lower() == "none"
-
-
-def _exporters_in(given: Mapping[str, str]) -> Sequence[str]:
-    names = given.get(_EXPORTER, "otlp").lower().split(",")
-    return [name.strip() for name in names if name.strip()]
 
 
 def _unsupported_exporter_reason(given: Mapping[str, str], exporters: Sequence[str]) -> str:

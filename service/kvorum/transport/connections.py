@@ -1,7 +1,5 @@
 """Connections between nodes: listening, dialling, and TLS.
 
-Connect to one peer, by its DNS name or at an IP address that it is known to have.
-
 DNS caches keep returning the old address of a peer that has moved, on Kubernetes usually for 30 s.
 Nodes therefore exchange *hints*:
 
@@ -105,7 +103,8 @@ ALIAS_ONLY_S = 3.0
 class Dialler:
     """The choice of address, and of TLS or plaintext, for each attempt to reach one peer.
 
-    At most one DNS lookup is in flight, however long the name servers take.
+    At most one DNS lookup is in flight, however long the name servers take. ``alias`` is a DNS name
+    to try first, in which {} stands for the first label of the peer's name.
     """
 
     def __init__(
@@ -116,11 +115,6 @@ class Dialler:
         alias: str = "",
         lookup_delay_s: float = 0.0,
     ) -> None:
-        """Create a dialler, which opens connections to the peer at ``address``.
-
-        ``alias`` is a DNS name to try first, in which {} stands for the first label of the peer's
-        name.
-        """
         self._address = address
         self._host, self._port = split_address(address)
         self._name = self._host  # which the peer's certificate must have, even after a move
@@ -226,11 +220,8 @@ class Dialler:
         now_s = time.monotonic()
         if self._hint_expires_s is None:
             self._hint_expires_s = now_s + self._lookup_delay_s
-        if (
-            not self._was_unreachable
-            or self._hint != self._reached
-            or now_s >= self._hint_expires_s
-        ):
+        went_away = self._was_unreachable and self._hint == self._reached
+        if not went_away or now_s >= self._hint_expires_s:
             self.set_hint("")
 
     async def _resolve_name(self) -> list[str]:

@@ -12,7 +12,7 @@ import os
 import socket
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from time import perf_counter
@@ -39,12 +39,8 @@ class Relays:
     """
 
     def __init__(self, clients_max: int, on_rejected: Callable[[], None] = lambda: None) -> None:
-        """Create a factory of relays that forward up to ``clients_max`` connections to grpcio.
-
-        ``on_rejected`` is called for each client above the limit.
-        """
         self._clients_max = clients_max
-        self._on_rejected = on_rejected
+        self._on_rejected = on_rejected  # called for each client above the limit
         self._descriptor: int | None = None
         self.open: set[Relay] = set()
         self.by_peer: dict[str, Relay] = {}  # keyed by context.peer()
@@ -243,25 +239,18 @@ class CallCounter(aio.ServerInterceptor):
         if handler is None:
             self._observer.unknown()
             return None
-        method = details.method.removeprefix("/")
-        if handler.unary_unary is not None:
-            return grpc.unary_unary_rpc_method_handler(
-                self._timed(method, handler.unary_unary),
-                handler.request_deserializer,
-                handler.response_serializer,
-            )
-        return self._streaming(method, handler)
+        return self._wrapped(details.method.removeprefix("/"), handler)
 
-    def _streaming(self, method: str, handler: Any) -> Handler:
+    def _wrapped(self, method: str, handler: Any) -> Handler:
+        codecs = handler.request_deserializer, handler.response_serializer
+        if handler.unary_unary is not None:
+            timed = self._timed(method, handler.unary_unary)
+            return grpc.unary_unary_rpc_method_handler(timed, *codecs)
         made, behaviour = grpc.stream_stream_rpc_method_handler, handler.stream_stream
         if handler.unary_stream is not None:
             made, behaviour = grpc.unary_stream_rpc_method_handler, handler.unary_stream
         assert behaviour is not None, "the server has no client-streaming methods"
-        generates = inspect.isasyncgenfunction(behaviour)
-        wrap = self._open_generator if generates else self._open_coroutine
-        return made(
-            wrap(method, behaviour), handler.request_deserializer, handler.response_serializer
-        )
+        return made(self._streaming(method, behaviour), *codecs)
 
     def _timed(self, method: str, behaviour: Behaviour) -> Behaviour:
         async def timed(request: Any, context: Any) -> Any:
@@ -275,25 +264,21 @@ class CallCounter(aio.ServerInterceptor):
 
         return timed
 
-    def _open_coroutine(self, method: str, behaviour: Behaviour) -> Behaviour:
-        async def opened(request: Any, context: Any) -> None:
-            with self._counted(method, context):
+    def _streaming(self, method: str, behaviour: Behaviour) -> Behaviour:
+        report = partial(self._observer.closed, method)
+
+        async def write(request: Any, context: Any) -> None:
+            self._observer.opened(method)
+            with _ending(context, report):
                 await behaviour(request, context)
 
-        return opened
-
-    def _open_generator(self, method: str, behaviour: Behaviour) -> Behaviour:
-        async def opened(request: Any, context: Any) -> AsyncIterator[Any]:
-            with self._counted(method, context):
+        async def generate(request: Any, context: Any) -> AsyncIterator[Any]:
+            self._observer.opened(method)
+            with _ending(context, report):
                 async for response in behaviour(request, context):
                     yield response
 
-        return opened
-
-    def _counted(self, method: str, context: Any) -> AbstractContextManager[None]:
-        """Record a stream as opened, and return a context that records it as closed."""
-        self._observer.opened(method)
-        return _ending(context, partial(self._observer.closed, method))
+        return generate if inspect.isasyncgenfunction(behaviour) else write
 
 
 @contextmanager
@@ -309,9 +294,6 @@ def _ending(context: Any, report: Callable[[str], None]) -> Iterator[None]:
     finally:
         explicit = context.code()  # 0 unless the handler set one
         if explicit:
-            code = (
-                CODES.get(explicit, grpc.StatusCode.UNKNOWN)
-                if isinstance(explicit, int)
-                else explicit
-            )
+            is_number = isinstance(explicit, int)
+            code = CODES.get(explicit, grpc.StatusCode.UNKNOWN) if is_number else explicit
         report(code.name)

@@ -34,12 +34,14 @@ Rejections also drive membership changes, through ``ReplyEffects``:
 The rules about members and data directories are in ``members``.
 """
 
+from dataclasses import dataclass
+
 from msgspec.structs import replace
 
 from kvorum.addresses import split_address
 from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
-from kvorum.raft.types import Index, NodeId
+from kvorum.raft.types import NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.members import (
@@ -73,24 +75,18 @@ _REPORT_NOT_READY_AFTER_S = 10.0
 """After this long without a leader, NOT_READY is reported too."""
 
 
+@dataclass
 class ReplyEffects:
     """The changes to this node's state that follow from handshakes.
 
     The node is notified again on every handshake for as long as a condition holds.
     """
 
-    def __init__(
-        self,
-        options: TransportOptions,
-        known: KnownMembers,
-        own_node: LocalNodeState,
-        disks: KnownDisks,
-    ) -> None:
-        self._options = options
-        self._known = known
-        self._own_node = own_node
-        self._disks = disks
-        self._pause_reason = ""
+    _options: TransportOptions
+    _known: KnownMembers
+    _own_node: LocalNodeState
+    _disks: KnownDisks
+    _pause_reason: str = ""
 
     def apply_reply(self, peer: NodeId, reply: HelloReply) -> None:
         """Act on what a peer's handshake reply reveals, such as this node's removal or new id."""
@@ -98,15 +94,16 @@ class ReplyEffects:
             return
         has_empty_log = self._own_node.has_empty_log()
         is_ours = reply.cluster_id == self._options.cluster_id
-        if reply.accepted and is_ours and not reply.has_empty_log:
-            self._resume()
+        is_paused = self._pause_reason and self._known.exclusion == self._pause_reason
+        if is_paused and reply.accepted and is_ours and not reply.has_empty_log:
+            self._pause_reason = ""  # an uncommitted removal was rolled back
+            self._known.include()
         if self._shows_lost_disk(peer, reply, is_ours=is_ours):
             self._own_node.on_lost(peer)
         is_late = self._own_node.leaderless_s() > _REPORT_NOT_READY_AFTER_S
         if reply.refusal in _PERSISTENT or (reply.refusal == RejectionKind.NOT_READY and is_late):
-            self._own_node.on_refused(
-                self._rejection_text(peer, reply, has_empty_log=has_empty_log)
-            )
+            text = self._rejection_text(peer, reply, has_empty_log=has_empty_log)
+            self._own_node.on_refused(text)
         match reply.refusal:
             case RejectionKind.ASSIGNED if has_empty_log:
                 self._accept_assignment(reply)
@@ -209,15 +206,6 @@ class ReplyEffects:
             self._pause_reason = why
             self._known.exclude(why)
 
-    def _resume(self) -> None:
-        """Let this node vote and send again, because a peer has confirmed that it is a member.
-
-        This happens when an uncommitted removal is rolled back.
-        """
-        if self._pause_reason and self._known.exclusion == self._pause_reason:
-            self._pause_reason = ""
-            self._known.include()
-
     def _accept_assignment(self, reply: HelloReply) -> None:
         assigned, own = _assigned(reply), self._options
         if assigned is None:
@@ -245,14 +233,10 @@ class ReplyEffects:
         own, assigned = self._options.member_id, _assigned(reply)
         if assigned is None or not is_successor(assigned, own):
             self._own_node.on_removed(shown(reply.reason, REASON_CHARACTERS_MAX))
-        elif not self._is_member_after(generation(assigned)):
+        elif own not in self._known.members or self._known.index <= generation(assigned):
+            # This node's own log does not list it as a member after that id was added.
             assignment = Assignment(assigned, reply.cluster_id, begins_anew=True)
             self._own_node.on_assigned(assignment)
-
-    def _is_member_after(self, index: Index) -> bool:
-        """Return whether this node's own log lists it as a member after entry ``index``."""
-        known = self._known
-        return self._options.member_id in known.members and known.index > index
 
     def _shows_lost_disk(self, peer: NodeId, reply: HelloReply, *, is_ours: bool) -> bool:
         """Return whether the reply shows that ``peer`` now has a different, empty data directory.
@@ -357,11 +341,24 @@ class Handshake:
         ``streaming_as`` is the SELF_ID of the stream that is already open from the caller's
         address, if there is one.
         """
-        rejection = self._first_violation(hello, streaming_as)
+        rules = self._rules
+        rejection = (
+            self._check_version(hello)
+            or rules.check_identity(hello)
+            or self._check_addresses(hello)
+            or rules.check_empty_caller(hello)
+            or rules.check_renamed(hello)
+            or self._check_cluster(hello)
+            or self._check_level(name(hello), hello.level_max)
+            or rules.check_member(hello)  # first, so that a removed node is notified
+            or rules.check_target(hello)
+            or self._check_executed_key(hello)
+            or self._check_caller_id(hello, streaming_as)
+        )
         if rejection is None:
             return None
         self._reply_effects.apply_call(hello, rejection)
-        if hello.asks_to_join and rejection.kind in _MAY_JOIN and self._rules.request_join(hello):
+        if hello.asks_to_join and rejection.kind in _MAY_JOIN and rules.request_join(hello):
             return replace(rejection, is_joining=True)
         # The caller's cluster has added this node, which has not learned of that yet.
         is_host = rejection.kind is RejectionKind.OTHER_CLUSTER and not hello.has_empty_log
@@ -392,22 +389,6 @@ class Handshake:
             rejection,
             text=f"{name(hello)} cannot add itself, because its certificate is not also valid for "
             f"{host}: {rejection.text}",
-        )
-
-    def _first_violation(self, hello: Hello, streaming_as: str | None) -> Rejection | None:
-        rules = self._rules
-        return (
-            self._check_version(hello)
-            or rules.check_identity(hello)
-            or self._check_addresses(hello)
-            or rules.check_empty_caller(hello)
-            or rules.check_renamed(hello)
-            or self._check_cluster(hello)
-            or self._check_level(name(hello), hello.level_max)
-            or rules.check_member(hello)  # first, so that a removed node is notified
-            or rules.check_target(hello)
-            or self._check_executed_key(hello)
-            or self._check_caller_id(hello, streaming_as)
         )
 
     def take_id(self, hello: Hello, rejection: Rejection) -> None:

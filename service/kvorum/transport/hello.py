@@ -202,12 +202,13 @@ class PeerAuthenticator:
         self, certificate: PeerCertificate | None, metadata: Mapping[str, str], address: str
     ) -> Rejection | None:
         """Authenticate a caller as the node at ``address``. Return None on success."""
-        if certificate is not None:
-            rejection = _check_certificate(certificate, address)
-            if rejection is None or self.needs_certificate:
-                return rejection  # otherwise the certificate is ignored
-        if self.needs_certificate:
+        if certificate is not None and _is_for(certificate, address):
+            return None
+        if self.needs_certificate:  # otherwise a certificate for another host is ignored
             text = "peers must present a certificate (PEER_TLS_MODE=required)"
+            if certificate is not None:
+                names = ", ".join(certificate.names) or "no host"
+                text = f"the certificate is for {shown(names)}, not for {shown(address)}"
             return Rejection(RejectionKind.BAD_CERTIFICATE, text)
         if self._secrets and not self._accepts(metadata.get(SECRET_METADATA, WITHOUT_SECRET)):
             text = f"{shown(address)} did not send a valid cluster secret"
@@ -233,11 +234,3 @@ def _is_for(certificate: PeerCertificate, address: str) -> bool:
         return certificate.is_for(split_address(address)[0])
     except ValueError:
         return False
-
-
-def _check_certificate(certificate: PeerCertificate, address: str) -> Rejection | None:
-    if _is_for(certificate, address):
-        return None
-    names = ", ".join(certificate.names) or "no host"
-    text = f"the certificate is for {shown(names)}, not for {shown(address)}"
-    return Rejection(RejectionKind.BAD_CERTIFICATE, text)

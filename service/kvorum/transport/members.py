@@ -12,6 +12,7 @@ the log:
 
 from collections.abc import Collection, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Final
 
 from kvorum.addresses import peer_address
@@ -178,7 +179,6 @@ class KnownNames:
         return self._ids.get(NodeId(member))
 
     def member_of(self, node_id: str) -> NodeId | None:
-        """Return the member whose SELF_ID is ``node_id``, or None."""
         return self._members.get(node_id)
 
     def may_use(self, member: NodeId, node_id: str) -> bool:
@@ -201,6 +201,7 @@ class KnownNames:
                 del self._members[node_id]
 
 
+@dataclass
 class KnownDisks:
     """What the log records about the data directories of other members.
 
@@ -208,9 +209,8 @@ class KnownDisks:
     all committed entries cannot decide yet.
     """
 
-    def __init__(self, known: KnownMembers, own_node: LocalNodeState) -> None:
-        self._known = known
-        self._own_node = own_node
+    _known: KnownMembers
+    _own_node: LocalNodeState
 
     def can_check(self, member: NodeId, uid: str) -> bool:
         """Return whether this node knows enough to verify a peer's data directory id ``uid``.
@@ -253,6 +253,7 @@ _FORMING_S: Final = 60.0
 """How long the initial members of a cluster may take to start."""
 
 
+@dataclass
 class MemberRules:
     """The handshake rules about membership and data directories.
 
@@ -260,17 +261,10 @@ class MemberRules:
     again periodically.
     """
 
-    def __init__(
-        self,
-        options: TransportOptions,
-        known: KnownMembers,
-        own_node: LocalNodeState,
-        disks: KnownDisks,
-    ) -> None:
-        self._options = options
-        self._known = known
-        self._own_node = own_node
-        self._disks = disks
+    _options: TransportOptions
+    _known: KnownMembers
+    _own_node: LocalNodeState
+    _disks: KnownDisks
 
     # --- Checks of callers ------------------------------------------------------------------------
 
@@ -305,20 +299,18 @@ class MemberRules:
             return None  # not a member's address, or the caller's log is ahead of ours
         if self._disks.is_other(member, hello.uid):
             return self._lost(member)
-        if member == hello.member or not self._was_added(member):
-            return None
+        if member == hello.member or not generation(member) or not self._known.is_committed(member):
+            return None  # it has its id, or no committed entry has added another one
         # Every voter has registered its data directory, so this must be a different one.
         is_learner = self._own_node.is_learner(member)
-        return self._assigned(hello, member) if is_learner else self._lost(member)
+        return self._assigned(member) if is_learner else self._lost(member)
 
-    def _assigned(self, hello: Hello, member: NodeId) -> Rejection:
-        return Rejection(
-            RejectionKind.ASSIGNED,
-            f"{hello.sender_address} is member {member} of cluster {self._options.cluster_id}; the "
-            "node takes that id automatically",
-            is_joining=True,
-            assigned=member,
+    def _assigned(self, member: NodeId) -> Rejection:
+        text = (
+            f"{address_of(member)} is member {member} of cluster {self._options.cluster_id}; the "
+            "node takes that id automatically"
         )
+        return Rejection(RejectionKind.ASSIGNED, text, is_joining=True, assigned=member)
 
     def not_ready(self) -> Rejection:
         return Rejection(
@@ -328,38 +320,42 @@ class MemberRules:
         )
 
     def check_renamed(self, hello: Hello) -> Rejection | None:
-        """Reject a handshake with RENAMED if the calling peer has a new member id for this node."""
-        sought = hello.receiver_member
-        if not self._is_renamed(hello):
+        """Reject a handshake with RENAMED if the calling peer has a new member id for this node.
+
+        As in :meth:`check_empty_caller`, a cluster id derived from the initial configuration is
+        ignored. But this node may be about to form its own cluster, at an address that another
+        cluster added by mistake. So the two must have another member in common, or this node must
+        have had no leader for a minute.
+        """
+        own, sought = self._options, hello.receiver_member
+        is_free = hello.receiver_vacant and self._own_node.has_empty_log()
+        if not is_free or not is_successor(sought, own.member_id):
             return None
-        return Rejection(
-            RejectionKind.RENAMED,
-            f"{self._options.member_id} is restarting with its new id {sought}",
-            is_joining=True,
-            assigned=sought,
-        )
+        if hello.cluster_id != own.cluster_id:
+            others = set(map(address_of, own.members)) - {own.self_address}
+            is_apart = others and others.isdisjoint(map(address_of, map(NodeId, hello.members)))
+            is_forming = is_apart and self._own_node.leaderless_s() <= _FORMING_S
+            if is_forming or generation(own.member_id):
+                return None
+        text = f"{own.member_id} is restarting with its new id {sought}"
+        return Rejection(RejectionKind.RENAMED, text, is_joining=True, assigned=sought)
 
     def check_target(self, hello: Hello) -> Rejection | None:
         """Reject a caller that expects a different member at this address."""
         own, sought = self._options.member_id, hello.receiver_member
         if sought == own:
             return None
-        return Rejection(
-            RejectionKind.WRONG_RECEIVER,
-            f"{name(hello)} expects member {shown(sought)}, but this address belongs to {own}; "
-            f"{self._target_advice(sought)}",
-        )
-
-    def _target_advice(self, sought: NodeId) -> str:
-        own = self._options.member_id
         if is_successor(own, sought):
-            return "the caller has not learned of the replacement yet"
-        if self._own_node.has_empty_log():
-            return "this node takes its new id once that is committed"
-        return (
-            f"if {own} was removed, it starts over with the new id when a member notifies it, "
-            "unless another data directory has taken that id"
-        )
+            advice = "the caller has not learned of the replacement yet"
+        elif self._own_node.has_empty_log():
+            advice = "this node takes its new id once that is committed"
+        else:
+            advice = (
+                f"if {own} was removed, it starts over with the new id when a member notifies it, "
+                "unless another data directory has taken that id"
+            )
+        text = f"{name(hello)} expects member {shown(sought)}, but this address belongs to {own}"
+        return Rejection(RejectionKind.WRONG_RECEIVER, f"{text}; {advice}")
 
     def check_member(self, hello: Hello) -> Rejection | None:
         """Reject a calling peer unless it is a member, or may be one in entries this node lacks."""
@@ -445,10 +441,8 @@ class MemberRules:
     def check_receiver(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """Check that the node that accepted this node's handshake really is member ``peer``."""
         if reply.member != peer:
-            return Rejection(
-                RejectionKind.WRONG_RECEIVER,
-                f"at the address of member {peer} is {shown(reply.member)}",
-            )
+            text = f"at the address of member {peer} is {shown(reply.member)}"
+            return Rejection(RejectionKind.WRONG_RECEIVER, text)
         if reply.has_empty_log and not self._disks.can_check(peer, reply.uid):
             return self.not_ready()
         return self._check_data_directory(peer, reply.uid, has_empty_log=reply.has_empty_log)
@@ -476,34 +470,6 @@ class MemberRules:
             "replace it with a new member, or start it with the correct DATA_DIR. If a majority "
             "of the voters lost their data, the cluster has no quorum: see `kvorum recover`",
         )
-
-    def _was_added(self, member: NodeId) -> bool:
-        """Return whether ``member`` was added by a committed entry, not as an initial member."""
-        return generation(member) > 0 and self._known.is_committed(member)
-
-    def _is_renamed(self, hello: Hello) -> bool:
-        """Return whether this node should take the newer member id that the caller expects.
-
-        As in :meth:`check_empty_caller`, a cluster id derived from the initial configuration is
-        ignored. But this node may be about to form its own cluster, at an address that another
-        cluster added by mistake. So the two must have another member in common, or this node must
-        have had no leader for a minute.
-        """
-        own = self._options
-        return (
-            hello.receiver_vacant
-            and self._own_node.has_empty_log()
-            and is_successor(hello.receiver_member, own.member_id)
-            and (hello.cluster_id == own.cluster_id or self._may_join(hello))
-        )
-
-    def _may_join(self, hello: Hello) -> bool:
-        own = self._options
-        others = set(map(address_of, own.members)) - {own.self_address}
-        is_shared = not others.isdisjoint(map(address_of, map(NodeId, hello.members)))
-        if generation(own.member_id):
-            return False
-        return not others or is_shared or self._own_node.leaderless_s() > _FORMING_S
 
 
 def is_successor(member: str, of: NodeId) -> bool:

@@ -10,6 +10,7 @@ the node is ready. All are NOT_SERVING during shutdown.
 import asyncio
 import time
 from collections.abc import Callable, Coroutine, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, NoReturn, Protocol
 
@@ -39,7 +40,7 @@ from kvorum.transport.codec import (
     shown,
 )
 from kvorum.transport.connections import PeerConnector
-from kvorum.transport.grpcio_bridge import CODES, CallCounter, Context, Relays, metadata_of
+from kvorum.transport.grpcio_bridge import CODES, CallCounter, Context, Handler, Relays, metadata_of
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import (
     STREAM_METHOD,
@@ -67,9 +68,7 @@ from kvorum.transport.watch import WATCH_SERVICE, WatchService
 Deliver = Callable[[Sequence[Message]], None]
 """Receives the messages of one frame on the event loop. It must not block or raise."""
 
-
 MALFORMED = "malformed"
-
 MEMBER_LIST_AGE_S_MAX: Final = 10.0
 """How old a caller's member list may get while this node has no leader."""
 
@@ -147,12 +146,8 @@ class IncomingStreams:
     @property
     def unknown_peers(self) -> tuple[NodeId, ...]:
         """The connected peers that are not in this node's membership, which may be out of date."""
-        knows = self._known.knows
-        return tuple(
-            caller.member
-            for caller in self._callers.values()
-            if not caller.cut and not knows(caller.member)
-        )
+        connected = (caller.member for caller in self._callers.values() if not caller.cut)
+        return tuple(member for member in connected if not self._known.knows(member))
 
     def review(self) -> None:
         """Abort the streams of callers that would no longer pass the handshake."""
@@ -168,11 +163,8 @@ class IncomingStreams:
             await self._receive(call)
         except MalformedMessage as error:
             self._observer.rejected(MALFORMED)
-            self._warnings.warn(
-                MALFORMED,
-                f"aborted a malformed stream from {call.peer}: {error}",
-                repeat_if_changed=False,
-            )
+            text = f"aborted a malformed stream from {call.peer}: {error}"
+            self._warnings.warn(MALFORMED, text, repeat_if_changed=False)
             raise CallFailed(Status.INVALID_ARGUMENT, str(error)) from error
 
     async def _receive(self, call: PeerCall) -> None:
@@ -195,13 +187,16 @@ class IncomingStreams:
 
         Raises MalformedMessage.
         """
-        hello = await self._hello(call)
-        if hello is None:
+        try:
+            async with asyncio.timeout(self._options.handshake_timeout_ms / 1000):
+                raw = await call.receive()
+        except TimeoutError:
+            raise MalformedMessage("no hello in time") from None
+        if raw is None:
             return None
-        address = hello.sender_address
-        rejection = self._authenticator.check(
-            call.certificate, call.metadata, address
-        ) or self._check(hello, call.certificate)
+        hello = decode_hello(raw)
+        rejection = self._authenticator.check(call.certificate, call.metadata, hello.sender_address)
+        rejection = rejection or self._check(hello, call.certificate)
         reply = self._handshake.reply(rejection)
         if rejection is None:
             self._handshake.names.learn(hello.member, hello.node_id)
@@ -252,18 +247,6 @@ class IncomingStreams:
                 caller.cut = True
                 caller.call.fail(Status.ABORTED, "reconnect with a current member list")
 
-    async def _hello(self, call: PeerCall) -> Hello | None:
-        """Read a peer's first handshake message, or return None if it disconnects first.
-
-        Raises MalformedMessage.
-        """
-        try:
-            async with asyncio.timeout(self._options.handshake_timeout_ms / 1000):
-                raw = await call.receive()
-        except TimeoutError:
-            raise MalformedMessage("no hello in time") from None
-        return None if raw is None else decode_hello(raw)
-
     def _take(self, caller: _Caller, raw: bytes) -> None:
         """Decode one frame and deliver its Raft messages. Raises MalformedMessage or CallFailed."""
         if self._callers.get(caller.address) is not caller:
@@ -285,11 +268,8 @@ class IncomingStreams:
         if rejection.is_joining and not self._warnings.lasting.is_long(hello.sender_address):
             return
         known = self._known.at(hello.sender_address)
-        self._warnings.warn(
-            (rejection.kind, known),
-            f"refused a peer: {rejection.text}",
-            repeat_if_changed=False,
-        )
+        text = f"refused a peer: {rejection.text}"
+        self._warnings.warn((rejection.kind, known), text, repeat_if_changed=False)
 
 
 # --- Unary calls ----------------------------------------------------------------------------------
@@ -300,12 +280,6 @@ Request = RequestVote | AppendEntries
 Response = VoteResponse | AppendResponse
 Decode = Callable[[bytes, NodeId], Request]
 _Key = tuple[NodeId, type[Response], bool]
-
-
-def _awaited_by(request: Request) -> _Key:
-    if isinstance(request, RequestVote):
-        return request.sender, VoteResponse, request.pre
-    return request.sender, AppendResponse, False
 
 
 class UnaryCalls:
@@ -328,7 +302,10 @@ class UnaryCalls:
         if len(self.waiting) >= self._calls_max:
             return None
         response: asyncio.Future[Response] = asyncio.get_running_loop().create_future()
-        self.waiting[response] = _awaited_by(request)
+        if isinstance(request, RequestVote):
+            self.waiting[response] = request.sender, VoteResponse, request.pre
+        else:
+            self.waiting[response] = request.sender, AppendResponse, False
         return response
 
     def forget(self, response: "asyncio.Future[Response]") -> None:
@@ -336,10 +313,7 @@ class UnaryCalls:
         del self.waiting[response]
 
     def resolve(self, message: Message) -> bool:
-        """Respond with ``message`` to the oldest unary RPC that awaits it.
-
-        Return False if none does.
-        """
+        """Respond with ``message`` to the oldest call that awaits it. Return whether one does."""
         if not isinstance(message, VoteResponse | AppendResponse):
             return False
         pre = isinstance(message, VoteResponse) and message.pre
@@ -351,31 +325,16 @@ class UnaryCalls:
         return False
 
 
+@dataclass
 class UnaryService:
     """The handlers of ``RequestForVote`` and ``AppendEntries``, which take and return raw bytes."""
 
-    def __init__(
-        self,
-        *,
-        handshake: Handshake,
-        calls: UnaryCalls,
-        deliver: Deliver,
-        observer: TransportObserver,
-        authenticator: PeerAuthenticator,
-        certificate_of: Callable[[str], PeerCertificate | None],
-    ) -> None:
-        """Create the handlers of the unary ``RequestForVote`` and ``AppendEntries`` RPCs.
-
-        ``certificate_of`` maps grpcio's peer name to the caller's TLS certificate.
-        """
-        self._authenticator = authenticator
-        self._certificate_of = certificate_of
-        self._options = handshake.options
-        self._known = handshake.known
-        self._calls = calls
-        self._deliver = deliver
-        self._observer = observer
-        self._self = handshake.options.member_id
+    _handshake: Handshake
+    _calls: UnaryCalls
+    _deliver: Deliver
+    _observer: TransportObserver
+    _authenticator: PeerAuthenticator
+    _certificate_of: Callable[[str], PeerCertificate | None]  # by grpcio's peer name
 
     async def request_for_vote(self, raw: bytes, context: Context) -> bytes:
         response = await self._respond(decode_vote_request, raw, context)
@@ -388,9 +347,14 @@ class UnaryService:
         return encode_append_response(response).SerializeToString()
 
     async def _respond(self, decode: Decode, raw: bytes, context: Context) -> Response:
-        await self._check_cluster(context)
+        ours = self._handshake.options.cluster_id
+        if (theirs := metadata_of(context).get(CLUSTER_ID_METADATA)) != ours:
+            found = "is missing" if theirs is None else f"is {shown(theirs)}"
+            text = f"metadata {CLUSTER_ID_METADATA} {found}; this node belongs to cluster {ours}"
+            code = grpc.StatusCode.FAILED_PRECONDITION
+            await self._reject(context, code, RejectionKind.OTHER_CLUSTER, text)
         try:
-            request = decode(raw, self._self)
+            request = decode(raw, self._handshake.options.member_id)
         except MalformedMessage as error:
             await self._reject(context, grpc.StatusCode.INVALID_ARGUMENT, MALFORMED, str(error))
         rejection = self._check(request.sender, context)
@@ -418,24 +382,11 @@ class UnaryService:
     def _timeout_s(self, context: Context) -> float:
         """Return a timeout below the caller's deadline, so that the caller sees our error."""
         remaining_s: float | None = context.time_remaining()
-        limit_s = self._options.unary_timeout_ms / 1000
+        limit_s = self._handshake.options.unary_timeout_ms / 1000
         return limit_s if remaining_s is None else min(limit_s, remaining_s * 0.9)
 
-    async def _check_cluster(self, context: Context) -> None:
-        ours = self._options.cluster_id
-        theirs = metadata_of(context).get(CLUSTER_ID_METADATA)
-        if theirs == ours:
-            return
-        found = "is missing" if theirs is None else f"is {shown(theirs)}"
-        await self._reject(
-            context,
-            grpc.StatusCode.FAILED_PRECONDITION,
-            RejectionKind.OTHER_CLUSTER,
-            f"metadata {CLUSTER_ID_METADATA} {found}; this node belongs to cluster {ours}",
-        )
-
     def _check(self, sender: NodeId, context: Context) -> Rejection | None:
-        known, certificate = self._known, self._certificate_of(context.peer())
+        known, certificate = self._handshake.known, self._certificate_of(context.peer())
         rejection = self._authenticator.check(certificate, metadata_of(context), address_of(sender))
         if rejection is not None:
             return rejection
@@ -517,29 +468,6 @@ _STATUS = health_pb2.HealthCheckResponse
 _Serve = Callable[[StreamServerCall], Coroutine[Any, Any, None]]
 
 
-def _peer_handlers(
-    incoming: IncomingStreams, unary: UnaryService, relays: Relays
-) -> grpc.GenericRpcHandler:
-    """Return grpcio's handlers for the Raft RPCs.
-
-    They take raw bytes, so that malformed input gets an error and logs no traceback.
-    """
-    return grpc.method_handlers_generic_handler(
-        RAFT_SERVICE,
-        {
-            "Stream": grpc.stream_stream_rpc_method_handler(for_grpcio(incoming.stream, relays)),
-            "RequestForVote": grpc.unary_unary_rpc_method_handler(unary.request_for_vote),
-            "AppendEntries": grpc.unary_unary_rpc_method_handler(unary.append_entries),
-        },
-    )
-
-
-def _watch_handlers(watches: WatchService) -> grpc.GenericRpcHandler:
-    return grpc.method_handlers_generic_handler(
-        WATCH_SERVICE, {"Watch": grpc.unary_stream_rpc_method_handler(watches.watch)}
-    )
-
-
 def _counted(path: str, serve: _Serve, calls: CallObserver) -> StreamHandler:
     """Wrap a stream handler to record the same metrics as :class:`CallCounter`."""
     method = path.removeprefix("/")
@@ -582,9 +510,7 @@ class PeerServer:
         self._watches = watches
         self._relays = relays
         self._streams = Server(
-            Handlers(
-                unary={}, stream={STREAM_METHOD: _counted(STREAM_METHOD, incoming.stream, calls)}
-            ),
+            Handlers({}, {STREAM_METHOD: _counted(STREAM_METHOD, incoming.stream, calls)}),
             limits=stream_limits(options),
             http1=self._relays,
             fallback=self._relays,
@@ -600,8 +526,15 @@ class PeerServer:
             maximum_concurrent_rpcs=options.rpcs_max,
             interceptors=(CallCounter(calls),),
         )
+        # The handlers take raw bytes, so that malformed input gets an error and logs no traceback.
+        raft: dict[str, Handler] = {
+            "Stream": grpc.stream_stream_rpc_method_handler(for_grpcio(incoming.stream, relays)),
+            "RequestForVote": grpc.unary_unary_rpc_method_handler(unary.request_for_vote),
+            "AppendEntries": grpc.unary_unary_rpc_method_handler(unary.append_entries),
+        }
+        watch: dict[str, Handler] = {"Watch": grpc.unary_stream_rpc_method_handler(watches.watch)}
         self._server.add_generic_rpc_handlers(
-            (_peer_handlers(incoming, unary, relays), _watch_handlers(watches))
+            tuple(map(grpc.method_handlers_generic_handler, _SERVICES, (raft, watch)))
         )
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
         reflection.enable_server_reflection(

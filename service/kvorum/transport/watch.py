@@ -7,9 +7,8 @@ client resumes reading or disconnects.
 """
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator
-from typing import Protocol
-
-from msgspec import Struct
+from contextlib import closing
+from typing import NamedTuple, Protocol
 
 from kvorum.errors import (
     Compacted,
@@ -46,7 +45,7 @@ _REASONS = {
 }
 
 
-class WatchRequest(Struct, frozen=True):
+class WatchRequest(NamedTuple):
     """A validated watch request. If ``from_revision`` is None, only future changes are sent."""
 
     keys: KeyRange
@@ -91,18 +90,13 @@ def _keys(request: pb.WatchRequest) -> KeyRange:
     if selector == "prefix":
         return prefix_range(request.prefix)
     if selector == "range":
-        return _range(request.range)
+        end = request.range.end if request.range.HasField("end") else None
+        if end is not None and request.range.start >= end:
+            malformed("range: end must be greater than start")
+        return KeyRange(request.range.start, end)
     if not request.key:
         malformed("key: must not be empty; to watch all keys, use an empty prefix")
     return single_key(request.key)
-
-
-def _range(keys: pb.KeyRange) -> KeyRange:
-    if not keys.HasField("end"):
-        return KeyRange(keys.start, None)
-    if keys.start >= keys.end:
-        malformed("range: end must be greater than start")
-    return KeyRange(keys.start, keys.end)
 
 
 def encode_opened(revision: int) -> bytes:
@@ -209,15 +203,10 @@ class WatchService:
     def __init__(
         self, open_watch: OpenWatch, address_of: Callable[[str], str], *, streams_max: int
     ) -> None:
-        """Create the gRPC ``Watch`` service, which serves up to ``streams_max`` watches.
-
-        ``address_of`` maps grpcio's peer name to ``host:port``.
-        """
         self._open_watch = open_watch
-        self._address_of = address_of
+        self._address_of = address_of  # maps grpcio's peer name to host:port
         self._streams_max = streams_max
-        self.streams = 0
-        """The number of open streams."""
+        self.streams = 0  # open now
         self._encoder = ChangeEncoder()
 
     async def stream(self, call: StreamCall) -> None:
@@ -235,8 +224,7 @@ class WatchService:
         try:
             await self._serve(raw, caller, context.write)
         except CallFailed as rejected:
-            code = CODES[rejected.status]
-            await context.abort(code, rejected.text, rejected.metadata)
+            await context.abort(CODES[rejected.status], rejected.text, rejected.metadata)
 
     async def _serve(self, raw: bytes, caller: Caller, send: Send) -> None:
         if self.streams >= self._streams_max:
@@ -248,24 +236,18 @@ class WatchService:
         self.streams += 1
         try:
             request = decode_watch_request(raw)
-            watch = await self._open(request, caller)
-            try:
+            with closing(await self._open(request, caller)) as watch:
                 await self._send_changes(watch, request, send)
-            finally:
-                watch.close()
         except MalformedMessage as error:
             raise CallFailed(Status.INVALID_ARGUMENT, str(error)) from error
         finally:
             self.streams -= 1
 
     async def _open(self, request: WatchRequest, caller: Caller) -> Watch:
+        keys, start, puts, deletes, *_ = request
         try:
             return await self._open_watch(
-                caller,
-                request.keys,
-                from_revision=request.from_revision,
-                puts=request.puts,
-                deletes=request.deletes,
+                caller, keys, from_revision=start, puts=puts, deletes=deletes
             )
         except (InvalidRequest, Rejected) as error:
             raise _call_error(error) from error

@@ -69,9 +69,6 @@ FAILURE_RETENTION_S: Final = 900.0
 THROTTLED_MAX: Final = 10_000
 """The number of tracked (user, network) pairs. The oldest is evicted first."""
 
-_ThrottleKey = tuple[str, str]
-"""A user name and a client network."""
-
 
 class _Failures(Struct, gc=False):
     count: int = 0
@@ -88,7 +85,7 @@ class LoginThrottle:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._failures: dict[_ThrottleKey, _Failures] = {}
+        self._failures: dict[tuple[str, str], _Failures] = {}  # by user name and network
 
     def check(self, user: str, address: str, *, is_trusted: bool = False) -> None:
         """Raise ``Overloaded`` with the remaining delay if this login attempt must wait."""
@@ -250,7 +247,6 @@ class Caller(Struct, frozen=True):
 
     authorization: bytes = b""
     """The Authorization header. etcd clients send a bare token."""
-
     certificate: PeerCertificate | None = None
     """The TLS client certificate. Its common name is the user name."""
     address: str = ""
@@ -273,10 +269,9 @@ def asserted_identity(caller: Caller) -> AssertedIdentity:
                 return AssertedIdentity(via=f"token {token}")
             case PresentedPassword(name):
                 return AssertedIdentity(name[:NAME_CHARACTERS_MAX], "password")
-        return AssertedIdentity()
-    if caller.certificate is None:
-        return AssertedIdentity()
-    return AssertedIdentity(caller.certificate.common_name, "certificate")
+    elif caller.certificate is not None:
+        return AssertedIdentity(caller.certificate.common_name, "certificate")
+    return AssertedIdentity()
 
 
 class _Verified(Struct, frozen=True, gc=False):
@@ -290,7 +285,8 @@ class CredentialVerifier:
     """Verifies credentials against the users table.
 
     Methods raise ``Unauthenticated`` for invalid credentials, and ``Overloaded`` if the hashing
-    queue is full or the login is throttled.
+    queue is full or the login is throttled. ``catch_up`` must wait until this node has applied
+    every acknowledged write. ``propose`` must submit a change without waiting for it.
     """
 
     def __init__(
@@ -301,11 +297,6 @@ class CredentialVerifier:
         catch_up: Callable[[], Awaitable[None]],
         propose: Callable[[RehashPassword], None],
     ) -> None:
-        """Create a verifier of credentials against the users and tokens in ``machine``.
-
-        ``catch_up`` must wait until this node has applied every acknowledged write. ``propose``
-        must submit a change without waiting for it.
-        """
         self._machine = machine
         self._passwords = passwords
         self._clock = clock
@@ -445,11 +436,9 @@ class CredentialVerifier:
 
     def _find_token(self, token: PresentedToken) -> Identity | None:
         row = self._machine.users.tokens.by_id.get(token.id)
-        if row is None:
-            return None
-        if not any(hmac.compare_digest(one.digest, token.digest) for one in row.secrets):
-            return None
-        return Identity(row.user, token=token.id, digest=token.digest)
+        if row and any(hmac.compare_digest(one.digest, token.digest) for one in row.secrets):
+            return Identity(row.user, token=token.id, digest=token.digest)
+        return None
 
     async def _verify_certificate(self, certificate: PeerCertificate | None) -> Identity:
         if certificate is None:
@@ -482,12 +471,8 @@ def _cache_put(cache: dict[bytes, _T], key: bytes, value: _T) -> None:
 # --- Token usage ------------------------------------------------------------------------------
 
 USAGE_INTERVAL_S: Final = 60.0
-
-
 USAGE_BATCH_MAX: Final = 500
 """Tokens per log entry. Applying a full entry blocks each node for a few milliseconds."""
-
-
 USAGE_PAUSE_S: Final = 0.1
 """The delay between such entries. The maximum number of tokens takes under half a minute."""
 

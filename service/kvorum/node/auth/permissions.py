@@ -47,8 +47,6 @@ from kvorum.security import Grants, MergedRanges, MergedRoles
 
 _READ: Final = Access.READ  # a global is faster than an enum lookup
 _WRITE: Final = Access.WRITE
-
-
 _VERBS: Final = {Access.READ: "read", Access.WRITE: "write"}
 _ON: Final = Mode.ON
 _PASSWORD_REQUIRED: Final = (
@@ -69,17 +67,8 @@ class UserPermissions(Permissions):
     """The permissions of one set of credentials, reloaded whenever the users table changes."""
 
     __slots__ = (
-        *(
-            "_counters",
-            "_grants",
-            "_is_unrestricted",
-            "_machine",
-            "_merged",
-            "_on_denied",
-            "_roles",
-        ),
-        *("_stale_ms_max", "_on_tolerated"),
-        "identity",
+        *("_counters", "_grants", "_is_unrestricted", "_machine", "_merged", "_on_denied"),
+        *("_on_tolerated", "_roles", "_stale_ms_max", "identity"),
     )
 
     def __init__(
@@ -328,10 +317,7 @@ class CheckedPermissions(Permissions):
     def __init__(
         self, permissions: UserPermissions, needs: Sequence[Need], machine: StateMachine
     ) -> None:
-        """Create the permissions of one request by authorizing all its key accesses (``needs``).
-
-        Raises ``PermissionDenied`` or ``Unauthenticated``.
-        """
+        """Authorize all ``needs``. Raises ``PermissionDenied`` or ``Unauthenticated``."""
         super().__init__(permissions.prefix, permissions.user, permissions.via)
         self._permissions = permissions
         self._needs = tuple(needs)
@@ -426,8 +412,7 @@ class AnonymousPermissions(Permissions):
 
         This includes optional mode, or any client could grant itself the root role.
         """
-        if self._machine.users.mode:
-            self._reject()
+        self.check_view(None, None)
 
     def check_view(self, _user: str | None, _role: str | None) -> None:
         if self._machine.users.mode:

@@ -23,8 +23,6 @@ READ_BUCKETS_S = (
 FailureReason = Literal["no_leader", "overloaded", "unknown", "superseded"]
 ReadFailure = Literal["no_leader", "overloaded"]
 
-_ELECTIONS = (("pre", "timeout"), ("real", "timeout"), ("real", "transfer"))
-
 
 class RaftMetrics(Topic):
     title = "Elections, writes and reads"
@@ -41,12 +39,8 @@ class RaftMetrics(Topic):
             "is an election timeout (timeout) or a leadership transfer (transfer).",
             Label("kind", "`pre`, `real`"),
             Label("cause", "`timeout`, `transfer` (with `real` only)"),
-            expected=_ELECTIONS,
+            expected=(("pre", "timeout"), ("real", "timeout"), ("real", "transfer")),
         )
-        self._declare_writes()
-        self._declare_reads()
-
-    def _declare_writes(self) -> None:
         self._committed = self.counter(
             "kvorum_proposals_committed_total",
             "Writes from this node's clients that were committed and applied.",
@@ -70,8 +64,6 @@ class RaftMetrics(Topic):
             "Raft messages from peers that were dropped because the inbox was full. Any increase "
             "means that this node is overloaded.",
         )
-
-    def _declare_reads(self) -> None:
         self._read_batches = self.counter(
             "kvorum_read_index_batches_total",
             "ReadIndex rounds for linearizable reads. One round serves many reads.",
@@ -349,9 +341,8 @@ class PeerMetrics(Topic):
         self._dropped = Counter[tuple[str, str]]()
         self._labels_of: LabelsOf = lambda members: dict(zip(members, members, strict=True))
         for name, text in _LINK_COUNTERS.items():
-            self.add(
-                "counter", f"kvorum_peer_{name}_total", text, partial(self._link_series, name), PEER
-            )
+            read = partial(self._link_series, name)
+            self.add("counter", f"kvorum_peer_{name}_total", text, read, PEER)
         self.add(
             "gauge",
             "kvorum_peer_connected",
@@ -387,9 +378,7 @@ class PeerMetrics(Topic):
 
     def _drop_series(self) -> Series:
         labels = self._labels_of({peer for peer, _ in self._dropped})
-        return [
-            ((labels[peer], reason), messages) for (peer, reason), messages in self._dropped.items()
-        ]
+        return [((labels[peer], reason), count) for (peer, reason), count in self._dropped.items()]
 
     def sent(self, peer: str, messages: int, size_bytes: int) -> None:
         link = self._links[peer]

@@ -79,7 +79,7 @@ _CODE = Label("code", "name of the gRPC status: `OK`, `CANCELLED`, `UNAVAILABLE`
 
 
 class GrpcMetrics(Topic):
-    """The observer of gRPC calls. Messages within a stream are not counted."""
+    """The transport's ``CallObserver``. Messages within a stream are not counted."""
 
     title = "gRPC"
 
@@ -115,30 +115,23 @@ class GrpcMetrics(Topic):
         )
 
     def add_call_source(self, ended: Callable[[], Counter[tuple[str, ...]]]) -> None:
-        """Add the calls of a second gRPC server to the call counter.
-
-        ``ended`` returns that server's counts by method and status code.
-        """
+        """Also count the calls of a second server, which ``ended`` returns by method and code."""
         self._other_server_counts = ended
 
     def _all_requests(self) -> Series:
         return (Counter(self._requests.values) + self._other_server_counts()).items()
 
     def completed(self, method: str, code: str, seconds: float) -> None:
-        """Record a completed unary call."""
         self._requests.inc(method, code)
         self.durations[method].observe(seconds)
 
     def unknown(self) -> None:
-        """Count a call to a method that this server does not implement."""
         self._requests.inc("other", "UNIMPLEMENTED")
 
     def opened(self, method: str) -> None:
-        """Record the start of a stream."""
         self._open[method] += 1
 
     def closed(self, method: str, code: str) -> None:
-        """Record the end of a stream."""
         self._open[method] -= 1
         self._requests.inc(method, code)
 

@@ -110,27 +110,6 @@ class StateMetrics(Topic):
 
     def _declare(self) -> None:
         self._snapshot_bytes = 0
-        self._declare_snapshots()
-        self.checks = self.counter(
-            "kvorum_state_checks_total",
-            "Comparisons of this node's state hash with a majority's. It increases every "
-            "STATE_CHECK_INTERVAL_S while there are writes.",
-        )
-        self.mismatches = self.counter(
-            "kvorum_state_mismatches_total",
-            "Nodes found with a different state at the same log index; normally 0. A node that "
-            "differs from the majority stops serving. Stop it, keep its data for investigation, "
-            "and restart it with an empty directory.",
-        )
-        self.stalls = self.counters_by(
-            "kvorum_stalls_total",
-            "Times this node was unresponsive for longer than an election timeout. "
-            "disk: a write took that long. event_loop: the process did not run.",
-            "cause",
-            ("disk", "event_loop"),
-        )
-
-    def _declare_snapshots(self) -> None:
         self._snapshot_seconds = self.histogram(
             "kvorum_snapshot_duration_seconds",
             "Time to write one snapshot, in the background.",
@@ -155,6 +134,24 @@ class StateMetrics(Topic):
             "kvorum_snapshots_installed_total",
             "Snapshots installed from the leader because this node was too far behind. If this "
             "happens after short outages, raise SNAPSHOT_KEEP_ENTRIES.",
+        )
+        self.checks = self.counter(
+            "kvorum_state_checks_total",
+            "Comparisons of this node's state hash with a majority's. It increases every "
+            "STATE_CHECK_INTERVAL_S while there are writes.",
+        )
+        self.mismatches = self.counter(
+            "kvorum_state_mismatches_total",
+            "Nodes found with a different state at the same log index; normally 0. A node that "
+            "differs from the majority stops serving. Stop it, keep its data for investigation, "
+            "and restart it with an empty directory.",
+        )
+        self.stalls = self.counters_by(
+            "kvorum_stalls_total",
+            "Times this node was unresponsive for longer than an election timeout. "
+            "disk: a write took that long. event_loop: the process did not run.",
+            "cause",
+            ("disk", "event_loop"),
         )
 
     def snapshot_taken(self, seconds: float, size_bytes: int) -> None:
@@ -229,18 +226,13 @@ class DiskMetrics(SampledTopic[DiskSample]):
 
 
 class WatchMetrics(Topic):
-    """The metrics of this node's watches."""
-
     title = "Watches"
 
     def _declare(self) -> None:
         self.watchers = 0
         self.events_sent = 0
         self.add(
-            "gauge",
-            "kvorum_watchers",
-            "Open watches on this node.",
-            lambda: [((), self.watchers)],
+            "gauge", "kvorum_watchers", "Open watches on this node.", lambda: [((), self.watchers)]
         )
         self.add(
             "counter",
