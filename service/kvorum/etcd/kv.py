@@ -60,7 +60,7 @@ from kvorum.mvcc.etcd_txn import Decision
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.types import BranchRejected, KeyRange, Outcome, Record, Status
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import Transaction
+from kvorum.node.txn_results import Transaction, revision_before
 from kvorum.node.types import (
     Action,
     KeyQuery,
@@ -309,10 +309,11 @@ class KeyRequests:
         return body.getvalue()
 
     def _previous(self, outcome: Outcome, key: bytes) -> Record | None:
+        """Return a key's record before a write, if the caller may still read it."""
         try:
-            return self._node.previous(outcome, key)
-        except Compacted as gone:
-            raise EtcdError.TIMED_OUT.error() from gone
+            return self._node.local_store().get_at(key, revision_before(outcome))
+        except KvorumError as error:  # The write is applied, so it must not seem to have failed.
+            raise EtcdError.TIMED_OUT.error() from error
 
     def translate(self, request: pb.TxnRequest) -> EtcdTxn:
         """Convert a transaction to a command with a new request ID."""

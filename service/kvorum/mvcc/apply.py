@@ -323,6 +323,7 @@ class Writes:
         count = lease.key_count
         if count <= DELETE_KEYS_MAX:
             return self.end(lease, count)
+        self._leases.kill(lease, self._store.time_ms)  # Readers must not see it lose its keys.
         yield from self._store.hide_changes()
         revision = self._store.next_revision()
         while lease.key_count:

@@ -193,3 +193,18 @@ async def test_a_watch_that_a_lost_right_ends_has_its_readers_address() -> None:
         [event] = (event for event in told if event.kind is Kind.REFUSALS)
         assert (event.user, event.address) == ("ann", ANN.address)
         assert (event.asked, event.keys) == ("read", ("jobs/ … jobs0",))
+
+
+@in_virtual_time
+async def test_increments_are_authorized_and_audited() -> None:
+    events: list[Event] = []
+    async with bench_of(1, Mode.ON, Audit(events.append)) as bench:
+        ann = await bench.service(ANN)
+        events.clear()
+        outcome = await ann.increment("1", b"jobs/count", 2)
+        with pytest.raises(PermissionDenied):
+            await ann.increment("2", b"other", 2)
+        await bench.cluster.until(lambda: len(events) == 2)
+        [done] = (event for event in events if event.kind is Kind.WRITES)
+        assert (done.operation, done.user, done.keys) == ("increment", "ann", ("jobs/count",))
+        assert (done.status, done.revision) == ("success", outcome.revision)

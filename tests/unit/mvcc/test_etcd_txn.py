@@ -199,3 +199,11 @@ def test_sorted_keys_are_removed_together(seed: int) -> None:
         model -= set(gone)
         assert (list(keys), len(keys)) == (sorted(model), len(model))
         assert all(n in keys for n in model)
+
+
+@pytest.mark.usefixtures("small_steps")
+def test_a_lease_that_is_being_revoked_is_never_seen_with_part_of_its_keys() -> None:
+    machine = filled()
+    for _ in pauses(machine, batch(LeaseRevoke("r", "l"))):
+        lease = machine.lease("l")
+        assert lease is None or lease.key_count == KEYS
