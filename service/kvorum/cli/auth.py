@@ -4,7 +4,7 @@ from argparse import Namespace
 from collections.abc import Sequence
 from contextlib import suppress
 from math import inf
-from typing import TypedDict
+from typing import Any
 from urllib.parse import quote
 
 from kvorum.cli.console import Console, Exit
@@ -20,7 +20,7 @@ from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import reports_errors, timeout_of, with_client
 from kvorum.client import Client
 from kvorum.client.errors import Refused
-from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode, Visitor
+from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
 
 # --- Text output -----------------------------------------------------------------------------
 
@@ -43,30 +43,21 @@ def status_text(found: UsersMode) -> str:
         )
     if found.visitors:
         rows = [("USER", "ADDRESS", "REQUESTS", "LAST", "REASON")]
-        rows += [
-            (one.user or "-", one.address or "-", str(one.requests), _seen(one), one.reason)
-            for one in found.visitors
-        ]
+        for one in found.visitors:
+            seen = "-" if one.last_seen_s is None else f"{_time(one.last_seen_s)} ago"
+            rows.append((one.user or "-", one.address or "-", str(one.requests), seen, one.reason))
         lines += ["", *columns(rows)]
     return "\n".join(lines)
 
 
-def _seen(client: Visitor) -> str:
-    return "-" if client.last_seen_s is None else f"{_time(client.last_seen_s)} ago"
-
-
 def user_table(users: Sequence[User]) -> str:
-    rows = [("NAME", "PASSWORD", "ROLES")]
-    rows += [
-        (user.name, "yes" if user.has_password else "no", ", ".join(user.roles)) for user in users
-    ]
-    return "\n".join(columns(rows))
+    rows = [(one.name, "yes" if one.has_password else "no", ", ".join(one.roles)) for one in users]
+    return "\n".join(columns([("NAME", "PASSWORD", "ROLES"), *rows]))
 
 
 def role_table(roles: Sequence[Role]) -> str:
-    rows = [("NAME", "PERMISSIONS")]
-    rows += [(role.name, "; ".join(_permissions(role))) for role in roles]
-    return "\n".join(columns(rows))
+    rows = [(role.name, "; ".join(_permissions(role))) for role in roles]
+    return "\n".join(columns([("NAME", "PERMISSIONS"), *rows]))
 
 
 def role_text(role: Role) -> str:
@@ -74,9 +65,7 @@ def role_text(role: Role) -> str:
 
 
 def _permissions(role: Role) -> list[str]:
-    if role.is_fixed:
-        return ["built-in role"]
-    return _permission_lines(role.permissions)
+    return ["built-in role"] if role.is_fixed else _permission_lines(role.permissions)
 
 
 def _permission_lines(permissions: Sequence[Permission]) -> list[str]:
@@ -110,15 +99,6 @@ def token_table(tokens: Sequence[Token]) -> str:
         used = "never" if token.unused_s is None else f"{_time(token.unused_s)} ago"
         rows.append((token.id, token.user, token.name, ends, used))
     return "\n".join(columns(rows))
-
-
-def early_expiry_text(ends_in_s: float, asked_s: float) -> str:
-    """Explain why a token expires early. ``asked_s`` is infinite if no expiry was requested."""
-    asked = "never" if asked_s == inf else f"in {_time(asked_s)}"
-    return (
-        f"the token expires in {_time(ends_in_s)}, not {asked}: it cannot outlive the token or "
-        "certificate that was used to create or rotate it"
-    )
 
 
 def _time(seconds: float) -> str:
@@ -293,19 +273,11 @@ def _lock_prefixes(arguments: Namespace) -> list[str]:
     return [kind + quote(arguments.prefix, safe="") for kind in ("_locks/", "_elections/")]
 
 
-class _Keys(TypedDict):
-    key: str | None
-    prefix: str | None
-    start: str | None
-    end: str | None
-
-
-def _keys(arguments: Namespace) -> _Keys:
+def _keys(arguments: Namespace) -> dict[str, Any]:
+    """Return the keyword arguments that select the keys of a permission."""
     if arguments.end is not None and arguments.start is None:
         raise usage_error("--end requires --start")
-    return _Keys(
-        key=arguments.key, prefix=arguments.prefix, start=arguments.start, end=arguments.end
-    )
+    return {name: getattr(arguments, name) for name in ("key", "prefix", "start", "end")}
 
 
 # --- token -----------------------------------------------------------------------------------
@@ -366,9 +338,13 @@ def _tokens(client: Client, owner: str | None = None) -> Sequence[Token]:
 
 
 def _warn_of_early_expiry(made: NewToken, asked_s: float, console: Console) -> None:
-    """Warn if a token expires earlier than requested."""
+    """Warn if a token expires earlier than requested. ``asked_s`` is infinite for no expiry."""
     if made.ends_in_s is not None and made.ends_in_s < asked_s - _SPARE_S:
-        console.warn(f"kvorum: {early_expiry_text(made.ends_in_s, asked_s)}")
+        asked = "never" if asked_s == inf else f"in {_time(asked_s)}"
+        console.warn(
+            f"kvorum: the token expires in {_time(made.ends_in_s)}, not {asked}: it cannot outlive "
+            "the token or certificate that was used to create or rotate it"
+        )
 
 
 # --- Helpers ---------------------------------------------------------------------------------
@@ -378,9 +354,8 @@ def _done(
     result: object, arguments: Namespace, console: Console, text: str, *, raw: str | None = None
 ) -> int:
     """Print a command's result in the format that ``-o`` selects, and return exit code 0."""
-    console.print_result(
-        arguments.output, json=json_block(result), raw=text if raw is None else raw, text=text
-    )
+    raw = text if raw is None else raw
+    console.print_result(arguments.output, json=json_block(result), raw=raw, text=text)
     return Exit.DONE
 
 

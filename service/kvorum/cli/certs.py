@@ -81,12 +81,14 @@ def for_node(ca: Pair, hosts: Sequence[str], days: int) -> Pair:
     """Issue a server and client certificate for a node with these host names and IP addresses."""
     names = x509.SubjectAlternativeName([_host(host) for host in hosts])
     usage = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
-    return _issue(ca, "kvorum node", days, [(names, False), _extended(usage)])
+    extensions = [(names, False), (x509.ExtendedKeyUsage(usage), False)]
+    return _issue(ca, "kvorum node", days, extensions)
 
 
 def for_user(ca: Pair, user: str, days: int) -> Pair:
     """Issue a client certificate whose common name is the user name."""
-    return _issue(ca, user, days, [_extended([ExtendedKeyUsageOID.CLIENT_AUTH])])
+    usage = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.CLIENT_AUTH])
+    return _issue(ca, user, days, [(usage, False)])
 
 
 def _issue(ca: Pair, name: str, days: int, extensions: Sequence[Extension]) -> Pair:
@@ -96,8 +98,7 @@ def _issue(ca: Pair, name: str, days: int, extensions: Sequence[Extension]) -> P
         (_key_usage(signs_others=False), True),
     ]
     issuer = ca.certificate.subject, ca.key
-    every = [*constraints, *extensions]
-    return Pair(_signed(_name(name), key, issuer, days, every), key)
+    return Pair(_signed(_name(name), key, issuer, days, [*constraints, *extensions]), key)
 
 
 def _signed(
@@ -133,10 +134,6 @@ def _host(text: str) -> x509.GeneralName:
         return x509.IPAddress(ip_address(text))
     except ValueError:
         return x509.DNSName(text)
-
-
-def _extended(usage: Sequence[x509.ObjectIdentifier]) -> Extension:
-    return x509.ExtendedKeyUsage(usage), False
 
 
 def _key_usage(*, signs_others: bool) -> x509.KeyUsage:
@@ -188,7 +185,8 @@ def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
     Raises OSError or CommandFailed.
     """
     ca = _load_or_create_ca(directory, NODES, "kvorum authority")
-    names = tuple(hosts) or _former_hosts(directory) or _own_hosts()
+    names = tuple(hosts) or _former_hosts(directory)
+    names = names or tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
     certificate = _write(directory, NODE, for_node(ca, names, days))
     return f"{printable(str(certificate))}: for {', '.join(names)}, {days} days"
 
@@ -210,10 +208,6 @@ def _split(texts: Sequence[str]) -> list[str]:
                 f"{host!r} is not a valid host: give a name or IP address without a port"
             )
     return hosts
-
-
-def _own_hosts() -> tuple[str, ...]:
-    return tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
 
 
 def _former_hosts(directory: Path) -> tuple[str, ...]:
@@ -258,9 +252,8 @@ def _replace(path: Path, content: bytes, mode: int) -> None:
     """
     unfinished = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
     try:
-        with os.fdopen(
-            os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb"
-        ) as file:
+        descriptor = os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
+        with os.fdopen(descriptor, "wb") as file:
             with suppress(FileNotFoundError, PermissionError):
                 former = path.stat()
                 os.fchown(file.fileno(), former.st_uid, former.st_gid)

@@ -7,7 +7,7 @@ difference between each node's metrics before and after the run.
 import asyncio
 import re
 from argparse import Namespace
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from enum import StrEnum
 from functools import partial
 from math import ceil
@@ -111,7 +111,7 @@ class Rating(Struct, frozen=True):
 def rated(threshold: Threshold, subject: str, seconds: float) -> Rating:
     """Rate a measurement against a threshold, and describe the result."""
     level = threshold.level(seconds)
-    message = ("too high to measure") if seconds == float("inf") else milliseconds_text(seconds)
+    message = "too high to measure" if seconds == float("inf") else milliseconds_text(seconds)
     limit = f"(fit up to {milliseconds_text(threshold.fit_s)})"
     if level is Level.SLOW:
         limit += f": {threshold.if_slow}"
@@ -168,7 +168,6 @@ class Latencies(Struct, frozen=True):
 
 # --- Load generation -------------------------------------------------------------------------
 
-_PREFIX = "_check"
 _CHANGES_MAX = 1000
 
 Operation = Callable[[int], Awaitable[object]]
@@ -201,37 +200,27 @@ class Scratch:
     def __init__(self, client: AsyncClient, value_bytes: int) -> None:
         self._client = client
         self._lease = ""
-        self._prefix = f"{_PREFIX}/{token_hex(8)}"
+        self._prefix = f"_check/{token_hex(8)}"
         self._value = token_hex(value_bytes // 2 + 1)[:value_bytes]
 
     async def begin(self, lifetime_s: float) -> None:
-        lease = await self._client.leases.grant(lifetime_s)
-        self._lease = lease.id
+        self._lease = (await self._client.leases.grant(lifetime_s)).id
         await self.put(0)
 
     async def end(self) -> None:
-        """Delete the benchmark's temporary keys by revoking their lease."""
         if self._lease:
             await self._client.leases.revoke(self._lease)
 
-    def key(self, number: int) -> str:
-        return f"{self._prefix}/{number}"
-
     async def put(self, number: int) -> object:
-        return await self._client.put(self.key(number), self._value, lease=self._lease)
+        return await self._client.put(f"{self._prefix}/{number}", self._value, lease=self._lease)
 
-    async def get(self, number: int) -> object:
-        del number  # all workers read the same key
-        return await self._client.get(self.key(0))
-
-    async def get_stale(self, number: int) -> object:
-        del number
-        return await self._client.get(self.key(0), stale=True)
+    async def get(self, _number: int, *, stale: bool = False) -> object:
+        return await self._client.get(f"{self._prefix}/0", stale=stale)  # one key for all workers
 
     async def watch(self, seconds: float) -> Latencies:
         """Measure the time from sending a put until it is acknowledged and a watch delivers it."""
         samples: list[float] = []
-        async with self._client.watch(self.key(0)) as changes:
+        async with self._client.watch(f"{self._prefix}/0") as changes:
             start = perf_counter()
             while (begun := perf_counter()) - start < seconds and len(samples) < _CHANGES_MAX:
                 heard = asyncio.ensure_future(anext(changes))
@@ -261,10 +250,6 @@ class Plan(Struct, frozen=True):
     seconds: float
     writers: tuple[int, ...]
     value_bytes: int
-
-    @property
-    def lifetime_s(self) -> float:
-        return (len(self.writers) + 4) * self.seconds + _MARGIN_S
 
 
 class NodeReport(Struct, frozen=True):
@@ -296,7 +281,7 @@ async def check_cluster(
     before = {node.endpoint: node for node in (await asyncio.to_thread(sample)).nodes}
     scratch = Scratch(client, plan.value_bytes)
     try:
-        await scratch.begin(plan.lifetime_s)
+        await scratch.begin((len(plan.writers) + 4) * plan.seconds + _MARGIN_S)
         computed, start = process_time(), perf_counter()
         steps = await _steps(scratch, plan, on_step)
         busy = (process_time() - computed) / (perf_counter() - start)
@@ -325,25 +310,22 @@ def _sample_error(before: NodeSample, after: NodeSample) -> str:
     """Return why a node's metrics from before and after the benchmark cannot be compared, or ""."""
     if error := after.error or before.error:
         return error
-    if before.name == after.name and _started_s(before) == _started_s(after):
+    started = {node.metrics.values.get("process_start_time_seconds") for node in (before, after)}
+    if before.name == after.name and len(started) == 1:
         return ""
     return "this address is load-balanced across nodes, or the node restarted"
 
 
-def _started_s(node: NodeSample) -> float | None:
-    return node.metrics.values.get("process_start_time_seconds")
-
-
 async def _steps(scratch: Scratch, plan: Plan, on_step: OnStep) -> Mapping[str, Latencies]:
+    runs: list[tuple[str, Operation, int]] = [
+        *((puts_by(writers), scratch.put, writers) for writers in plan.writers),
+        (READS_LINEARIZABLE, scratch.get, 1),
+        (READS_STALE, partial(scratch.get, stale=True), 1),
+    ]
     steps = {}
-    for at_once in plan.writers:
-        name = puts_by(at_once)
+    for name, operation, at_once in runs:
         on_step(name)
-        steps[name] = await repeat(scratch.put, at_once, plan.seconds)
-    on_step(READS_LINEARIZABLE)
-    steps[READS_LINEARIZABLE] = await repeat(scratch.get, 1, plan.seconds)
-    on_step(READS_STALE)
-    steps[READS_STALE] = await repeat(scratch.get_stale, 1, plan.seconds)
+        steps[name] = await repeat(operation, at_once, plan.seconds)
     on_step(WATCH)
     steps[WATCH] = await scratch.watch(plan.seconds)
     return steps
@@ -386,27 +368,21 @@ def ratings_of(report: ClusterReport) -> Sequence[Rating]:
     """Rate the disks, network and CPUs, and report elections and failed requests."""
     nodes = report.nodes
     found = [rated(DISK, f"disk of {n.name}", n.sync_p99_s) for n in nodes if n.sync_p99_s]
-    if report.voters > 1:
-        found.append(rated(ROUND, "network between nodes", round_s(report.steps)))
+    if report.voters > 1:  # a linearizable read costs one quorum round trip more than a stale one
+        asked, local = (report.steps[n].quantile(0.5) for n in (READS_LINEARIZABLE, READS_STALE))
+        found.append(rated(ROUND, "network between nodes", max(0.0, asked - local)))
     found += [rated(LOOP, f"processor of {n.name}", n.loop_p99_s) for n in nodes if n.loop_p99_s]
     if report.leader_changes:
         message = "the leader changed during the check: a disk, the network or a CPU stalled"
         found.append(Rating(Level.UNFIT, "cluster", message))
     for name, step in report.steps.items():
         if step.failed:
-            message = (
-                f"{step.failed} of {step.failed + step.count} requests failed "
-                f"({_label(name)}): {step.failure}"
+            message = f"{step.failed} of {step.failed + step.count} requests failed"
+            found.append(
+                Rating(Level.UNFIT, "cluster", f"{message} ({_label(name)}): {step.failure}")
             )
-            found.append(Rating(Level.UNFIT, "cluster", message))
     found += [Rating(Level.SLOW, NOT_MEASURED, message) for message in report.silent]
     return found
-
-
-def round_s(steps: Mapping[str, Latencies]) -> float:
-    """Estimate the quorum round trip: median linearizable minus median stale read latency."""
-    asked, local = steps[READS_LINEARIZABLE].quantile(0.5), steps[READS_STALE].quantile(0.5)
-    return max(0.0, asked - local)
 
 
 # --- Disk benchmark --------------------------------------------------------------------------
@@ -443,8 +419,8 @@ def measure_disk(
     finally:
         file.close()
         fs.remove(path)
-    ratings = _ratings(directory, file_system, latencies)
-    return DiskReport(str(directory), file_system, latencies, tuple(ratings))
+    ratings = tuple(_ratings(str(directory), file_system, latencies))
+    return DiskReport(str(directory), file_system, latencies, ratings)
 
 
 def _write(file: File, seconds: float, clock: Callable[[], float]) -> Latencies:
@@ -462,31 +438,24 @@ def _write(file: File, seconds: float, clock: Callable[[], float]) -> Latencies:
     return Latencies.of(samples, now - start)
 
 
-def _ratings(directory: Path, file_system: str, latencies: Latencies) -> list[Rating]:
-    where = str(directory)
-    found = [rated(DISK, where, latencies.quantile(0.99))]
+def _ratings(where: str, file_system: str, latencies: Latencies) -> Iterator[Rating]:
+    yield rated(DISK, where, latencies.quantile(0.99))
     median_s = latencies.quantile(0.5)
     if file_system in _IN_MEMORY:
         message = f"{file_system} is in memory, so its data is lost when the machine stops"
-        found.append(Rating(Level.UNFIT, where, message))
+        yield Rating(Level.UNFIT, where, message)
     elif median_s < TOO_QUICK_S:
         message = (
             f"an fsync of {milliseconds_text(median_s)} only reaches a cache: without power-loss "
             "protection, acknowledged writes can be lost"
         )
-        found.append(Rating(Level.SLOW, where, message))
+        yield Rating(Level.SLOW, where, message)
     if file_system in _REMOTE:
-        message = (
-            f"{file_system} is a network file system: make sure that it honors fsync and file locks"
-        )
-        found.append(Rating(Level.SLOW, where, message))
+        advice = "make sure that it honors fsync and file locks"
+        yield Rating(Level.SLOW, where, f"{file_system} is a network file system: {advice}")
     if file_system == "overlay":
-        message = (
-            "overlay is the container's writable layer and is deleted with the container; "
-            "use a volume"
-        )
-        found.append(Rating(Level.SLOW, where, message))
-    return found
+        message = "overlay is the container's writable layer and is deleted with the container"
+        yield Rating(Level.SLOW, where, f"{message}; use a volume")
 
 
 def file_system_of(directory: Path, mounts: str) -> str:
@@ -517,7 +486,7 @@ def run_check(arguments: Namespace, console: Console) -> int:
     if arguments.seconds > _SECONDS_MAX:
         raise usage_error(f"--seconds must be at most {_SECONDS_MAX}")
     if arguments.disk is not None:
-        report = _disk(OsFileSystem(), arguments.disk, arguments.seconds)
+        report = _disk(arguments.disk, arguments.seconds)
         console.say(json_block(disk_fields(report)) if as_json else disk_text(report))
         return exit_of(report.ratings)
     if not 1 <= arguments.value_bytes <= _VALUE_BYTES_MAX:
@@ -525,11 +494,10 @@ def run_check(arguments: Namespace, console: Console) -> int:
     plan = Plan(arguments.seconds, _writers(arguments.writers), arguments.value_bytes)
     measured = asyncio.run(_cluster(arguments, plan, console))
     ratings = ratings_of(measured)
-    console.say(
-        json_block(cluster_fields(measured, ratings))
-        if as_json
-        else cluster_text(measured, ratings)
-    )
+    if as_json:
+        console.say(json_block(cluster_fields(measured, ratings)))
+    else:
+        console.say(cluster_text(measured, ratings))
     return exit_of(ratings)
 
 
@@ -547,7 +515,7 @@ def _writers(text: str) -> tuple[int, ...]:
     return tuple(dict.fromkeys(map(int, numbers)))
 
 
-def _disk(fs: FileSystem, directory: Path, seconds: float) -> DiskReport:
+def _disk(directory: Path, seconds: float) -> DiskReport:
     resolved = directory.resolve()
     if not resolved.is_dir():
         raise failed(f"{directory} is not a directory")
@@ -555,7 +523,7 @@ def _disk(fs: FileSystem, directory: Path, seconds: float) -> DiskReport:
     kind = file_system_of(resolved, mounts)
     try:
         with graceful_termination():  # delete the test file on SIGTERM too
-            return measure_disk(fs, resolved, seconds, file_system=kind)
+            return measure_disk(OsFileSystem(), resolved, seconds, file_system=kind)
     except OSError as error:
         where = error.filename or directory
         raise failed(f"{where} cannot be measured: {error.strerror}") from error
@@ -588,16 +556,11 @@ def disk_text(report: DiskReport) -> str:
 def cluster_text(report: ClusterReport, ratings: Sequence[Rating]) -> str:
     table = columns([_HEADS, *(_row(_label(name), step) for name, step in report.steps.items())])
     if report.busy > _BUSY:
-        table += [
-            "",
-            "This client's CPU was the bottleneck. The cluster can handle more.",
-        ]
+        table += ["", "This client's CPU was the bottleneck. The cluster can handle more."]
     lines = [*table, "", *_judgement(ratings, is_partial=bool(report.silent or report.missing))]
     if report.missing:
-        lines.append(
-            f"Not measured: {printable(', '.join(report.missing))}. List every member in "
-            "--endpoint."
-        )
+        missing = printable(", ".join(report.missing))
+        lines.append(f"Not measured: {missing}. List every member in --endpoint.")
     return "\n".join(lines)
 
 

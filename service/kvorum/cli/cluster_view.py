@@ -1,10 +1,8 @@
 """Sampling of a cluster's state from all endpoints, for `kvorum status` and `kvorum check`."""
 
 from collections.abc import Iterable, Iterator, Mapping
-from datetime import datetime
 from email.utils import parsedate_to_datetime
 from time import time
-from typing import Any
 
 from msgspec import Struct, to_builtins
 from msgspec.structs import asdict
@@ -59,16 +57,13 @@ class Metrics(Struct, frozen=True):
         return None if started_s is None else max(0.0, self.now_s - started_s)
 
 
-def metrics_call() -> Call[Metrics]:
-    return Call("metrics", "GET", "/metrics", parse_metrics, prefers_leader=False)
-
-
 def parse_metrics(response: Response) -> Metrics:
     """Parse a `GET /metrics` response. Raise ValueError if it is not in Prometheus format."""
     values: dict[str, float] = {}
     buckets: dict[str, list[tuple[float, float]]] = {}
     version = ""
-    for name, labels, value in _samples(response.body.decode()):
+    families = text_string_to_metric_families(response.body.decode())
+    for name, labels, value, *_ in (sample for family in families for sample in family.samples):
         if name == "kvorum_build_info":
             version = labels.get("version", "")
         elif name.endswith("_bucket") and set(labels) == {"le"}:
@@ -77,22 +72,11 @@ def parse_metrics(response: Response) -> Metrics:
         elif not labels:
             values[name] = value
     histograms = {name: Histogram(tuple(sorted(each))) for name, each in buckets.items()}
-    return Metrics(values, histograms, version, _date(response.headers.get("date", "")))
-
-
-def _samples(text: str) -> Iterator[tuple[str, Mapping[str, str], float]]:
-    for family in text_string_to_metric_families(text):
-        for sample in family.samples:
-            yield sample.name, sample.labels, sample.value
-
-
-def _date(text: str) -> float:
-    """Parse the Date header, so that uptime uses the node's clock. Fall back to the local one."""
-    try:
-        found: datetime = parsedate_to_datetime(text)
+    try:  # use the node's clock for its uptime, if the response has a Date
+        now_s = parsedate_to_datetime(response.headers.get("date", "")).timestamp()
     except ValueError:
-        return time()
-    return found.timestamp()
+        now_s = time()
+    return Metrics(values, histograms, version, now_s)
 
 
 # --- Samples ---------------------------------------------------------------------------------
@@ -220,7 +204,8 @@ def take_sample(
 def _sample_with_metrics(client: Client, timeout_s: float, router: Router) -> NodeSample:
     status = shell_of(client).run(calls.node_status(), timeout_s, router=router)
     members = shell_of(client).run(calls.members(), timeout_s, router=router)
-    metrics = shell_of(client).run(metrics_call(), timeout_s, router=router)
+    call = Call("metrics", "GET", "/metrics", parse_metrics, prefers_leader=False)
+    metrics = shell_of(client).run(call, timeout_s, router=router)
     process = Process(
         release=metrics.version,
         uptime_s=metrics.uptime_s,
@@ -246,31 +231,40 @@ def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
         is_self = each.name == status.node_id
         if each.term is None:
             continue
-        found.append(
-            NodeSample(
-                endpoint if is_self else "",
-                is_leader=each.state == "leader",
-                leader_id=status.leader_id,
-                info=_info(each, status.cluster_id),
-                store=status.store if is_self else to_builtins(each.store) or {},
-                members=members if is_self else None,
-                process=_process(each),
-                security_warnings=status.security_warnings if is_self else (),
-                lag=each.lag,
-            )
+        info = {  # the fields of `GET /cluster/info`
+            "nodeId": each.name,
+            "clusterId": status.cluster_id,
+            "role": each.state,
+            "currentTerm": each.term,
+            "commitIndex": each.commit_index,
+            "lastApplied": each.last_applied,
+            "lastIndex": each.last_index,
+        }
+        process = Process(
+            release=each.release or "",
+            uptime_s=None if each.up_ms is None else each.up_ms / 1000,
+            is_serving=each.refusal is None,
+            refusal=each.refusal or "",
+            mismatches=each.mismatches or 0,
+            is_disk_stalled=bool(each.is_disk_stalled),
         )
+        sample = NodeSample(
+            endpoint if is_self else "",
+            is_leader=each.state == "leader",
+            leader_id=status.leader_id,
+            info=info,
+            store=status.store if is_self else to_builtins(each.store) or {},
+            members=members if is_self else None,
+            process=process,
+            security_warnings=status.security_warnings if is_self else (),
+            lag=each.lag,
+        )
+        found.append(sample)
     if not any(each.name == status.node_id for each in status.members):
-        found.append(_non_member_sample(status, endpoint))
+        info = {"nodeId": status.node_id, "clusterId": status.cluster_id, "role": "no member"}
+        process = Process(is_serving=False, refusal="it is not a member of the cluster")
+        found.append(NodeSample(endpoint, info=info, process=process))
     return found
-
-
-def _non_member_sample(status: ClusterStatus, endpoint: str) -> NodeSample:
-    """Build a status sample for a responding node that is not a member of the cluster."""
-    return NodeSample(
-        endpoint,
-        info={"nodeId": status.node_id, "clusterId": status.cluster_id, "role": "no member"},
-        process=Process(is_serving=False, refusal="it is not a member of the cluster"),
-    )
 
 
 def _member(reported: MemberStatusItem, leader_id: str) -> Member:
@@ -282,30 +276,6 @@ def _member(reported: MemberStatusItem, leader_id: str) -> Member:
         is_leader=bool(reported.name) and reported.name == leader_id,
         active=reported.answers,
         lag=reported.lag,
-    )
-
-
-def _info(reported: MemberStatusItem, cluster_id: str) -> Mapping[str, Any]:
-    """Convert a member's status to the fields of `GET /cluster/info`."""
-    return {
-        "nodeId": reported.name,
-        "clusterId": cluster_id,
-        "role": reported.state,
-        "currentTerm": reported.term,
-        "commitIndex": reported.commit_index,
-        "lastApplied": reported.last_applied,
-        "lastIndex": reported.last_index,
-    }
-
-
-def _process(reported: MemberStatusItem) -> Process:
-    return Process(
-        release=reported.release or "",
-        uptime_s=None if reported.up_ms is None else reported.up_ms / 1000,
-        is_serving=reported.refusal is None,
-        refusal=reported.refusal or "",
-        mismatches=reported.mismatches or 0,
-        is_disk_stalled=bool(reported.is_disk_stalled),
     )
 
 

@@ -15,11 +15,11 @@ import socket
 import sys
 from argparse import Namespace
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
+from dataclasses import dataclass
 from pathlib import Path
-from shutil import rmtree
-from typing import NamedTuple, Self, TextIO
+from typing import NamedTuple, TextIO
 
 from msgspec.structs import replace
 
@@ -68,7 +68,6 @@ class NodePlan(NamedTuple):
 
     @property
     def socket_file(self) -> Path:
-        """The path of the node's admin socket."""
         return self.directory / self.settings.data_dir / ADMIN_SOCKET
 
     @property
@@ -99,10 +98,13 @@ def plan_nodes(env_files: Sequence[Path], environ: Mapping[str, str]) -> list[No
     """Load each node's settings. Raise ConfigurationError if they are invalid or conflict."""
     paths = [path.absolute() for path in env_files]
     nodes = [_plan(path, load_settings(path, environ)) for path in paths]
-    _reject_duplicates("SELF_ID", (node.settings.self_id for node in nodes))
-    _reject_duplicates("SELF_ADDRESS", (node.settings.self_address for node in nodes))
-    _reject_duplicates("REST_ADDRESS", (node.settings.rest_address for node in nodes))
-    _reject_duplicates("ETCD_ADDRESS", filter(None, (node.settings.etcd_address for node in nodes)))
+    for variable in ("SELF_ID", "SELF_ADDRESS", "REST_ADDRESS", "ETCD_ADDRESS"):
+        counts = Counter(getattr(node.settings, variable.lower()) for node in nodes)
+        if repeated := sorted(value for value, count in counts.items() if value and count > 1):
+            raise ConfigurationError(
+                f"{variable} {', '.join(repeated)} is used by more than one node, but must be "
+                "unique (an environment variable overrides every env file)"
+            )
     return nodes
 
 
@@ -111,15 +113,6 @@ def _plan(env_file: Path, settings: Settings) -> NodePlan:
     here = (sys.executable, "-m", "kvorum.cli.main", "serve", "--env-file", str(env_file))
     command = (str(script),) if script.is_file() else here
     return NodePlan(settings, env_file, command, env_file.parent)
-
-
-def _reject_duplicates(variable: str, values: Iterable[str]) -> None:
-    repeated = sorted(value for value, count in Counter(values).items() if count > 1)
-    if repeated:
-        raise ConfigurationError(
-            f"{variable} {', '.join(repeated)} is used by more than one node, but must be unique "
-            "(an environment variable overrides every env file)"
-        )
 
 
 def nearby(path: Path) -> Path:
@@ -134,6 +127,7 @@ TAIL_LINES = 5
 TAIL_BYTES = 4096
 
 
+@dataclass
 class Child:
     """A running node process.
 
@@ -141,10 +135,9 @@ class Child:
     supervisor's signals reach everything that a start script has spawned.
     """
 
-    def __init__(self, plan: NodePlan, process: asyncio.subprocess.Process) -> None:
-        self.plan = plan
-        self._process = process
-        self.was_signalled = False
+    plan: NodePlan
+    process: asyncio.subprocess.Process
+    was_signalled: bool = False
 
     @classmethod
     async def start(cls, plan: NodePlan, environ: Mapping[str, str]) -> "Child":
@@ -166,16 +159,8 @@ class Child:
         return cls(plan, process)
 
     @property
-    def pid(self) -> int:
-        return self._process.pid
-
-    @property
     def is_running(self) -> bool:
-        return self._process.returncode is None
-
-    async def wait(self) -> int:
-        """Wait for the process and return its exit code, or the negated number of its signal."""
-        return await self._process.wait()
+        return self.process.returncode is None
 
     def send(self, number: signal.Signals) -> None:
         """Send a signal to the node's process group if it is still running."""
@@ -183,15 +168,13 @@ class Child:
             return
         self.was_signalled = True
         with suppress(ProcessLookupError):  # it has exited, but asyncio has not noticed yet
-            os.killpg(self._process.pid, number)
+            os.killpg(self.process.pid, number)
 
     def exit_description(self) -> str:
-        code = self._process.returncode or 0
-        return (
-            f"was killed by {signal.Signals(-code).name}"
-            if code < 0
-            else f"exited with code {code}"
-        )
+        code = self.process.returncode or 0
+        if code < 0:
+            return f"was killed by {signal.Signals(-code).name}"
+        return f"exited with code {code}"
 
 
 def tail(path: Path) -> list[str]:
@@ -208,16 +191,16 @@ def tail(path: Path) -> list[str]:
 
 DIRECTORY = Path("kvorum-dev")
 
-_PEER_PORT, _REST_PORT, _ETCD_PORT = 8001, 8081, 2379
+_PORTS = (8001, 8081, 2379)  # peer, REST and etcd API
 _STEP, _ATTEMPTS = 100, 50
 
 _ENV_FILE = """\
 # Node {number} of {size}, created by `kvorum dev {size}`. `kvorum variables` lists all settings.
-SELF_ADDRESS={address}
+SELF_ADDRESS={own.peer}
 SELF_ID=Node-{number}
 OTHER_NODES={others}
-REST_ADDRESS={rest_address}
-ETCD_ADDRESS={etcd_address}
+REST_ADDRESS={own.rest}
+ETCD_ADDRESS={own.etcd}
 """
 _TLS = """\
 TLS_CERT_FILE=tls.crt
@@ -226,17 +209,12 @@ PEER_TLS_CERT_FILE=tls.crt
 PEER_TLS_KEY_FILE=tls.key
 PEER_TLS_CA_FILE=ca.crt
 """
-_USERS = """\
-AUTH_SETUP_DIR=users
-"""
+_USERS = "AUTH_SETUP_DIR=users\n"
 _UNFINISHED = ".unfinished"
-_HOSTS = ("localhost", "127.0.0.1", "::1")
 _DAYS = 365
 
 
 class _Addresses(NamedTuple):
-    """The peer, REST and etcd API addresses of a node."""
-
     peer: str
     rest: str
     etcd: str
@@ -256,34 +234,30 @@ def generated_files(
     ``by_tls`` adds certificates. ``has_users`` enables authentication, with root's password in
     ``users/root``. Raises ConfigurationError.
     """
-    is_new = not directory.exists() or _is_empty(directory)
-    if not is_new:
+    if directory.exists() and not _is_empty(directory):
         return _present(directory, size, by_tls=by_tls, has_users=has_users), False
     addresses = _free_addresses(size, is_taken)
     # Do not replace an existing directory: it may be a mount point or a shell's working directory.
     unfinished = directory / _UNFINISHED if directory.exists() else Path(f"{directory}.tmp")
     try:
-        rmtree(unfinished, ignore_errors=True)
+        shutil.rmtree(unfinished, ignore_errors=True)
         unfinished.mkdir(parents=True)
         for number, own in enumerate(addresses, 1):
-            text = _ENV_FILE.format(
-                number=number,
-                size=size,
-                address=own.peer,
-                others=",".join(other.peer for other in addresses if other != own),
-                rest_address=own.rest,
-                etcd_address=own.etcd,
-            )
+            others = ",".join(other.peer for other in addresses if other != own)
+            text = _ENV_FILE.format(number=number, size=size, own=own, others=others)
             with (unfinished / f"{number}.env").open("w", encoding="utf-8") as file:
                 file.write(text + (_TLS if by_tls else "") + (_USERS if has_users else ""))
                 file.flush()
                 os.fsync(file.fileno())
         if by_tls:
-            from kvorum.cli.certs import make_node  # noqa: PLC0415  # slow to import
+            from kvorum.cli.certs import LOCAL, make_node  # noqa: PLC0415  # slow to import
 
-            make_node(unfinished, _HOSTS, _DAYS)
+            make_node(unfinished, LOCAL, _DAYS)
         if has_users:
-            _make_root(unfinished / "users")
+            password = unfinished / "users" / "root"
+            password.parent.mkdir(0o700)
+            password.touch(0o600)
+            password.write_text(f"{secrets.token_urlsafe(12)}\n", encoding="utf-8")
         _finish(unfinished, directory)
     except OSError as error:
         raise ConfigurationError(f"{directory} cannot be created: {error.strerror}") from error
@@ -302,13 +276,6 @@ def _finish(unfinished: Path, directory: Path) -> None:
     for made in sorted(unfinished.iterdir(), reverse=True):  # move the numbered env files last
         made.replace(directory / made.name)
     unfinished.rmdir()
-
-
-def _make_root(users: Path) -> None:
-    users.mkdir(0o700)
-    password = users / "root"
-    password.touch(0o600)
-    password.write_text(f"{secrets.token_urlsafe(12)}\n", encoding="utf-8")
 
 
 def _present(directory: Path, size: int, *, by_tls: bool, has_users: bool) -> list[Path]:
@@ -333,16 +300,13 @@ def _present(directory: Path, size: int, *, by_tls: bool, has_users: bool) -> li
 
 def _free_addresses(size: int, is_taken: Callable[[str], bool]) -> list[_Addresses]:
     for shift in range(0, _ATTEMPTS * _STEP, _STEP):
-        found = list(_addresses(size, shift))
+        found = [
+            _Addresses(*(f"localhost:{port + shift + number}" for port in _PORTS))
+            for number in range(size)
+        ]
         if not any(is_taken(address) for own in found for address in own):
             return found
     raise ConfigurationError(f"no ports are free for {size} nodes; `ss -ltn` shows those in use")
-
-
-def _addresses(size: int, shift: int) -> Iterator[_Addresses]:
-    for number in range(size):
-        ports = (port + shift + number for port in (_PEER_PORT, _REST_PORT, _ETCD_PORT))
-        yield _Addresses(*(f"localhost:{port}" for port in ports))
 
 
 # --- Port checks -----------------------------------------------------------------------------
@@ -400,16 +364,10 @@ class Leadership:
     password changes. Without the socket, it uses the REST port with root's initial password.
     """
 
-    def __init__(self, nodes: Sequence[NodePlan]) -> None:
+    def __init__(self, nodes: Sequence[NodePlan], stack: AsyncExitStack) -> None:
         self._nodes = nodes
         self._clients: dict[tuple[str, bool], AsyncClient] = {}
-        self._stack = AsyncExitStack()
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        await self._stack.aclose()
+        self._stack = stack  # closes the clients
 
     async def latest(self) -> tuple[int, str] | None:
         """Return the highest term with a known leader and that leader's name, or None.
@@ -424,19 +382,16 @@ class Leadership:
         way = node.name, os.access(node.socket_file, os.W_OK)
         client = self._clients.get(way)
         if client is None:
-            client = _by_socket(node) if way[1] else _by_port(node)
+            client = _client(node, by_socket=way[1])
             shell_of(client).limits = replace(shell_of(client).limits, one_round=True)
             self._clients[way] = await self._stack.enter_async_context(client)
         (status,) = await client.cluster.status(timeout_s=STATUS_TIMEOUT_S)
         return status
 
 
-def _by_socket(node: NodePlan) -> AsyncClient:
-    """Return a client for a node's admin socket, which never uses TLS."""
-    return AsyncClient(socket_file=socket_path(node.socket_file))
-
-
-def _by_port(node: NodePlan) -> AsyncClient:
+def _client(node: NodePlan, *, by_socket: bool) -> AsyncClient:
+    if by_socket:  # the admin socket never uses TLS
+        return AsyncClient(socket_file=socket_path(node.socket_file))
     file = node.password_file
     root = Credentials(user="root", password=first_line(file)) if file else Credentials()
     return AsyncClient([node.url], ca_file=node.ca_file, **root)
@@ -457,10 +412,11 @@ def welcome(children: Sequence[Child], leader: str) -> str:
     if password:
         curl += f' -u "root:$(cat {password})"'
     logs = _typed(children[0].plan.log_file.parent)
+    path = f'    export PATH="{Path(sys.executable).parent}:$PATH"'
     lines = [
         "",
         "  To use `kvorum put`, `get` and other commands, run this in another terminal:",
-        *_path_lines(),
+        *([] if shutil.which("kvorum") else [path]),  # it is not on PATH in a source checkout
         f"    export KVORUM_ENDPOINT={every}",
         *([f"    export KVORUM_CACERT={ca_file}"] if ca_file else []),
         *([f"    export KVORUM_USER=root KVORUM_PASSWORD_FILE={password}"] if password else []),
@@ -475,24 +431,17 @@ def welcome(children: Sequence[Child], leader: str) -> str:
         f"  Metrics:           {curl} {first}/metrics",
         f"  Logs:              tail -f {logs}/*.log",
         *_etcd_lines(children),
-        *_crash_lines(children, leader),
-        "",
-        "  Press Ctrl-C to stop all nodes. Their data is kept.",
-        "",
     ]
-    return "\n".join(lines)
+    for child in children:
+        if child.plan.name == leader and len(children) > 1:
+            lines.append(f"  Crash the leader:  kill -9 {child.process.pid}")
+            lines.append(f"  Restart it:        {child.plan.restart_command}")
+    return "\n".join([*lines, "", "  Press Ctrl-C to stop all nodes. Their data is kept.", ""])
 
 
 def _typed(path: Path | None) -> str:
     """Quote a path for the shell, or return "" for None."""
     return shlex.quote(str(path)) if path else ""
-
-
-def _path_lines() -> list[str]:
-    """Return a line that extends PATH if `kvorum` is not on it, as in a source checkout."""
-    if shutil.which("kvorum"):
-        return []
-    return [f'    export PATH="{Path(sys.executable).parent}:$PATH"']
 
 
 def _etcd_lines(children: Sequence[Child]) -> list[str]:
@@ -505,16 +454,6 @@ def _etcd_lines(children: Sequence[Child]) -> list[str]:
     password = _typed(children[0].plan.password_file)
     user = f' ETCDCTL_USER="root:$(cat {password})"' if password else ""
     return [f"  etcd clients:      export ETCDCTL_ENDPOINTS={served}{trusted}{user}"]
-
-
-def _crash_lines(children: Sequence[Child], leader: str) -> list[str]:
-    """Return the banner lines that show how to kill and restart the leader, if it runs here."""
-    return [
-        f"  Crash the leader:  kill -9 {child.pid}\n"
-        f"  Restart it:        {child.plan.restart_command}"
-        for child in children
-        if child.plan.name == leader and len(children) > 1
-    ]
 
 
 # --- Supervisor ------------------------------------------------------------------------------
@@ -583,37 +522,28 @@ class Supervisor:
         self._stop.set()
 
     async def _watch(self, child: Child) -> None:
-        await child.wait()
+        await child.process.wait()
         if child.was_signalled:
             return
         running = sum(other.is_running for other in self._children)
-        self._say(
-            f"{child.plan.name} {child.exit_description()}; "
-            f"{running} of {self._size} nodes are running"
-        )
+        summary = f"{running} of {len(self._nodes)} nodes are running"
+        self._say(f"{child.plan.name} {child.exit_description()}; {summary}")
         for line in tail(child.plan.log_file):
             self._say(f"  {child.plan.name} | {line}")
         self._say(f"  log file: {nearby(child.plan.log_file)}")
         self._say(f"  restart it with: {child.plan.restart_command}")
-        hopeless = self._leader is None and running < self._majority
+        majority = len(self._nodes[0].settings.members) // 2 + 1  # some may run on other machines
+        hopeless = self._leader is None and running < majority
         if (hopeless or not running) and not self._stop.is_set():
-            self._fail(f"{self._majority} nodes are needed for a leader; giving up")
-
-    @property
-    def _size(self) -> int:
-        return len(self._nodes)
-
-    @property
-    def _majority(self) -> int:
-        """The cluster's quorum size, counting members that run on other machines."""
-        return len(self._nodes[0].settings.members) // 2 + 1
+            self._fail(f"{majority} nodes are needed for a leader; giving up")
 
     async def _follow_leadership(self) -> None:
         """Poll the nodes and report each change of leader."""
         loop = asyncio.get_running_loop()
         started_s = loop.time()
         complained = False
-        async with Leadership(self._nodes) as leadership:
+        async with AsyncExitStack() as stack:
+            leadership = Leadership(self._nodes, stack)
             while not await self._stopped_within(POLL_S):
                 leader = await leadership.latest()
                 if self._stop.is_set():
@@ -633,24 +563,19 @@ class Supervisor:
             self._print(welcome(self._children, leader))
 
     async def _stopped_within(self, timeout_s: float) -> bool:
-        try:
-            async with asyncio.timeout(timeout_s):
-                await self._stop.wait()
-        except TimeoutError:
-            return False
-        return True
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._stop.wait(), timeout_s)
+        return self._stop.is_set()
 
     async def _stop_children(self) -> None:
         self._say("stopping")
         self._signal_children(signal.SIGTERM)
         try:
             async with asyncio.timeout(STOP_TIMEOUT_S):
-                await asyncio.gather(*(child.wait() for child in self._children))
+                await asyncio.gather(*(child.process.wait() for child in self._children))
         except TimeoutError:
-            slow = [child.plan.name for child in self._children if child.is_running]
-            self._say(
-                f"{', '.join(slow)} did not stop within {STOP_TIMEOUT_S:.0f} s; sending SIGKILL"
-            )
+            slow = ", ".join(child.plan.name for child in self._children if child.is_running)
+            self._say(f"{slow} did not stop within {STOP_TIMEOUT_S:.0f} s; sending SIGKILL")
             self._signal_children(signal.SIGKILL)
 
     def _signal_children(self, number: signal.Signals) -> None:
@@ -675,8 +600,7 @@ def run_dev(arguments: Namespace, console: Console) -> int:
     except ConfigurationError as error:
         console.warn(f"kvorum: {error}")
         return Exit.USAGE
-    busy = ports_in_use(nodes)
-    if busy:
+    if busy := ports_in_use(nodes):
         console.warn("\n  ".join(["kvorum: the cluster cannot start:", *busy]))
         console.warn("Is another cluster running? `ss -ltnp` shows which process is using a port.")
         return Exit.FAILED
@@ -692,10 +616,8 @@ def _env_files(arguments: Namespace, console: Console) -> Sequence[Path]:
         options = {"--tls": by_tls, "--users": has_users, "--dir DIR": arguments.dir}
         for option, given in options.items():
             if given:
-                name = option.partition(" ")[0]
-                raise ConfigurationError(
-                    f"{name} requires a number of nodes: kvorum dev 3 {option}"
-                )
+                message = f"{option.split()[0]} requires a number of nodes: kvorum dev 3 {option}"
+                raise ConfigurationError(message)
         return arguments.env_file or find_env_files(Path.cwd())
     if arguments.env_file:
         raise ConfigurationError("give either a number of nodes or env files, not both")

@@ -1,7 +1,6 @@
 """Command errors: their exit codes, hints, and rendering as text or JSON."""
 
 import re
-from collections.abc import Mapping
 from pathlib import Path
 
 import msgspec
@@ -25,7 +24,8 @@ from kvorum.client.http import UNKNOWN_CA
 class CommandFailed(Exception):
     """An error that ends a command with the exit code ``code``.
 
-    ``hint`` is printed as a second line in text output. ``fields`` are added to JSON output.
+    ``hint`` is printed as a second line in text output. ``fields`` are added to JSON output, and
+    can override its ``kind``.
     """
 
     def __init__(self, code: int, text: str, *, hint: str = "", **fields: object) -> None:
@@ -43,7 +43,6 @@ class CommandFailed(Exception):
 
 
 def failed(text: str, *, hint: str = "") -> CommandFailed:
-    """Return an error with exit code 1."""
     return CommandFailed(Exit.FAILED, text, hint=hint)
 
 
@@ -60,22 +59,15 @@ def usage_error(text: str) -> CommandFailed:
 
 
 def report_failure(error: CommandFailed, console: Console, *, as_json: bool) -> int:
-    """Print a command error to stderr and return its exit code."""
+    """Print a command error to stderr, as text or as one JSON line, and return its exit code."""
     if as_json:
-        report_as_json(console, str(error), error.kind, error.code, error.fields)
+        payload = {"error": str(error), "kind": error.kind, "exitCode": int(error.code)}
+        console.warn(msgspec.json.encode(payload | error.fields).decode())
     else:
         console.warn(f"kvorum: {error}")
         if error.hint:
             console.warn(f"  {error.hint}")
     return error.code
-
-
-def report_as_json(
-    console: Console, text: str, kind: str, code: int, fields: Mapping[str, object]
-) -> None:
-    """Print an error to stderr as one JSON line: ``error``, ``kind``, ``exitCode`` and fields."""
-    payload = {"error": text, "kind": kind, "exitCode": int(code), **fields}
-    console.warn(msgspec.json.encode(payload).decode())
 
 
 # --- Client errors ---------------------------------------------------------------------------
@@ -94,19 +86,15 @@ _MISSING = frozenset({"user name not found", "role name not found", "token not f
 
 CACERT_HINT = "Pass the CA certificate with --cacert FILE or KVORUM_CACERT."
 
+_LOGIN_HINT = (
+    "Log in with `kvorum login NAME` (with the same --cert, if you use one), or pass --user NAME. "
+    "To use the admin socket in a node's DATA_DIR instead of a saved login, run `kvorum logout`."
+)
 _HINTS: tuple[tuple[type[ClientError], str], ...] = (
     (OutcomeUnknown, "Check whether the write was applied before you retry."),
-    (
-        NotSignedIn,
-        (
-            "Log in with `kvorum login NAME` (with the same --cert, if you use one), or pass "
-            "--user NAME. To use the admin socket in a node's DATA_DIR instead of a saved login, "
-            "run `kvorum logout`."
-        ),
-    ),
+    (NotSignedIn, _LOGIN_HINT),
     (DeadlineExceeded, "Check that a node is running there, or set --endpoint or KVORUM_ENDPOINT."),
 )
-
 
 _FIELDS = (
     ("valueBase64", "the value"),
@@ -118,13 +106,9 @@ _FIELDS = (
 
 
 def exit_of(error: ClientError) -> Exit:
-    """Return the exit code for a client error."""
     if _is_missing(error):
         return Exit.NOT_FOUND
-    for kind, code in _CODES:
-        if isinstance(error, kind):
-            return code
-    return Exit.FAILED
+    return next((code for kind, code in _CODES if isinstance(error, kind)), Exit.FAILED)
 
 
 def report(
@@ -140,13 +124,6 @@ def report(
     """
     if isinstance(error, CommandFailed):
         return report_failure(error, console, as_json=as_json)
-    code = exit_of(error)
-    if as_json:
-        name = (NotFound if _is_missing(error) else type(error)).__name__
-        kind = re.sub(r"(?<!^)(?=[A-Z])", "-", name).lower()  # NotFound becomes "not-found"
-        report_as_json(console, _text(error), kind, code, _fields(error))
-        return code
-    console.warn(f"kvorum: {_text(error)}")
     hint = hint_of(error)
     if isinstance(error, DeadlineExceeded) and not is_unreachable(error):
         hint = CACERT_HINT if UNKNOWN_CA in error.reasons.values() else ""
@@ -154,9 +131,10 @@ def report(
         hint = (
             f"Retry with --request-id {error.request_id}, so that the write is applied only once."
         )
-    if hint:
-        console.warn(f"  {hint}")
-    return code
+    name = (NotFound if _is_missing(error) else type(error)).__name__
+    kind = re.sub(r"(?<!^)(?=[A-Z])", "-", name).lower()  # NotFound becomes "not-found"
+    failure = CommandFailed(exit_of(error), _text(error), hint=hint, kind=kind, **_fields(error))
+    return report_failure(failure, console, as_json=as_json)
 
 
 def hint_of(error: ClientError) -> str:
@@ -193,8 +171,10 @@ def is_unreachable(error: ClientError) -> bool:
 
 
 def _text(error: ClientError) -> str:
-    if isinstance(error, InvalidRequest):
-        return _without_field_name(str(error))
+    if isinstance(error, InvalidRequest):  # replace a leading JSON field name with a description
+        for field, name in _FIELDS:
+            if str(error).startswith(f"{field} "):
+                return name + str(error).removeprefix(field)
     if isinstance(error, PreconditionFailed):
         if not _is_revision_known(error):
             return "condition not met: the key had changed"
@@ -208,14 +188,6 @@ def _text(error: ClientError) -> str:
         advice = f": repeat it only with request_id={error.request_id!r}"
         return str(error).removesuffix(advice) or type(error).__name__
     return str(error) or type(error).__name__
-
-
-def _without_field_name(text: str) -> str:
-    """Replace a leading JSON field name in a validation error with a plain description."""
-    for field, name in _FIELDS:
-        if text.startswith(f"{field} "):
-            return name + text.removeprefix(field)
-    return text
 
 
 def _fields(error: ClientError) -> dict[str, object]:

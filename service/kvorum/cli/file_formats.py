@@ -93,20 +93,10 @@ LINE_CHARS_MAX = 16 << 20
 _BLANK = re.compile(r"[ \t\r\n]*")
 _STRING = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"')
 _BARE = frozenset({"key", "value"})
-_PRINTED = _BARE | {
-    "keyBase64",
-    "valueBase64",
-    "valueText",
-    "contentType",
-    "createRevision",
-    "modRevision",
-    "version",
-    "lease",
-    "create_revision",  # etcd's spelling
-    "mod_revision",
-}
 _ONLY_PRINTED = {"createRevision", "valueBase64", "valueText", "keyBase64", "mod_revision"}
 """An exported entry with more than a key and a value has at least one of these fields."""
+_OTHER_PRINTED = {"contentType", "modRevision", "version", "lease", "create_revision"}
+_PRINTED = _BARE | _ONLY_PRINTED | _OTHER_PRINTED
 _RESPONSE_FIELDS = {"isLeader", "leaderId"}
 API_RESPONSE_ERROR = (
     "this is an API response, not an object of keys. Use `kvorum export` to create a file for "
@@ -378,18 +368,16 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
         raw = _exact(bytes(fields.value), fields.value_text)
         return Entry(line, fields.key, raw, had_lease=bool(fields.lease))
     assert isinstance(fields.value_base64, bytes)
-    return Entry(
-        line, fields.key, fields.value_base64, fields.content_type, had_lease=bool(fields.lease)
-    )
+    raw = fields.value_base64
+    return Entry(line, fields.key, raw, fields.content_type, had_lease=bool(fields.lease))
 
 
 def _exact(value: bytes, text: object) -> bytes:
     """Return the original ``text`` of a multi-line value, unless ``value`` was edited since."""
     if isinstance(text, str):
         with suppress(ValueError, RecursionError):
-            if msgspec.json.format(text, indent=-1) == msgspec.json.format(
-                value.decode(), indent=-1
-            ):
+            compact = msgspec.json.format(value.decode(), indent=-1)
+            if msgspec.json.format(text, indent=-1) == compact:
                 return text.encode()
     return value
 
@@ -411,9 +399,8 @@ def _entry_of_etcd(line: int, fields: _Fields) -> Entry | InvalidEntry:
         key = b64decode(fields.key, validate=True).decode()
         raw = b"" if fields.value is UNSET else msgspec.json.decode(fields.value, type=bytes)
     except ValueError:
-        return InvalidEntry(
-            line, "an etcd entry needs a Base64 value and a Base64-encoded UTF-8 key"
-        )
+        reason = "an etcd entry needs a Base64 value and a Base64-encoded UTF-8 key"
+        return InvalidEntry(line, reason)
     try:
         is_json = json_text(raw.decode()) == raw
     except ValueError:
@@ -426,9 +413,8 @@ def _entry_of_consul(line: int, key: str, value: Raw) -> Entry | InvalidEntry:
     try:
         raw = msgspec.json.decode(value, type=bytes)
     except ValueError:
-        return InvalidEntry(
-            line, "an entry with flags is read as a Consul export, but its value is not Base64"
-        )
+        reason = "an entry with flags is read as a Consul export, but its value is not Base64"
+        return InvalidEntry(line, reason)
     try:
         return Entry(line, key, as_string(raw.decode()))
     except UnicodeDecodeError:
@@ -437,7 +423,6 @@ def _entry_of_consul(line: int, key: str, value: Raw) -> Entry | InvalidEntry:
 
 # --- Format detection, JSON objects and env files --------------------------------------------
 
-_OF_SHELLS = "$`"
 _DOUBLE_QUOTED = re.compile(r'[^=]*=[^\S\r\n]*"((?:\\.|[^"\\])*)"', re.DOTALL)
 _SHELL_ESCAPE = re.compile(r"\\[$`]")
 _ESCAPE = re.compile(r"\\([\\'\"abfnrtv$`])")
@@ -556,9 +541,7 @@ def _decode_shell_escapes(assignment: str) -> str:
 
 
 def _unescaped(escape: re.Match[str]) -> str:
-    if escape[1] in _OF_SHELLS:
-        return escape[1]
-    return codecs.decode(escape[0], "unicode-escape")
+    return escape[1] if escape[1] in "$`" else codecs.decode(escape[0], "unicode-escape")
 
 
 # --- YAML and TOML ---------------------------------------------------------------------------

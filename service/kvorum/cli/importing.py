@@ -8,6 +8,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
+from dataclasses import dataclass
 from io import BufferedIOBase, StringIO, TextIOWrapper
 from itertools import islice
 from pathlib import Path
@@ -116,18 +117,16 @@ class Source:
         with self._open() as raw:
             start = raw.read(_START_BYTES)
             self._check_format(start)
-            text = TextIOWrapper(
-                _PrefixedStream(start, raw), encoding=encoding_of(start), newline=""
-            )
+            stream = _PrefixedStream(start, raw)
+            text = TextIOWrapper(stream, encoding=encoding_of(start), newline="")
             try:
                 entries = self._read(text)
                 if self._flattens or self._is_raw:
                     entries = (part for entry in entries for part in self._converted(entry))
                 yield from map(self._placed, entries)
             except (Unreadable, UnicodeError) as error:
-                reason = (
-                    error if isinstance(error, Unreadable) else "it is not UTF-8: save it as UTF-8"
-                )
+                is_syntax = isinstance(error, Unreadable)
+                reason = error if is_syntax else "it is not UTF-8: save it as UTF-8"
                 raise failed(f"{self.name} cannot be read as {self.form}: {reason}") from error
 
     @property
@@ -224,10 +223,8 @@ class Source:
         if not key:
             return InvalidEntry(entry.line, "the key is empty")
         if key.startswith(LOCK_PREFIXES):
-            return InvalidEntry(
-                entry.line,
-                "lock and election keys cannot be imported, because they need their lease",
-            )
+            reason = "lock and election keys cannot be imported, because they need their lease"
+            return InvalidEntry(entry.line, reason)
         if key.startswith(INTERNAL_PREFIXES) and not self.prefix.startswith(INTERNAL_PREFIXES):
             return entry._replace(is_record=True)
         return entry._replace(key=key) if self.prefix else entry
@@ -237,9 +234,8 @@ def _first_is_valid(entries: Iterator[Entry | InvalidEntry]) -> Iterator[Entry |
     """Yield the entries, but reject the whole file if the first one is invalid."""
     for number, entry in enumerate(entries):
         if number == 0 and isinstance(entry, InvalidEntry):
-            raise Unreadable(
-                entry.line, f"{entry.reason}. The file extension is not recognized; {_OTHERS}"
-            )
+            hint = f"The file extension is not recognized; {_OTHERS}"
+            raise Unreadable(entry.line, f"{entry.reason}. {hint}")
         yield entry
 
 
@@ -375,6 +371,7 @@ def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Ba
         yield Batch(first, tuple(waiting), frozenset(keys))
 
 
+@dataclass
 class Importer:
     """A writer that sends batches concurrently and tracks their progress in ``state``.
 
@@ -382,30 +379,23 @@ class Importer:
     wins.
     """
 
-    def __init__(
-        self,
-        client: Client,
-        state: ImportState,
-        *,
-        parallel: int,
-        on_failure: Callable[[Failure], None],
-        save: Callable[[ImportState], None],
-    ) -> None:
-        self.state = state
-        self._client = client
-        self._parallel = parallel
-        self._report_failure = on_failure
-        self._save = save
+    client: Client
+    state: ImportState
+    parallel: int
+    on_failure: Callable[[Failure], None]
+    save: Callable[[ImportState], None]
+
+    def __post_init__(self) -> None:
         self._saved_s = time.monotonic()
         self._in_flight: dict[Future[list[Failure]], Batch] = {}
-        self._submitted = state.done
+        self._submitted = self.state.done
 
     def run(self, batches: Iterable[Batch], progress: Progress) -> None:
         """Write all batches. On any error, save ``state`` for a later resume and re-raise."""
-        pool = ThreadPoolExecutor(self._parallel, thread_name_prefix="import")
+        pool = ThreadPoolExecutor(self.parallel, thread_name_prefix="import")
         try:
             for batch in batches:
-                while len(self._in_flight) >= self._parallel or not all(
+                while len(self._in_flight) >= self.parallel or not all(
                     batch.keys.isdisjoint(other.keys) for other in self._in_flight.values()
                 ):
                     self._take_results(progress)
@@ -414,8 +404,8 @@ class Importer:
             while self._in_flight:
                 self._take_results(progress)
         except BaseException:
-            self._save(self.state)
-            self._client.close()  # abandons in-flight requests
+            self.save(self.state)
+            self.client.close()  # abandons in-flight requests
             raise
         finally:
             pool.shutdown(cancel_futures=True)
@@ -428,12 +418,11 @@ class Importer:
             self.state.imported += len(batch.entries) - len(failures)
             for failure in failures:
                 self.fail(failure)
-        self.state.done = min(
-            (batch.first for batch in self._in_flight.values()), default=self._submitted
-        )
+        firsts = (batch.first for batch in self._in_flight.values())
+        self.state.done = min(firsts, default=self._submitted)
         progress(self.state.done)
         if time.monotonic() - self._saved_s >= SAVE_EVERY_S:
-            self._save(self.state)
+            self.save(self.state)
             self._saved_s = time.monotonic()
 
     def fail(self, failure: Failure) -> None:
@@ -441,12 +430,12 @@ class Importer:
         self.state.failed += 1
         if self.state.failed <= FAILURES_KEPT:
             self.state.failures.append(failure)
-        self._report_failure(failure)
+        self.on_failure(failure)
 
     def _put(self, entries: tuple[Entry, ...]) -> list[Failure]:
         """Write a batch and return its failures. A rejected batch is bisected to find them."""
         try:
-            self._client.batch(
+            self.client.batch(
                 put(entry.key, entry.raw, content_type=entry.content_type) for entry in entries
             )
         except (Full, NotSignedIn):  # not caused by any one entry
@@ -493,19 +482,16 @@ class _Import:
         self._has_warned_of_state_file = False
 
     def run(self) -> int:
-        if self._arguments.batch > OPERATIONS_MAX or self._arguments.parallel > PARALLEL_MAX:
+        arguments = self._arguments
+        if arguments.batch > OPERATIONS_MAX or arguments.parallel > PARALLEL_MAX:
             raise usage_error(
                 f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
             )
-        if self._arguments.dry_run:
+        if arguments.dry_run:
             return self._check()
         # Read the whole file first, so that nothing is written if it has a fatal error.
         total = None if self._source.is_stream else sum(1 for _ in self._source.entries())
-        client = Client(
-            self._arguments.endpoint,
-            timeout_s=timeout_of(self._arguments),
-            **access_of(self._arguments),
-        )
+        client = Client(arguments.endpoint, timeout_s=timeout_of(arguments), **access_of(arguments))
         with client, graceful_termination():
             return self._load(client, total)
 
@@ -523,13 +509,8 @@ class _Import:
         state = self._state(client)
         if state.done:
             self._console.warn(f"kvorum: continuing after the first {state.done} entries")
-        importer = Importer(
-            client,
-            state,
-            parallel=self._arguments.parallel,
-            on_failure=self._report_failure,
-            save=self._save,
-        )
+        parallel = self._arguments.parallel
+        importer = Importer(client, state, parallel, self._report_failure, self._save)
         try:
             with progress(self._console, "importing", total) as on_progress:
                 importer.run(batches(self._good(importer), self._arguments.batch), on_progress)
@@ -544,9 +525,7 @@ class _Import:
         """Yield the valid entries not yet imported, with their positions. Report invalid ones."""
         done = importer.state.done
         for number, entry in enumerate(self._source.entries()):
-            if isinstance(entry, Entry) and self._should_skip(entry):
-                continue
-            if number < done:
+            if (isinstance(entry, Entry) and self._should_skip(entry)) or number < done:
                 continue
             if isinstance(entry, InvalidEntry):
                 importer.fail(Failure(entry.line, entry.reason))
@@ -560,14 +539,11 @@ class _Import:
         return entry.had_lease or entry.is_record
 
     def _state(self, client: Client) -> ImportState:
-        if self._source.is_stream:
-            return ImportState(Job(0, 0, self._source.prefix, self._source.form, ""))
-        job = job_of(
-            self._source.path,
-            prefix=self._source.prefix,
-            form=self._source.conversion,
-            cluster_id=client.cluster.members().cluster_id,
-        )
+        source = self._source
+        if source.is_stream:
+            return ImportState(Job(0, 0, source.prefix, source.form, ""))
+        cluster = client.cluster.members().cluster_id
+        job = job_of(source.path, prefix=source.prefix, form=source.conversion, cluster_id=cluster)
         if self._arguments.again:
             self._forget()
             return ImportState(job)
@@ -648,7 +624,6 @@ class _Import:
             if note := self._source.note(nothing_good=failed > 0 and not good):
                 self._console.warn(f"kvorum: {note}")
             but = self._left_out.words + (f"; {failed} failed" if failed else "")
-            self._console.say(
-                f"{verb} {counted(good, 'key')} from {printable(self._source.name)}{but}"
-            )
+            name = printable(self._source.name)
+            self._console.say(f"{verb} {counted(good, 'key')} from {name}{but}")
         return Exit.FAILED if failed else Exit.DONE

@@ -4,6 +4,7 @@ import shutil
 import sys
 from argparse import Namespace
 from collections.abc import Iterator
+from functools import partial
 from heapq import merge
 from itertools import chain, islice
 from operator import itemgetter
@@ -38,7 +39,7 @@ from kvorum.client.errors import (
     ValueMismatch,
 )
 from kvorum.client.model import Event, KeyValue, Me, Written
-from kvorum.client.request import Call, Response, WireKeyValue, decoded
+from kvorum.client.request import WireKeyValue, decoded
 from kvorum.client.sync.shell import shell_of
 
 # --- put, cas and del ------------------------------------------------------------------------
@@ -72,8 +73,7 @@ def run_put(client: Client, arguments: Namespace, console: Console) -> int:
         previous=arguments.previous,
         request_id=arguments.request_id,
     )
-    _show_written("put", arguments.key, written, arguments, console)
-    return Exit.DONE
+    return _show_written("put", arguments.key, written, arguments, console)
 
 
 @with_client
@@ -92,13 +92,9 @@ def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
     except NotFound as error:
         raise key_not_found_error(arguments.key) from error
     except ValueMismatch as error:
-        raise CommandFailed(
-            Exit.CONFLICT,
-            f"{printable(arguments.key)} does not have the expected value",
-            key=arguments.key,
-        ) from error
-    _show_written("put", arguments.key, written, arguments, console)
-    return Exit.DONE
+        text = f"{printable(arguments.key)} does not have the expected value"
+        raise CommandFailed(Exit.CONFLICT, text, key=arguments.key) from error
+    return _show_written("put", arguments.key, written, arguments, console)
 
 
 @with_client
@@ -111,7 +107,7 @@ def run_increment(client: Client, arguments: Namespace, console: Console) -> int
 
 def _show_written(
     verb: str, key: str, written: Written, arguments: Namespace, console: Console
-) -> None:
+) -> int:
     warn_of_replay(written, arguments, console)
     before, wants_previous = None, getattr(arguments, "previous", False)
     try:
@@ -130,14 +126,17 @@ def _show_written(
         case _:
             console.say(f"{verb} {printable(key)} at revision {written.revision}")
             if wants_previous:
-                console.say(f"before: {printable(value_text(before)) if before else 'no such key'}")
+                console.say(f"before: {_before(before)}")
+    return Exit.DONE
+
+
+def _before(item: KeyValue | None) -> str:
+    return printable(value_text(item)) if item else "no such key"
 
 
 @with_client
 def run_del(client: Client, arguments: Namespace, console: Console) -> int:
-    is_range = any(
-        choice is not None for choice in (arguments.prefix, arguments.start, arguments.end)
-    )
+    is_range = (arguments.prefix, arguments.start, arguments.end) != (None, None, None)
     if (bool(arguments.keys) + is_range + arguments.all) != 1:
         raise usage_error(
             "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or --all"
@@ -172,22 +171,15 @@ def _delete_each(client: Client, arguments: Namespace, console: Console) -> int:
             )
         except NotFound as error:
             warn_of_replay(error, arguments, console)
-            code = report(
-                key_not_found_error(key, hint=prefix_hint(key)),
-                console,
-                as_json=arguments.output == "json",
-            )
+            missing = key_not_found_error(key, hint=prefix_hint(key))
+            code = report(missing, console, as_json=arguments.output == "json")
         except ClientError as error:
             is_unknown = isinstance(error, OutcomeUnknown)
             if len(arguments.keys) == 1 or not (deleted or is_unknown):
                 raise
-            raise partial_failure(
-                error,
-                f"deleted {counted(deleted, 'key')} before {printable(key)}",
-                hint=_retry_hint(key, error),
-                key=key,
-                deleted=deleted,
-            ) from error
+            done = f"deleted {counted(deleted, 'key')} before {printable(key)}"
+            hint = _retry_hint(key, error)
+            raise partial_failure(error, done, hint=hint, key=key, deleted=deleted) from error
         else:
             deleted += 1
             try:
@@ -227,14 +219,9 @@ def _delete_range(client: Client, arguments: Namespace, console: Console) -> int
             again = "Run the same command again"
             if isinstance(error, OutcomeUnknown):
                 again += f" with --request-id {error.request_id}"
-            raise partial_failure(
-                error,
-                _deleted(deleted, first, done.revision),
-                hint=f"{again} to delete the rest.",
-                deleted=deleted,
-                firstRevision=first,
-                revision=done.revision,
-            ) from error
+            message, hint = _deleted(deleted, first, done.revision), f"{again} to delete the rest."
+            fields = {"deleted": deleted, "firstRevision": first, "revision": done.revision}
+            raise partial_failure(error, message, hint=hint, **fields) from error
         except KeyboardInterrupt:
             message = _deleted(deleted, first, done.revision)
             console.warn(f"kvorum: stopped; {message}, and possibly up to {DELETED_AT_ONCE:,} more")
@@ -297,28 +284,19 @@ def say_key(key: str, arguments: Namespace, console: Console) -> None:
 
 
 def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
-    cursor = ""
+    begin = ("prefix", arguments.prefix or "")
     while True:
+        query = (("delimiter", "/"), ("keysOnly", "true"), begin)
+        read = partial(decoded, shape=_Level)
         level = shell_of(client).run(
-            _level_call(arguments.prefix or "", cursor, stale=arguments.stale)
+            read_call("range", "/keys", read, query, stale=arguments.stale)
         )
         keys = ((item.key, as_fields(item.item())) for item in level.items)
-        folders = (
-            (each.prefix, {"prefix": each.prefix, "keys": each.keys}) for each in level.folders
-        )
+        folders = ((one.prefix, {"prefix": one.prefix, "keys": one.keys}) for one in level.folders)
         yield from merge(keys, folders, key=itemgetter(0))
         if not level.more:
             return
-        cursor = level.cursor
-
-
-def _level_call(prefix: str, cursor: str, *, stale: bool) -> Call[_Level]:
-    def read(response: Response) -> _Level:
-        return decoded(response, _Level)
-
-    begin = ("cursor", cursor) if cursor else ("prefix", prefix)
-    query = (("delimiter", "/"), ("keysOnly", "true"), begin)
-    return read_call("range", "/keys", read, query, stale=stale)
+        begin = ("cursor", level.cursor)
 
 
 # --- get and ls ------------------------------------------------------------------------------
@@ -346,8 +324,7 @@ def run_get(client: Client, arguments: Namespace, console: Console) -> int:
         case "json":
             console.say(json_block(as_fields(item)))
         case "table":
-            for line in columns([_HEADINGS, _row(item)]):
-                console.say(line)
+            console.say("\n".join(columns([_HEADINGS, _row(item)])))
         case "raw":
             console.write(item.raw)
         case _:
@@ -466,14 +443,8 @@ def _list(client: Client, ranges: list[_Range], arguments: Namespace, console: C
 
 def _row(item: KeyValue) -> tuple[str, ...]:
     """Return a key's table cells, in the order of :data:`_HEADINGS`."""
-    return (
-        item.key,
-        str(item.version),
-        str(item.create_revision),
-        str(item.mod_revision),
-        item.lease or "-",
-        value_text(item),
-    )
+    numbers = map(str, (item.version, item.create_revision, item.mod_revision))
+    return item.key, *numbers, item.lease or "-", value_text(item)
 
 
 def _show_table(items: Iterator[KeyValue], console: Console) -> None:
@@ -541,38 +512,21 @@ def _events(client: Client, arguments: Namespace) -> Iterator[tuple[int, Event]]
 
 
 def _show(revision: int, event: Event, arguments: Namespace, console: Console) -> None:
-    match arguments.output:
-        case "json":
-            console.say(json_line(_as_fields(revision, event, arguments.previous)))
-        case "raw":
-            if event.item is not None:
-                console.write(event.item.raw + b"\n")
-        case _:
-            console.say(_line(revision, event, arguments.previous))
-
-
-def _as_fields(revision: int, event: Event, with_previous: bool) -> dict[str, object]:
-    fields: dict[str, object] = {
-        "revision": revision,
-        "type": "delete" if event.item is None else "put",
-        "key": event.key,
-    }
-    if event.item is not None:
-        fields |= as_fields(event.item)
-    if with_previous:
-        fields["previous"] = as_fields(event.previous) if event.previous else None
-    return fields
-
-
-def _line(revision: int, event: Event, with_previous: bool) -> str:
-    if event.item is None:
-        said = f"{revision}  delete  {printable(event.key)}"
-    else:
-        said = f"{revision}  put  {printable(event.key)} = {printable(value_text(event.item))}"
-    if with_previous:
-        before = printable(value_text(event.previous)) if event.previous else "no such key"
-        said += f"  (before: {before})"
-    return said
+    item = event.item
+    if arguments.output == "json":
+        kind = "delete" if item is None else "put"
+        fields = {"revision": revision, "type": kind, "key": event.key}
+        fields |= {} if item is None else as_fields(item)
+        if arguments.previous:
+            fields["previous"] = as_fields(event.previous) if event.previous else None
+        console.say(json_line(fields))
+    elif arguments.output != "raw":
+        key = printable(event.key)
+        change = f"delete  {key}" if item is None else f"put  {key} = {printable(value_text(item))}"
+        before = f"  (before: {_before(event.previous)})" if arguments.previous else ""
+        console.say(f"{revision}  {change}{before}")
+    elif item is not None:
+        console.write(item.raw + b"\n")
 
 
 # --- compact ---------------------------------------------------------------------------------

@@ -7,6 +7,7 @@ import signal
 import subprocess
 import threading
 from argparse import Namespace
+from contextlib import suppress
 from typing import NoReturn
 
 from msgspec import Raw
@@ -16,13 +17,6 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, json_line, printable
 from kvorum.cli.session import with_client
-from kvorum.cli.signals import (
-    ENDING,
-    FROM_TERMINAL,
-    graceful_termination,
-    reaches_children,
-    waiting,
-)
 from kvorum.cli.values import from_word
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound
@@ -52,7 +46,10 @@ def run_elect(client: Client, arguments: Namespace, console: Console) -> int:
             raise CommandFailed(Exit.NOT_FOUND, text)
         _show(leader, arguments, console)
     elif arguments.observe:
-        with graceful_termination(), client.elections.observe(arguments.name) as observations:
+        with (
+            signals.graceful_termination(),
+            client.elections.observe(arguments.name) as observations,
+        ):
             for observation in observations:
                 _show(observation.leader, arguments, console)
     else:
@@ -81,7 +78,7 @@ def _lead(client: Client, arguments: Namespace, console: Console) -> NoReturn:
     value = f"{platform.node()}:{os.getpid()}" if word is None else Raw(from_word(word, arguments))
     client.elections.show(arguments.name)  # fail early if the cluster is unreachable
     with (
-        graceful_termination(),
+        signals.graceful_termination(),
         client.campaign(arguments.name, value, ttl_s=arguments.ttl, on_lost=lost.set) as leadership,
     ):
         leader = Claim(leadership.lease_id, leadership.token, value)
@@ -122,7 +119,7 @@ def run_keepalive(client: Client, arguments: Namespace, console: Console) -> int
     if not arguments.forever:
         _show_renewed(client.leases.keep_alive(arguments.id), arguments, console)
         return Exit.DONE
-    with graceful_termination():
+    with signals.graceful_termination():
         try:
             _keep_alive(client, arguments, console)
         finally:
@@ -200,8 +197,7 @@ def run_list(client: Client, arguments: Namespace, console: Console) -> int:
             for lease in leases:
                 console.say(lease.id)
         case _:
-            for line in columns([_HEADINGS, *map(_row, leases)]):
-                console.say(line)
+            console.say("\n".join(columns([_HEADINGS, *map(_row, leases)])))
     return Exit.DONE
 
 
@@ -215,10 +211,8 @@ def run_show(client: Client, arguments: Namespace, console: Console) -> int:
             for key in lease.keys:
                 console.say(key)
         case _:
-            for line in columns([_HEADINGS, _row(lease)]):
-                console.say(line)
-            for key in lease.keys:
-                console.say(f"  {printable(key)}")
+            keys = [f"  {printable(key)}" for key in lease.keys]
+            console.say("\n".join([*columns([_HEADINGS, _row(lease)]), *keys]))
     return Exit.DONE
 
 
@@ -247,7 +241,7 @@ def run_lock(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.show:
         return _show_holder(client, arguments, console)
     lock_run = LockRun(client, arguments, console)
-    with graceful_termination():
+    with signals.graceful_termination():
         if not arguments.no_wait:
             _report_holder(client, arguments, console)
         with lock_run.lock:
@@ -280,7 +274,7 @@ def _report_holder(client: Client, arguments: Namespace, console: Console) -> No
     """
     queue = client.locks.show(arguments.name)
     if queue.holder is not None and console.stderr.isatty():
-        waiting = (f"; {len(queue.queue)} ahead in the queue") if queue.queue else ""
+        waiting = f"; {len(queue.queue)} ahead in the queue" if queue.queue else ""
         console.warn(
             f"kvorum: waiting for {printable(arguments.name)}, held by lease "
             f"{queue.holder.lease}{waiting}"
@@ -327,9 +321,8 @@ class LockRun:
         )
 
     def _run_command(self) -> int:
-        with waiting() as wait:
-            child = self._start()
-            self._child = child
+        with signals.waiting() as wait:
+            child = self._child = self._start()
             if self._lost.is_set and self._arguments.lost == "kill":
                 self._stop(child)
             code = wait(child, self._forward)
@@ -353,8 +346,8 @@ class LockRun:
 
     def _forward(self, number: int) -> None:
         assert self._child is not None, "signals are forwarded only after the child has started"
-        self._is_stopping |= number in (*ENDING, *FROM_TERMINAL)
-        if not any(reaches_children(number, stream) for stream in self._console):
+        self._is_stopping |= number in (*signals.ENDING, *signals.FROM_TERMINAL)
+        if not any(signals.reaches_children(number, stream) for stream in self._console):
             _send_signal(self._child, number)
 
     def lose(self) -> None:
@@ -377,7 +370,5 @@ class LockRun:
 
 
 def _send_signal(child: "subprocess.Popen[bytes]", number: int) -> None:
-    try:
+    with suppress(PermissionError):  # it now runs as another user (sudo), so wait for it to exit
         child.send_signal(number)
-    except PermissionError:
-        return  # it now runs as another user (sudo), so wait for it to exit

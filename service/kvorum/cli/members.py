@@ -3,7 +3,8 @@
 from argparse import Namespace
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import partial
 from typing import TypeVar
 
 import msgspec
@@ -45,22 +46,16 @@ _HINT = (
 )
 
 
+@dataclass
 class Cluster:
     """A client for membership requests that raises :class:`CommandFailed` for every error.
 
     Each request uses new connections, so behind a Service it may reach a different node.
     """
 
-    def __init__(
-        self, endpoints: Sequence[str], access: Access, timeout_s: float | None = None
-    ) -> None:
-        """Create a client for membership requests to ``endpoints``.
-
-        ``timeout_s`` applies per endpoint. Its default depends on the type of request.
-        """
-        self._endpoints = endpoints
-        self._timeout_s = timeout_s
-        self._access = access
+    endpoints: Sequence[str]
+    access: Access
+    timeout_s: float | None = None  # per endpoint; the default depends on the type of request
 
     def ask(self, call: Call[T]) -> tuple[bytes, T]:
         """Send a request and return the first successful response, both raw and decoded."""
@@ -85,14 +80,14 @@ class Cluster:
 
     @contextmanager
     def _client(self, limit_s: float) -> Iterator[Client]:
-        limit_s = self._timeout_s or limit_s
+        limit_s = self.timeout_s or limit_s
         try:
             with Client(
-                self._endpoints,
-                timeout_s=limit_s * len(self._endpoints),
+                self.endpoints,
+                timeout_s=limit_s * len(self.endpoints),
                 connect_timeout_s=min(limit_s, _CONNECT_S),
                 attempt_timeout_s=limit_s,
-                **self._access,
+                **self.access,
             ) as client:
                 shell_of(client).limits = structs.replace(shell_of(client).limits, one_round=True)
                 yield client
@@ -143,21 +138,15 @@ UNKNOWN = "-"
 
 def member_table(response: Members) -> str:
     """Format the members as a table, followed by notes."""
-    rows = [("ID", "NAME", "ROLE", "STATE", "LAG"), *(_row(member) for member in response.members)]
+    rows = [("ID", "NAME", "ROLE", "STATE", "LAG"), *map(_row, response.members)]
     return "\n".join([*columns(rows), "", *_remarks(response)])
 
 
 def _row(member: Member) -> tuple[str, ...]:
+    states = {None: UNKNOWN, True: "active", False: "silent"}
+    state = "leader" if member.is_leader else states[member.active]
     lag = UNKNOWN if member.lag is None else str(member.lag)
-    return member.id, member.name or UNKNOWN, member.role, _state(member), lag
-
-
-def _state(member: Member) -> str:
-    if member.is_leader:
-        return "leader"
-    if member.active is None:
-        return UNKNOWN
-    return "active" if member.active else "silent"
+    return member.id, member.name or UNKNOWN, member.role, state, lag
 
 
 def _remarks(response: Members) -> list[str]:
@@ -165,7 +154,7 @@ def _remarks(response: Members) -> list[str]:
     if response.is_joint:
         remarks.append("a membership change is in progress")
     if not response.is_leader:
-        leader = response.leader_id or ("unknown; see /readyz")
+        leader = response.leader_id or "unknown; see /readyz"
         remarks.append(
             f"state and lag are known only to the leader ({leader}), and this response is "
             "from another node"
@@ -173,16 +162,10 @@ def _remarks(response: Members) -> list[str]:
     return remarks
 
 
-def described(member: Member) -> str:
-    """Return a member's ID, followed by its name if that is known."""
-    return f"{member.id} ({member.name})" if member.name else member.id
-
-
 def voters_of(response: Members) -> str:
     """Describe the number of voters and how many of them can fail."""
     count = sum(member.role == "voter" for member in response.members)
-    spare = (count - 1) // 2
-    return f"{counted(count, 'voter')}, of which {spare} may fail"
+    return f"{counted(count, 'voter')}, of which {(count - 1) // 2} may fail"
 
 
 def learner_instructions(member: Member, response: Members) -> str:
@@ -245,15 +228,17 @@ def run_list(cluster: Cluster, _arguments: Namespace, _console: Console) -> tupl
 def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.ask(calls.add_member(arguments.address))
     if members.member is None:
-        return body, (f"{arguments.address} was added, but has since been removed")
+        return body, f"{arguments.address} was added, but has since been removed"
     return body, learner_instructions(members.member, members)
 
 
 @_member_command
 def run_promote(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, members = cluster.ask(calls.promote_member(arguments.id))
-    promoted = described(members.member) if members.member else arguments.id
-    return body, (f"promoted {promoted} to voter: {voters_of(members)}")
+    promoted = arguments.id
+    if member := members.member:
+        promoted = f"{member.id} ({member.name})" if member.name else member.id
+    return body, f"promoted {promoted} to voter: {voters_of(members)}"
 
 
 @_member_command
@@ -264,13 +249,13 @@ def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tupl
         if console.ask(question).lower() not in ("y", "yes"):
             raise failed("nothing was removed")
     body, members = cluster.ask(calls.remove_member(arguments.id))
-    return body, (f"removed {arguments.id}: {voters_of(members)}")
+    return body, f"removed {arguments.id}: {voters_of(members)}"
 
 
 @_member_command
 def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, leader = cluster.ask(calls.transfer_leadership(arguments.id))
-    return body, (f"{leader} is now the leader")
+    return body, f"{leader} is now the leader"
 
 
 # --- The fields of `GET /cluster/status` that the commands use -------------------------------
@@ -304,11 +289,9 @@ class ClusterStatus(Struct, rename="camel"):
 def status_call() -> Call[ClusterStatus | None]:
     """Build the `GET /cluster/status` request. It returns None if the node's release lacks it."""
 
-    def read(response: Response) -> ClusterStatus | None:
-        return decoded(response, ClusterStatus)
-
     def on_error(error: ClientError) -> None:
         if error.status != 404:
             raise error
 
+    read = partial(decoded, shape=ClusterStatus)
     return Call("status", "GET", "/cluster/status", read, prefers_leader=False, on_error=on_error)

@@ -9,7 +9,7 @@ import re
 import ssl
 import time
 from argparse import Namespace
-from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
+from collections.abc import AsyncGenerator, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Final
@@ -29,18 +29,7 @@ from kvorum.cli.output import (
 )
 from kvorum.cli.session import access_of, timeout_of
 from kvorum.cli.signals import ENDING, Interrupted, handling
-from kvorum.client import AsyncClient
-from kvorum.client.errors import (
-    ClientError,
-    Compacted,
-    Conflict,
-    DeadlineExceeded,
-    Full,
-    LeaseNotFound,
-    NotFound,
-    NotSignedIn,
-    Refused,
-)
+from kvorum.client import AsyncClient, errors
 from kvorum.client.http import tls_context
 from kvorum.client.model import JSON_TYPE, Event, KeyValue
 from kvorum.client.txn import Write, delete, key, put
@@ -127,7 +116,7 @@ class KvorumStore:
         with _translated():
             try:
                 return _entry(await self._client.get(key.decode()))
-            except NotFound:
+            except errors.NotFound:
                 return None
 
     async def write(self, entries: Sequence[Entry], mark: Mark) -> int | None:
@@ -169,25 +158,25 @@ class KvorumStore:
     async def _at(self, name: str, revision: int) -> KeyValue | None:
         """Read a key at a revision, retrying timeouts indefinitely, as the watch does."""
         while True:
-            with suppress(DeadlineExceeded):
+            with suppress(errors.DeadlineExceeded):
                 try:
                     return await self._client.get(name, revision=revision)
-                except NotFound:
+                except errors.NotFound:
                     return None
 
     async def ttl_s(self, lease: str) -> float:
         with _translated():
             try:
                 return (await self._client.leases.show(lease)).ttl_s
-            except LeaseNotFound:
+            except errors.LeaseNotFound:
                 return 0
 
     async def hold(self, lease: str, ttl_s: float) -> bool:
         with _translated():
             try:
                 await self._client.leases.keep_alive(lease)
-            except LeaseNotFound:
-                with suppress(Conflict):  # granted concurrently by another task
+            except errors.LeaseNotFound:
+                with suppress(errors.Conflict):  # granted concurrently by another task
                     await self._client.leases.grant(min(ttl_s, TTL_S_MAX), lease_id=lease)
                 return True
         return False
@@ -198,19 +187,19 @@ def _translated() -> Iterator[None]:
     """Convert client errors to ``Store`` errors. Authentication errors pass through."""
     try:
         yield
-    except NotSignedIn:
+    except errors.NotSignedIn:
         raise
-    except Compacted as error:
+    except errors.Compacted as error:
         raise RevisionCompacted from error
-    except LeaseNotFound as error:
+    except errors.LeaseNotFound as error:
         raise LeaseExpired from error
-    except Full as error:
+    except errors.Full as error:
         raise StoreFailed(f"kvorum: {error}") from error
-    except Refused as error:
+    except errors.Refused as error:
         raise WriteRejected(str(error)) from error
-    except DeadlineExceeded as error:
+    except errors.DeadlineExceeded as error:
         raise Unreachable(f"kvorum: {error}") from error
-    except ClientError as error:
+    except errors.ClientError as error:
         raise StoreFailed(f"kvorum: {error}") from error
 
 
@@ -293,7 +282,7 @@ class _Migration:
             if isinstance(error, Unreachable):
                 raise CommandFailed(Exit.UNAVAILABLE, str(error)) from error
             raise failed(str(error)) from error
-        except (KeyboardInterrupt, NotSignedIn):
+        except (KeyboardInterrupt, errors.NotSignedIn):
             self._conclude()
             raise
         self._conclude()
@@ -344,10 +333,9 @@ class _Migration:
             reached=self._report_reached,
         )
         self._migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks)
+        follows, replaces = not self._arguments.once, self._arguments.replace
         try:
-            await self._migrator.run(
-                follows=not self._arguments.once, replaces=self._arguments.replace
-            )
+            await self._migrator.run(follows=follows, replaces=replaces)
         except asyncio.CancelledError:
             with suppress(Unreachable, StoreFailed, TimeoutError):
                 async with asyncio.timeout(PRESENT_S):
@@ -381,28 +369,21 @@ class _Migration:
         if migrator is None or not (migrator.revision or migrator.keys):
             return
         self._failures.finish()
-        say: Callable[[str], None] = self._console.say
-        if self._arguments.output == "json":
-            failures = [
-                {"key": _shown(key), "error": reason}
-                for key, reason in list(migrator.failures.items())[:FAILURES_LISTED]
-            ]
-            payload = {
-                "revision": migrator.revision,
-                "failed": len(migrator.failures),
-                "failures": failures,
-            }
-            say(json_block(payload | ({"sourceRevision": self._present} if self._present else {})))
+        if self._arguments.output != "json":
+            self._console.say(self._last_line(migrator))
             return
-        say(self._last_line(migrator))
+        failures = [{"key": _shown(key), "error": why} for key, why in migrator.failures.items()]
+        fields: dict[str, object] = {"revision": migrator.revision, "failed": len(failures)}
+        fields["failures"] = failures[:FAILURES_LISTED]
+        if self._present:
+            fields["sourceRevision"] = self._present
+        self._console.say(json_block(fields))
 
     def _last_line(self, migrator: Migrator) -> str:
         source, target = self._names
         if not migrator.revision:
-            return (
-                f"{target} may be missing keys from {source}; run the same command again to "
-                "continue"
-            )
+            advice = "run the same command again to continue"
+            return f"{target} may be missing keys from {source}; {advice}"
         line = f"everything up to revision {migrator.revision} of {source} is in {target}"
         if migrator.failures:
             line += f", except for {counted(len(migrator.failures), 'key')}"

@@ -268,7 +268,7 @@ class Writer:
         size = size_of(entry)
         is_full = len(self._waiting) >= self._target.operations_max
         if self._waiting and (is_full or self._size + size > BYTES_MAX):
-            await self._write_waiting(0)
+            await self.flush(0)
         self._waiting.append(entry)
         if is_surplus:
             self._surplus.add(entry.key)
@@ -276,7 +276,8 @@ class Writer:
 
     async def flush(self, revision: int) -> None:
         """Write the buffer, and record that the target is complete up to this source revision."""
-        await self._write_waiting(revision)
+        await self._write(await self._leases.hold(self._waiting), revision)
+        self.clear()
 
     async def mark(self) -> Entry:
         """Return the key that records the migration's progress in the target cluster.
@@ -287,10 +288,6 @@ class Writer:
         if found is None or found.revision < self.marked_revision:
             raise TargetRolledBack
         return found
-
-    async def _write_waiting(self, revision: int) -> None:
-        await self._write(await self._leases.hold(self._waiting), revision)
-        self.clear()
 
     async def _write(self, entries: Sequence[Entry], revision: int) -> None:
         """Write entries. If they are rejected, bisect them to find the offending ones."""
@@ -471,9 +468,7 @@ class Migrator:
         async with aclosing(self._source.changes(self.revision + 1)) as found:
             async for changes in found:
                 for change in joined(changes, self._target.operations_max):
-                    if (
-                        change.entries
-                    ):  # skip marker-only changes, or opposite migrations would loop
+                    if change.entries:  # skip marker-only changes, or opposite migrations loop
                         await self._with_retries(partial(self._apply, change))
                     self.revision = change.revision
                     self._callbacks.reached(change.revision)
@@ -489,14 +484,12 @@ class Migrator:
         is_lost = False
         while True:
             try:
-                await step()
+                return await step()
             except Unreachable as error:
                 if not is_lost:
                     self._callbacks.note(f"{error}; retrying")
                 is_lost = True
                 await asyncio.sleep(PAUSE_S)
-            else:
-                return
 
 
 async def _first_of(*tasks: "asyncio.Task[object]") -> None:

@@ -20,6 +20,16 @@ UNFINISHED = ".unfinished"
 _WRITE_BYTES = 1 << 18
 _NAME_BYTES_MAX = 255
 """The longest file name on common Linux file systems."""
+_FULL = "The disk is full, and nothing on it was changed. Free up space, or write to another disk."
+_DENIED = "You need permission to create files in {directory}."
+_ADVICE = {
+    errno.ENOSPC: _FULL,
+    errno.EDQUOT: _FULL,
+    errno.EFBIG: "The file exceeds the size limit of the file system or of `ulimit -f`.",
+    errno.EROFS: "The file system is read-only. Write to another one.",
+    errno.EACCES: _DENIED,
+    errno.EPERM: _DENIED,
+}
 
 
 @contextmanager
@@ -89,23 +99,5 @@ def gathered(parts: Iterable[bytes]) -> Iterator[bytes]:
 
 def cannot_write(path: Path, error: OSError) -> CommandFailed:
     """Return the error for a failed write to ``path``, with advice for common causes."""
-    return failed(
-        f"{path} cannot be written: {error.strerror or error}", hint=_advice(path, error.errno)
-    )
-
-
-def _advice(path: Path, number: int | None) -> str:
-    match number:
-        case errno.ENOSPC | errno.EDQUOT:
-            return (
-                "The disk is full, and nothing on it was changed. Free up space, or write to "
-                "another disk."
-            )
-        case errno.EFBIG:
-            return "The file exceeds the size limit of the file system or of `ulimit -f`."
-        case errno.EROFS:
-            return "The file system is read-only. Write to another one."
-        case errno.EACCES | errno.EPERM:
-            return f"You need permission to create files in {path.parent}."
-        case _:
-            return ""
+    advice = _ADVICE.get(error.errno or 0, "").format(directory=path.parent)
+    return failed(f"{path} cannot be written: {error.strerror or error}", hint=advice)

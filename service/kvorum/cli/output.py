@@ -3,7 +3,6 @@
 Control characters in stored text are escaped before they reach a terminal.
 """
 
-import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from importlib.util import find_spec
@@ -20,7 +19,6 @@ from kvorum.cli.console import Console
 from kvorum.client.model import KeyValue
 
 ELLIPSIS = "…"
-_KEPT = frozenset("\n\t")
 
 
 def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
@@ -37,7 +35,7 @@ def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
 
 def printable_lines(text: str) -> str:
     """Escape unprintable characters, but keep newlines and tabs."""
-    return printable(text, keep=_KEPT)
+    return printable(text, keep=frozenset("\n\t"))
 
 
 def counted(count: int, noun: str, nouns: str = "") -> str:
@@ -122,10 +120,9 @@ def value_text(item: KeyValue) -> str:
     if item.is_json:
         return _on_one_line(item.raw).decode(errors="replace")
     try:
-        text = item.raw.decode()
+        return item.raw.decode()
     except UnicodeDecodeError:
         return f"({len(item.raw)} bytes of {item.content_type})"
-    return text
 
 
 # --- Interruptible waits ---------------------------------------------------------------------
@@ -180,7 +177,7 @@ Progress = Callable[[int], None]
 def progress(console: Console, what: str, total: int | None) -> Iterator[Progress]:
     """Show a progress bar on a terminal, or periodic lines elsewhere. ``total`` may be unknown."""
     if not console.stderr.isatty() or find_spec("rich") is None:  # kvorum-client lacks rich
-        yield _Lines(console, what, total, time.monotonic)
+        yield _Lines(console, what, total, monotonic)
         return
     from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
     from rich.progress import Progress as RichProgress  # noqa: PLC0415

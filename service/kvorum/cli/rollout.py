@@ -7,6 +7,7 @@ connections and unknown outcomes need no special handling, because the next read
 
 from argparse import Namespace
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field
 from datetime import UTC, datetime
 from functools import partial
 from time import monotonic
@@ -19,11 +20,6 @@ from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.cli.members import Cluster, status_call, voters_of
 from kvorum.cli.output import InterruptibleEvent, json_line, printable, shortened
 from kvorum.cli.rollout_plan import (
-    AGAIN,
-    NO_CLUSTER,
-    NO_HOOKS,
-    NO_QUORUM,
-    NO_SUCH_NAME,
     REPLICAS_MAX,
     Abort,
     AddMember,
@@ -41,7 +37,6 @@ from kvorum.cli.rollout_plan import (
     next_after,
     next_before,
     next_replica_step,
-    paragraphs,
     remarks,
     short_name,
 )
@@ -59,13 +54,10 @@ class LeaderView:
     """A client that finds the leader through any endpoint. Methods raise CommandFailed.
 
     Only the leader knows which members are active and how far they lag, so it is queried directly.
+    Members are contacted on ``rest_port``, with the URL schemes used in ``endpoints``.
     """
 
     def __init__(self, endpoints: Sequence[str], rest_port: int, access: Access) -> None:
-        """Create a client that finds the leader through ``endpoints`` and queries it directly.
-
-        Members are contacted on ``rest_port``, with the URL schemes used in ``endpoints``.
-        """
         self._cluster = Cluster(endpoints, access)
         self._rest_port = rest_port
         self._schemes = dict.fromkeys(endpoint.partition(":")[0] for endpoint in endpoints)
@@ -134,38 +126,27 @@ def _admin_socket_error(why: str) -> CommandFailed:
     )
 
 
-def _now() -> datetime:
-    return datetime.now(UTC)
-
-
+@dataclass
 class ProgressLines:
     """A printer for timestamped progress lines. It flushes each, for `kubectl logs -f`."""
 
-    def __init__(
-        self,
-        console: Console,
-        *,
-        as_json: bool,
-        now: Callable[[], datetime] = _now,
-        clock: Callable[[], float] = monotonic,
-    ) -> None:
-        self._console = console
-        self._as_json = as_json
-        self._now = now
-        self._clock = clock
-        self._begun_s = clock()
+    console: Console
+    as_json: bool
+    now: Callable[[], datetime] = field(default=lambda: datetime.now(UTC))
+    clock: Callable[[], float] = monotonic
+
+    def __post_init__(self) -> None:
+        self._begun_s = self.clock()
 
     def report(self, step: str, text: str, **fields: object) -> None:
         """Print one step. ``step`` and ``fields`` appear only in JSON output."""
-        if self._as_json:
-            self._console.log(json_line({**self._times(), "step": step, "text": text, **fields}))
+        if self.as_json:
+            at = self.now().isoformat(timespec="milliseconds").replace("+00:00", "Z")
+            times = {"time": at, "elapsedSeconds": round(self.clock() - self._begun_s, 3)}
+            self.console.log(json_line({**times, "step": step, "text": text, **fields}))
         else:
-            at = self._now().astimezone().isoformat(sep=" ", timespec="milliseconds")[11:23]
-            self._console.log(f"{at}  {printable(text)}")
-
-    def _times(self) -> dict[str, object]:
-        at = self._now().isoformat(timespec="milliseconds").replace("+00:00", "Z")
-        return {"time": at, "elapsedSeconds": round(self._clock() - self._begun_s, 3)}
+            at = self.now().astimezone().isoformat(sep=" ", timespec="milliseconds")[11:23]
+            self.console.log(f"{at}  {printable(text)}")
 
 
 # --- The reconciliation loop -----------------------------------------------------------------
@@ -178,6 +159,21 @@ _REPORT_EVERY_S = 5.0
 _SHOWN_MAX = 400
 _DRAINED_FOR_S = 60.0
 """How long a drain outlasts the wait. A node that is not removed by then becomes ready again."""
+
+NO_HOOKS = (
+    "To upgrade anyway, without this check or any membership change, run `helm upgrade "
+    "--no-hooks`; see docs/how-to/manage-members.md for the manual steps."
+)
+AGAIN = "Fix the cause and run the command again; it continues where it stopped."
+UNAVAILABLE = """\
+A leader needs a majority of the voters. Find out why pods are not ready, and restore a majority \
+first.
+If a name cannot be resolved, the pod is missing, or the release name or namespace is wrong."""
+NO_CLUSTER = (
+    "If the first install failed, there is no cluster to upgrade yet: fix the cause, then `helm "
+    "uninstall` the release and install it again. If the release also contains other "
+    "applications, upgrade it once without kvorum and then with it instead."
+)
 
 Plan = Callable[[View], Step]
 Action = TransferLeadership | RemoveMember | AddMember | PromoteMember
@@ -212,31 +208,23 @@ class _Blocker(Struct):
     reported_s: float
 
 
+@dataclass
 class Rollout:
     """One run of the reconciliation loop for one set of nodes."""
 
-    def __init__(
-        self,
-        cluster: LeaderView,
-        ordinals: Ordinals,
-        replicas: int,
-        *,
-        limits: Limits,
-        progress: ProgressLines,
-        beside: Ordinals | None = None,
-        clock: Callable[[], float] = monotonic,
-        pause: Callable[[float], object] | None = None,
-    ) -> None:
-        self._cluster = cluster
-        self._ordinals = ordinals
-        self._replicas = replicas
-        self._beside = beside
-        self._limits = limits
-        self._progress = progress
-        self._clock = clock
-        self._pause = pause or InterruptibleEvent().wait
-        self._end_s = clock() + limits.timeout_s
-        self._steady_s = clock() + limits.steady_s
+    cluster: LeaderView
+    ordinals: Ordinals
+    replicas: int
+    _: KW_ONLY
+    limits: Limits
+    progress: ProgressLines
+    beside: Ordinals | None = None
+    clock: Callable[[], float] = monotonic
+    pause: Callable[[float], object] = field(default_factory=lambda: InterruptibleEvent().wait)
+
+    def __post_init__(self) -> None:
+        self._end_s = self.clock() + self.limits.timeout_s
+        self._steady_s = self.clock() + self.limits.steady_s
         self._blocker: _Blocker | None = None
         self._changes = 0
         self._drained: set[str] = set()  # members for which a drain was attempted
@@ -247,9 +235,9 @@ class Rollout:
         Raises CommandFailed if the plan aborts or a time limit is reached.
         """
         view = self._read_view()
-        self._progress.report("begin", beginning(view))
+        self.progress.report("begin", beginning(view))
         for remark in remarks(view, removes=removes):
-            self._progress.report("note", remark)
+            self.progress.report("note", remark)
         while not (isinstance(step := plan(view), Finished) and self._is_steady):
             if not isinstance(step, Wait) and self._blocker and self._blocker.kind != REJECTED:
                 self._blocker = None  # resolved, so the next problem gets its own timeout
@@ -257,58 +245,55 @@ class Rollout:
                 case Abort():
                     raise failed(step.why)
                 case Wait():
-                    self._settle(self._limits.steady_s)
+                    self._settle(self.limits.steady_s)
                     self._wait(step)
                 case RemoveMember() if self._is_steady and self._drain(view.leaving):
-                    self._settle(self._limits.drain_s)
-                case TransferLeadership() | RemoveMember() | AddMember() | PromoteMember() if (
-                    self._is_steady
-                ):
+                    self._settle(self.limits.drain_s)
+                case _ if isinstance(step, Action) and self._is_steady:
                     self._do(step)
                 case _:
-                    self._pause(_PAUSE_S)
+                    self.pause(_PAUSE_S)
             view = self._read_view()
         assert isinstance(step, Finished), "the loop exits only when finished"
-        self._progress.report("done", step.message)
+        self.progress.report("done", step.message)
 
     @property
     def _is_steady(self) -> bool:
-        return self._clock() >= self._steady_s
+        return self.clock() >= self._steady_s
 
     def _settle(self, seconds: float) -> None:
         """Postpone the rollout's next membership or leadership change for at least ``seconds``."""
-        self._steady_s = max(self._steady_s, self._clock() + seconds)
+        self._steady_s = max(self._steady_s, self.clock() + seconds)
 
     # --- Polling and waiting -----------------------------------------------------------------
 
     def _read_view(self) -> View:
         while True:
             try:
-                members, problems = self._cluster.read_members(), self._cluster.problems()
-                level = self._cluster.format_level()
-                return View(self._ordinals, self._replicas, members, self._beside, problems, level)
+                members, problems = self.cluster.read_members(), self.cluster.problems()
+                level = self.cluster.format_level()
+                return View(self.ordinals, self.replicas, members, self.beside, problems, level)
             except CommandFailed as error:
                 if error.code != Exit.UNAVAILABLE:
                     raise
                 message = paragraphs(
                     f"the cluster is unavailable: {error}",
-                    NO_QUORUM,
-                    NO_SUCH_NAME,
+                    UNAVAILABLE,
                     self._changes_summary(),
-                    self._limits.way_out,
-                    self._limits.no_cluster,
+                    self.limits.way_out,
+                    self.limits.no_cluster,
                 )
                 failure = CommandFailed(Exit.UNAVAILABLE, message)
-                self._hold("unreached", str(error), self._limits.unreached_s, failure)
+                self._hold("unreached", str(error), self.limits.unreached_s, failure)
 
     def _wait(self, step: Wait) -> None:
         message = paragraphs(
             f"not ready in time: {step.why}",
             kubectl_hints(step.pods),
             self._changes_summary(),
-            self._limits.way_out,
+            self.limits.way_out,
         )
-        wait_s = self._limits.timeout_s if step.may_wait else self._limits.wait_s
+        wait_s = self.limits.timeout_s if step.may_wait else self.limits.wait_s
         self._hold("waiting", step.why, wait_s, failed(message))
 
     def _hold(self, kind: str, why: str, wait_s: float, failure: CommandFailed) -> None:
@@ -317,7 +302,7 @@ class Rollout:
         Raises ``failure`` if the same ``kind`` of problem lasts ``wait_s``, or the rollout times
         out.
         """
-        now_s = self._clock()
+        now_s = self.clock()
         if self._blocker is None or self._blocker.kind != kind:
             self._blocker = _Blocker(kind, now_s, now_s + _QUIET_S - _REPORT_EVERY_S)
         blocker = self._blocker
@@ -325,13 +310,13 @@ class Rollout:
             raise failure
         if now_s >= blocker.reported_s + _REPORT_EVERY_S:
             blocker.reported_s = now_s
-            self._progress.report("wait", f"waiting: {_on_one_line(why)}")
-        self._pause(_PAUSE_S)
+            self.progress.report("wait", f"waiting: {_on_one_line(why)}")
+        self.pause(_PAUSE_S)
 
     def _changes_summary(self) -> str:
-        if not self._changes:
-            return "Nothing was changed."
-        return "The changes made so far remain in effect."
+        return (
+            "The changes made so far remain in effect." if self._changes else "Nothing was changed."
+        )
 
     # --- Changes -----------------------------------------------------------------------------
 
@@ -341,36 +326,28 @@ class Rollout:
             kind, message, member = self._change(step)
         except CommandFailed as error:
             failure = CommandFailed(error.code, paragraphs(str(error), self._changes_summary()))
-            self._hold(REJECTED, str(error), self._limits.timeout_s, failure)
+            self._hold(REJECTED, str(error), self.limits.timeout_s, failure)
             return
-        self._progress.report(kind, message, member=member)
+        self.progress.report(kind, message, member=member)
         self._changes += 1
         self._blocker = None
 
     def _change(self, step: Action) -> tuple[str, str, str]:
         """Send a membership change, and return its step name, description and member ID."""
         match step:
-            case TransferLeadership(replica):
-                self._cluster.change(calls.transfer_leadership(replica.member.id))
-                return "lead", (f"{replica.name} is now the leader"), replica.member.id
-            case RemoveMember(replica):
-                members = self._cluster.change(calls.remove_member(replica.member.id))
-                return (
-                    "remove",
-                    (f"removed {replica.name}: {voters_of(members)}"),
-                    replica.member.id,
-                )
+            case TransferLeadership(Replica(member=member, name=name)):
+                self.cluster.change(calls.transfer_leadership(member.id))
+                return "lead", f"{name} is now the leader", member.id
+            case RemoveMember(Replica(member=member, name=name)):
+                members = self.cluster.change(calls.remove_member(member.id))
+                return "remove", f"removed {name}: {voters_of(members)}", member.id
             case AddMember(address):
-                added = self._cluster.change(calls.add_member(address)).member
+                added = self.cluster.change(calls.add_member(address)).member
                 named = added.id if added else address
-                return "add", (f"added {short_name(address)} as a learner: {named}"), named
-            case PromoteMember(replica):
-                members = self._cluster.change(calls.promote_member(replica.member.id))
-                return (
-                    "promote",
-                    (f"promoted {replica.name} to voter: {voters_of(members)}"),
-                    replica.member.id,
-                )
+                return "add", f"added {short_name(address)} as a learner: {named}", named
+            case PromoteMember(Replica(member=member, name=name)):
+                members = self.cluster.change(calls.promote_member(member.id))
+                return "promote", f"promoted {name} to voter: {voters_of(members)}", member.id
             case _:
                 assert_never(step)
 
@@ -379,28 +356,31 @@ class Rollout:
 
         Return True if any was newly drained, in which case the caller must wait.
         """
-        if not self._limits.drain_s:
+        if not self.limits.drain_s:
             return False
-        new = [
-            replica
-            for replica in leaving
-            if replica.member.active and replica.member.id not in self._drained
-        ]
         drained = []
-        for replica in new:
-            self._drained.add(replica.member.id)
+        for replica in leaving:
+            member = replica.member
+            if not member.active or member.id in self._drained:
+                continue
+            self._drained.add(member.id)
             try:
-                address, member = replica.member.address, replica.member.id
-                self._cluster.drain(address, member, self._limits.drain_s + _DRAINED_FOR_S)
+                self.cluster.drain(member.address, member.id, self.limits.drain_s + _DRAINED_FOR_S)
             except CommandFailed as error:
                 why = _on_one_line(str(error))
-                self._progress.report("note", f"{replica.name} could not be drained: {why}")
+                self.progress.report("note", f"{replica.name} could not be drained: {why}")
             else:
                 drained.append(replica.name)
         if drained:
-            wait = f"waiting {self._limits.drain_s:g} s for clients to move away"
-            self._progress.report("drain", f"draining {', '.join(drained)}; {wait}")
+            wait = f"waiting {self.limits.drain_s:g} s for clients to move away"
+            self.progress.report("drain", f"draining {', '.join(drained)}; {wait}")
         return bool(drained)
+
+
+def paragraphs(*parts: str) -> str:
+    """Join the non-empty parts as lines, indenting all but the first part."""
+    first, *rest = [part for part in parts if part]
+    return "\n".join([first, *(f"  {line}" for part in rest for line in part.splitlines())])
 
 
 def _on_one_line(text: str) -> str:
@@ -424,9 +404,8 @@ _STEADY_S = 2.0
 def run_before(arguments: Namespace, console: Console) -> int:
     """Prepare the cluster for a change of pods. Exit code 0 means that they can be changed."""
     plan = partial(next_before, may_move_lead=not arguments.no_lead, force=arguments.force)
-    timeout_s = arguments.timeout or BEFORE_S
     limits = Limits(
-        timeout_s=timeout_s,
+        timeout_s=arguments.timeout or BEFORE_S,
         wait_s=_UNHEALTHY_S,
         unreached_s=_UNREACHED_S,
         steady_s=_STEADY_S,
@@ -448,28 +427,22 @@ def run_after(arguments: Namespace, console: Console) -> int:
 def _run(
     arguments: Namespace, console: Console, plan: Plan, limits: Limits, *, removes: bool
 ) -> int:
-    ordinals = _checked(arguments)
-    readers = _checked_readers(arguments)
-    cluster = LeaderView(arguments.endpoint, arguments.rest_port, access_of(arguments))
-    progress = ProgressLines(console, as_json=arguments.output == "json")
-
-    def execute_plan(plan: Plan, own: Ordinals, replicas: int, beside: Ordinals | None) -> None:
-        rollout = Rollout(cluster, own, replicas, limits=limits, progress=progress, beside=beside)
-        rollout.execute_plan(plan, removes=removes)
-
-    execute_plan(plan, ordinals, arguments.replicas, readers)
-    if readers is not None:
-        execute_plan(next_replica_step, readers, arguments.read_replicas, ordinals)
-    return Exit.DONE
-
-
-def _checked(arguments: Namespace) -> Ordinals:
     if not 1 <= arguments.replicas <= REPLICAS_MAX:
         raise usage_error(
             f"--replicas {arguments.replicas}: give a number from 1 to {REPLICAS_MAX}; to delete "
             "a cluster, uninstall it without removing its members"
         )
-    return _pattern("--members", arguments.members, arguments.replicas)
+    ordinals = _pattern("--members", arguments.members, arguments.replicas)
+    readers = _checked_readers(arguments)
+    cluster = LeaderView(arguments.endpoint, arguments.rest_port, access_of(arguments))
+    progress = ProgressLines(console, as_json=arguments.output == "json")
+
+    rollout = partial(Rollout, cluster, limits=limits, progress=progress)
+    rollout(ordinals, arguments.replicas, beside=readers).execute_plan(plan, removes=removes)
+    if readers is not None:
+        second = rollout(readers, arguments.read_replicas, beside=ordinals)
+        second.execute_plan(next_replica_step, removes=removes)
+    return Exit.DONE
 
 
 def _checked_readers(arguments: Namespace) -> Ordinals | None:

@@ -93,14 +93,13 @@ class Replica(Struct, frozen=True):
         return self.member.role == "voter"
 
     @property
-    def is_healthy(self) -> bool:
-        """Whether the member responds, serves requests and has caught up.
+    def is_running(self) -> bool:
+        """A new leader initially marks every member as active, so a match index is required too."""
+        return bool(self.member.active and self.member.match_index)
 
-        A new leader initially marks every member as active, so a match index is required too.
-        """
-        member = self.member
-        is_heard = bool(member.active and member.match_index)
-        return is_heard and not self.reported_problem and (member.lag or 0) <= LAG_MAX
+    @property
+    def is_healthy(self) -> bool:
+        return self.is_running and not self.reported_problem and (self.member.lag or 0) <= LAG_MAX
 
     @property
     def name(self) -> str:
@@ -141,10 +140,6 @@ class View(Struct, frozen=True):
             for member in self.members.members
         ]
 
-    @property
-    def leader(self) -> Replica | None:
-        return next((replica for replica in self.nodes if replica.member.is_leader), None)
-
     def leaves(self, replica: Replica) -> bool:
         """Return whether a member's pod will be removed by the scale-down."""
         return replica.number is not None and replica.number >= self.replicas
@@ -162,16 +157,6 @@ class View(Struct, frozen=True):
         return sorted(leave, key=lambda s: s.number or 0, reverse=True)
 
     @property
-    def foreign(self) -> Sequence[Replica]:
-        beside = self.beside
-        return [
-            replica
-            for replica in self.nodes
-            if replica.number is None
-            and (beside is None or beside.number(replica.member.address) is None)
-        ]
-
-    @property
     def wanted(self) -> Sequence[Replica]:
         """The members that belong to the StatefulSet and are kept by the scale-down."""
         return [replica for replica in self.staying if replica.number is not None]
@@ -187,8 +172,6 @@ class View(Struct, frozen=True):
 
 
 class TransferLeadership(Struct, frozen=True):
-    """A step that transfers leadership to a voter."""
-
     replica: Replica
 
 
@@ -201,8 +184,6 @@ class AddMember(Struct, frozen=True):
 
 
 class PromoteMember(Struct, frozen=True):
-    """A step that promotes a learner to a voter."""
-
     replica: Replica
 
 
@@ -252,14 +233,10 @@ def next_after(view: View) -> Step:
         return untouchable
     if view.missing:
         return AddMember(view.missing[0])
-    learners = [replica for replica in view.wanted if not replica.is_voter]
-    ready = next((replica for replica in learners if replica.is_healthy), None)
-    if ready is not None:
-        return PromoteMember(ready)
-    unhealthy = [
-        replica for replica in view.wanted if not (replica.is_voter and replica.is_healthy)
-    ]
-    if unhealthy:
+    for replica in view.wanted:
+        if not replica.is_voter and replica.is_healthy:
+            return PromoteMember(replica)
+    if unhealthy := [replica for replica in view.wanted if not replica.is_healthy]:
         return _wait_for(unhealthy)
     return Finished(
         f"all {view.replicas} nodes are voters and have caught up: {voters_of(view.members)}"
@@ -273,9 +250,8 @@ def next_replica_step(view: View) -> Step:
     """
     if view.leaving:
         return RemoveMember(view.leaving[0])
-    return Finished(
-        f"read replicas: {', '.join(replica.name for replica in view.wanted) or 'none'}"
-    )
+    names = ", ".join(replica.name for replica in view.wanted)
+    return Finished(f"read replicas: {names or 'none'}")
 
 
 def _unreadable_format(view: View) -> Abort | None:
@@ -330,10 +306,8 @@ def _unhealthy(view: View, *, force: bool) -> Step | None:
 
 def _ignored_problems(view: View) -> str:
     """Return a summary suffix that lists the unhealthy voters that --force has ignored."""
-    unhealthy = [
-        replica.problem for replica in view.staying if replica.is_voter and not replica.is_healthy
-    ]
-    return (f", once all are healthy; {'; '.join(unhealthy)}") if unhealthy else ""
+    unhealthy = [one.problem for one in view.staying if one.is_voter and not one.is_healthy]
+    return f", once all are healthy; {'; '.join(unhealthy)}" if unhealthy else ""
 
 
 def _unfinished(view: View) -> Step | None:
@@ -346,11 +320,10 @@ def _unfinished(view: View) -> Step | None:
     """
     voters = sum(replica.is_voter for replica in view.staying)
     is_alone = not any(replica.is_voter for replica in view.leaving) and voters == 1
-    learners = [replica for replica in view.wanted if not replica.is_voter and _runs(replica)]
+    learners = [replica for replica in view.wanted if not replica.is_voter and replica.is_running]
     if is_alone or not voters < _SAFE_VOTERS <= view.replicas or not learners:
         return None
-    ready = next((replica for replica in learners if replica.is_healthy), None)
-    if ready is not None:
+    if ready := next((replica for replica in learners if replica.is_healthy), None):
         return PromoteMember(ready)
     return _wait_for(learners, "no voter can be restarted until there is a third; ")
 
@@ -360,19 +333,13 @@ def _wait_for(nodes: Sequence[Replica], message: str = "", *, may_wait: bool = T
     return Wait(message + problems, tuple(nodes), may_wait=may_wait)
 
 
-def _runs(replica: Replica) -> bool:
-    return bool(replica.member.active and replica.member.match_index)
-
-
 def _leading(view: View, *, may_move_lead: bool) -> Step | None:
     """Return a step that makes the healthy voter with the lowest ordinal the leader, if needed.
 
     Kubernetes restarts that pod last.
     """
-    first = next(
-        (replica for replica in view.staying if replica.is_voter and replica.is_healthy), None
-    )
-    leader = view.leader
+    first = next((one for one in view.staying if one.is_voter and one.is_healthy), None)
+    leader = next((one for one in view.nodes if one.member.is_leader), None)
     if first is None or leader is None or leader == first:
         return None
     return TransferLeadership(first) if may_move_lead or view.leaves(leader) else None
@@ -387,24 +354,6 @@ def _next_membership_step(view: View) -> Step | None:
 # --- Messages --------------------------------------------------------------------------------
 
 _PODS_SHOWN_MAX = 3
-
-NO_HOOKS = (
-    "To upgrade anyway, without this check or any membership change, run `helm upgrade "
-    "--no-hooks`; see docs/how-to/manage-members.md for the manual steps."
-)
-AGAIN = "Fix the cause and run the command again; it continues where it stopped."
-NO_QUORUM = (
-    "A leader needs a majority of the voters. Find out why pods are not ready, and restore a "
-    "majority first."
-)
-NO_SUCH_NAME = (
-    "If a name cannot be resolved, the pod is missing, or the release name or namespace is wrong."
-)
-NO_CLUSTER = (
-    "If the first install failed, there is no cluster to upgrade yet: fix the cause, then `helm "
-    "uninstall` the release and install it again. If the release also contains other "
-    "applications, upgrade it once without kvorum and then with it instead."
-)
 
 
 def beginning(view: View) -> str:
@@ -424,7 +373,9 @@ def remarks(view: View, *, removes: bool) -> Sequence[str]:
     """Return notes about members that the rollout leaves unchanged, which may be unexpected."""
     notes = [
         f"{replica.member.id} does not match the address pattern and is left unchanged"
-        for replica in view.foreign
+        for replica in view.nodes
+        if replica.number is None
+        and (view.beside is None or view.beside.number(replica.member.address) is None)
     ]
     if not removes:
         notes += [
@@ -443,14 +394,5 @@ def kubectl_hints(nodes: Sequence[Replica]) -> str:
     namespace = pods[0][1]
     lines = [f"kubectl -n {namespace} get pods -o wide"]
     for name, _ in pods[:_PODS_SHOWN_MAX]:
-        lines += [
-            f"kubectl -n {namespace} describe pod {name}",
-            f"kubectl -n {namespace} logs {name}",
-        ]
+        lines += [f"kubectl -n {namespace} {verb} {name}" for verb in ("describe pod", "logs")]
     return "\n".join(["To investigate, run:", *(f"  {line}" for line in lines)])
-
-
-def paragraphs(*parts: str) -> str:
-    """Join the non-empty parts as lines, indenting all but the first part."""
-    first, *rest = [part for part in parts if part]
-    return "\n".join([first, *(f"  {line}" for part in rest for line in part.splitlines())])

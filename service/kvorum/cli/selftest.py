@@ -83,19 +83,16 @@ class SmokeTest:
 
     async def _get(self) -> str:
         found = await self._client.get(self._key)
-        _fail_unless(found.value == _FIRST, f"get: read {found.value!r}, expected {_FIRST!r}")
-        _fail_unless(
-            found.mod_revision == self._begun,
-            f"get: read at revision {found.mod_revision}, put at {self._begun}",
-        )
+        if found.value != _FIRST:
+            raise failed(f"get: read {found.value!r}, expected {_FIRST!r}")
+        if found.mod_revision != self._begun:
+            raise failed(f"get: read at revision {found.mod_revision}, put at {self._begun}")
         return "linearizable read returned the value"
 
     async def _swap(self) -> str:
-        written = await self._client.cas(self._key, _FIRST, _SECOND)
-        _fail_unless(
-            written.revision > self._begun,
-            f"compare-and-set: revision {written.revision} does not follow {self._begun}",
-        )
+        revision = (await self._client.cas(self._key, _FIRST, _SECOND)).revision
+        if revision <= self._begun:
+            raise failed(f"compare-and-set: revision {revision} does not follow {self._begun}")
         try:
             await self._client.cas(self._key, _FIRST, _THIRD)
         except ValueMismatch:
@@ -104,21 +101,19 @@ class SmokeTest:
 
     async def _list(self) -> str:
         found = [(item.key, item.value) async for item in self._client.range(prefix=self._prefix)]
-        _fail_unless(
-            found == [(self._key, _SECOND)], f"list: got {found}, expected only the test key"
-        )
+        if found != [(self._key, _SECOND)]:
+            raise failed(f"list: got {found}, expected only the test key")
         return "returned the key and its value"
 
     async def _watch(self) -> str:
         """Check that a watch replays the two earlier writes and then delivers a new one."""
         async with self._client.watch(prefix=self._prefix, from_revision=self._begun) as changes:
             past = [await _next(changes) for _ in range(2)]
-            _fail_unless(
-                past == [_FIRST, _SECOND], f"watch: got {past}, expected the two earlier values"
-            )
+            if past != [_FIRST, _SECOND]:
+                raise failed(f"watch: got {past}, expected the two earlier values")
             await self._client.put(self._key, _THIRD, lease=self._lease)
-            now = await _next(changes)
-            _fail_unless(now == _THIRD, f"watch: got {now!r}, expected the value just written")
+            if (now := await _next(changes)) != _THIRD:
+                raise failed(f"watch: got {now!r}, expected the value just written")
         return "received all three writes in order"
 
     async def _delete(self) -> str:
@@ -142,27 +137,16 @@ class SmokeTest:
             async with asyncio.timeout(self._step_s):
                 await self._end()
         except (ClientError, TimeoutError) as error:
+            why = str(error) or "no response"
             self._on_step(
-                "clean up",
-                f"revoke failed, so the lease will expire instead: {str(error) or 'no response'}",
-                0.0,
+                "clean up", f"revoke failed, so the lease will expire instead: {why}", 0.0
             )
 
 
 async def _next(changes: Watch) -> object:
     """Return the value written by the next change, or None for a deletion."""
-    change = await anext(changes)
-    event = change.events[0]
+    event = (await anext(changes)).events[0]
     return None if event.item is None else event.item.value
-
-
-def _fail_unless(holds: bool, otherwise: str) -> None:
-    if not holds:
-        raise failed(otherwise)
-
-
-_NAME_WIDTH = len("compare-and-set")
-_TIME_WIDTH = 9
 
 
 @reports_errors
@@ -174,8 +158,7 @@ def run_selftest(arguments: Namespace, console: Console) -> int:
         if as_json:
             console.log(json_line({"step": step, "text": text, "ms": round(seconds * 1000, 3)}))
         else:
-            time = milliseconds_text(seconds).rjust(_TIME_WIDTH)
-            console.log(f"{step.ljust(_NAME_WIDTH)}  {time}  {printable(text)}")
+            console.log(f"{step:15}  {milliseconds_text(seconds):>9}  {printable(text)}")
 
     with graceful_termination():  # revoke the lease on SIGTERM too
         asyncio.run(_try(arguments, on_step))
@@ -185,6 +168,5 @@ def run_selftest(arguments: Namespace, console: Console) -> int:
 
 async def _try(arguments: Namespace, on_step: OnStep) -> None:
     step_s = timeout_of(arguments)
-    access = access_of(arguments)
-    async with AsyncClient(arguments.endpoint, timeout_s=step_s, **access) as client:
+    async with AsyncClient(arguments.endpoint, timeout_s=step_s, **access_of(arguments)) as client:
         await SmokeTest(client, step_s, on_step).run()

@@ -3,7 +3,6 @@
 from argparse import Namespace
 from collections.abc import Callable
 from functools import wraps
-from typing import Protocol
 
 from msgspec.structs import replace
 
@@ -12,19 +11,13 @@ from kvorum.cli.credentials import Credentials, credentials_of
 from kvorum.cli.errors import CommandFailed, report, usage_error
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
+from kvorum.client.model import RangeDeleted, TxnResult, Written
 from kvorum.client.sync.shell import shell_of
 
 TIMEOUT_S = 10.0
 """The default timeout of a request, including retries."""
 UNREACHED_S = 3.0
 """The default time after which a request fails if no endpoint has been reachable."""
-
-
-class _WriteResult(Protocol):
-    """The result or error of a write, which may be a replay of an earlier request's outcome."""
-
-    @property
-    def replayed(self) -> bool: ...
 
 
 Run = Callable[[Namespace, Console], int]
@@ -65,7 +58,9 @@ def reports_errors(work: Run) -> Run:
     return run
 
 
-def warn_of_replay(result: _WriteResult, arguments: Namespace, console: Console) -> None:
+def warn_of_replay(
+    result: Written | RangeDeleted | TxnResult | ClientError, arguments: Namespace, console: Console
+) -> None:
     """Warn if --request-id matched an earlier request, so that nothing was applied this time.
 
     The warning is omitted for a JSON error, which must be the only output on stderr.

@@ -9,7 +9,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import FrameType
 from typing import TextIO
@@ -20,7 +20,6 @@ GRACE_S = 10.0
 """The time between SIGTERM and SIGKILL."""
 
 _PR_SET_CHILD_SUBREAPER = 36
-_PROC = Path("/proc")
 
 
 def adopt() -> None:
@@ -57,22 +56,17 @@ def terminate_descendants() -> None:
         left = set(_descendants())
         is_late = time.monotonic() > deadline_s
         for process in left if is_late else left - signalled:
-            _send(process, signal.SIGKILL if is_late else signal.SIGTERM)
+            # It may have exited, or run as another user (sudo) and have to exit by itself.
+            with suppress(ProcessLookupError, PermissionError):
+                os.kill(process, signal.SIGKILL if is_late else signal.SIGTERM)
         signalled |= left
         pause.wait(0.02)
-
-
-def _send(process: int, number: signal.Signals) -> None:
-    try:
-        os.kill(process, number)
-    except (ProcessLookupError, PermissionError):
-        return  # it has exited, or runs as another user (sudo) and must exit by itself
 
 
 def _descendants() -> Iterator[int]:
     """Yield the PIDs of this process's running descendants."""
     children: dict[int, list[int]] = {}
-    for stat in _PROC.glob("[0-9]*/stat"):
+    for stat in Path("/proc").glob("[0-9]*/stat"):
         try:
             state, parent = stat.read_text(errors="replace").rpartition(")")[2].split()[:2]
         except OSError:

@@ -68,13 +68,15 @@ class Row(Struct, frozen=True):
             why = node.error.removeprefix("cannot be reached: ")
         elif node is not None:
             why = node.process.refusal
+        is_voter = self.member is not None and self.member.role == "voter"
+        mismatches = 0 if node is None else node.process.mismatches
         return MemberHealth(
             name=name,
             health=self.state,
-            is_voter=self.member is not None and self.member.role == "voter",
+            is_voter=is_voter,
             lag=self.lag,
             why=why,
-            mismatches=0 if node is None else node.process.mismatches,
+            mismatches=mismatches,
         )
 
 
@@ -134,24 +136,16 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
     """Return the cluster's health issues, most severe first."""
     seen = [row.seen for row in rows]
     if not sample.reachable:
-        is_unknown = any(node.error == UNKNOWN_CA for node in sample.nodes)
-        advice = (
-            "pass their CA certificate with --cacert" if is_unknown else "is a node running there?"
-        )
-        is_unreachable = all(node.error.startswith("cannot be reached") for node in sample.nodes)
-        text = (
-            f"no endpoint can be reached: {advice}"
-            if is_unreachable
-            else "no endpoint returned a status"
-        )
+        if not all(node.error.startswith("cannot be reached") for node in sample.nodes):
+            text = "no endpoint returned a status"
+        elif any(node.error == UNKNOWN_CA for node in sample.nodes):
+            text = "no endpoint can be reached: pass their CA certificate with --cacert"
+        else:
+            text = "no endpoint can be reached: is a node running there?"
         return [HealthIssue(Kind.UNREACHABLE, text), *health_issues.check_members(seen)]
     stores = [
-        StoreUsage(
-            node.store.get("sizeBytes", 0),
-            node.store.get("quotaBytes", 0),
-            bool(node.store.get("isFull")),
-        )
-        for node in sample.reachable
+        StoreUsage(store.get("sizeBytes", 0), store.get("quotaBytes", 0), bool(store.get("isFull")))
+        for store in (node.store for node in sample.reachable)
     ]
     releases = [node.process.release for node in sample.reachable if node.process.release]
     found = [
@@ -218,7 +212,7 @@ def headline(overview: Overview) -> str:
         return "no cluster"
     cluster = sample.view.info.get("clusterId", "")
     voters, healthy = margin(overview.rows)
-    leader = (f"leader {sample.leader_id}") if sample.leader_id else "no leader"
+    leader = f"leader {sample.leader_id}" if sample.leader_id else "no leader"
     term = f"term {sample.view.number('currentTerm')}"
     if any(row.state is Health.UNKNOWN for row in overview.rows):
         return f"cluster {cluster}: {leader}, {term}, {counted(voters, 'voter')}"
@@ -273,6 +267,7 @@ def notes(overview: Overview) -> list[str]:
 
 def cells(row: Row) -> tuple[str, ...]:
     node = row.node if row.node is not None and not row.node.error else None
+    uptime_s = None if row.node is None else row.node.process.uptime_s
     return (
         row.name,
         _role(row),
@@ -282,7 +277,7 @@ def cells(row: Row) -> tuple[str, ...]:
         _NONE if row.lag is None else str(row.lag),
         str(node.store.get("keys", _NONE)) if node else _NONE,
         size_text(node.store["sizeBytes"]) if node and "sizeBytes" in node.store else _NONE,
-        _uptime(row),
+        _NONE if uptime_s is None else duration_text(uptime_s),
         (node.process.release if node else "") or _NONE,
         (row.node.endpoint.removeprefix("http://") if row.node else "") or _NONE,
     )
@@ -297,16 +292,10 @@ def _role(row: Row) -> str:
     return role or ("leader" if row.member.is_leader else "voter")
 
 
-def _uptime(row: Row) -> str:
-    uptime_s = None if row.node is None else row.node.process.uptime_s
-    return _NONE if uptime_s is None else duration_text(uptime_s)
-
-
 # --- Output formats --------------------------------------------------------------------------
 
 
 def plain(overview: Overview) -> str:
-    """Render the status as plain text."""
     table = columns([_HEADS, *(cells(row) for row in overview.rows)]) if overview.rows else []
     parts = [headline(overview), store_line(overview.sample), "", *table, "", *_remarks(overview)]
     return "\n".join(parts).rstrip()
@@ -320,7 +309,6 @@ def _remarks(overview: Overview) -> list[str]:
 
 
 def fields(overview: Overview) -> dict[str, object]:
-    """Return the status as JSON fields."""
     sample, (voters, healthy) = overview.sample, margin(overview.rows)
     view = sample.view
     return {
@@ -330,17 +318,11 @@ def fields(overview: Overview) -> dict[str, object]:
         "votersWell": healthy,
         "store": view.store if view is not None else {},
         "nodes": [_row_fields(row) for row in overview.rows],
-        "alarms": [_alarm_fields(alarm) for alarm in overview.alarms],
+        "alarms": [
+            {"kind": one.kind, "text": one.text, "severity": one.severity, "runbook": one.runbook}
+            for one in overview.alarms
+        ],
         "notes": notes(overview),
-    }
-
-
-def _alarm_fields(alarm: HealthIssue) -> dict[str, str]:
-    return {
-        "kind": alarm.kind,
-        "text": alarm.text,
-        "severity": alarm.severity,
-        "runbook": alarm.runbook,
     }
 
 
@@ -414,8 +396,7 @@ _UNAVAILABLE = frozenset({Kind.NO_LEADER, Kind.UNREACHABLE})
 @with_client
 def run_status(client: Client, arguments: Namespace, console: Console) -> int:
     timeout_s = arguments.timeout or _TIMEOUT_S
-    is_live = console.stdout.isatty() and not arguments.once and arguments.output in (None, "table")
-    if is_live:
+    if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
         return _follow(client, timeout_s, arguments.interval, console)
     overview = Overview.of(take_sample(client, timeout_s))
     console.say(json_block(fields(overview)) if arguments.output == "json" else plain(overview))
@@ -436,17 +417,14 @@ def _follow(client: Client, timeout_s: float, interval_s: float, console: Consol
     from rich.live import Live  # noqa: PLC0415
 
     pause = InterruptibleEvent()
-    sample = take_sample(client, timeout_s)
-    overview = Overview.of(sample)
+    overview = Overview.of(take_sample(client, timeout_s))
     terminal = RichConsole(file=console.stdout)
+    first = rich_overview(overview, terminal.width)
     try:
-        with Live(
-            rich_overview(overview, terminal.width), console=terminal, auto_refresh=False
-        ) as live:
+        with Live(first, console=terminal, auto_refresh=False) as live:
             while True:
                 live.update(rich_overview(overview, terminal.width), refresh=True)
                 pause.wait(interval_s)
-                sample = take_sample(client, timeout_s, sample)
-                overview = Overview.of(sample)
+                overview = Overview.of(take_sample(client, timeout_s, overview.sample))
     except KeyboardInterrupt:
         return exit_of(overview)

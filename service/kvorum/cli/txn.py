@@ -190,9 +190,7 @@ def _is_condition(rest: str) -> bool:
 
     If so, the preceding word is a key: `if version = 3` compares the key "version".
     """
-    return rest in ("exists", "missing") or rest.split(maxsplit=1)[:1] in (
-        [op] for op in _OPERATORS
-    )
+    return rest in ("exists", "missing") or (rest.split() or [""])[0] in _OPERATORS
 
 
 def _comparison(line: _Line, key: str, target: str) -> Fields:
@@ -256,11 +254,7 @@ def _whole(text: str) -> int:
 
 # --- The command -----------------------------------------------------------------------------
 
-_KINDS: Mapping[str, type[Put] | type[Delete] | type[Get]] = {
-    "put": Put,
-    "delete": Delete,
-    "get": Get,
-}
+_KINDS: Mapping[str, type[Put | Delete | Get]] = {"put": Put, "delete": Delete, "get": Get}
 
 
 class _Wire(msgspec.Struct, forbid_unknown_fields=True):
@@ -275,12 +269,8 @@ class _Wire(msgspec.Struct, forbid_unknown_fields=True):
 def run_txn(client: Client, arguments: Namespace, console: Console) -> int:
     fields = _parse(_text(arguments, console), console)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
-    done = client.txn(
-        when=[Comparison(compare) for compare in fields["compare"]],
-        then=then,
-        otherwise=otherwise,
-        request_id=arguments.request_id,
-    )
+    when = [Comparison(compare) for compare in fields["compare"]]
+    done = client.txn(when=when, then=then, otherwise=otherwise, request_id=arguments.request_id)
     warn_of_replay(done, arguments, console)
     _show(done, then if done.succeeded else otherwise, arguments, console)
     return Exit.DONE if done.succeeded else Exit.CONFLICT
@@ -322,45 +312,26 @@ def _show(
     except ClientError as forgotten:
         console.warn(f"kvorum: {forgotten}")
         results = ()
+    pairs = zip(operations, results, strict=False)
     if arguments.output == "json":
-        console.say(json_block(_as_fields(done, operations, results)))
+        head = {"succeeded": done.succeeded, "revision": done.revision}
+        shown = [_result_fields(operation, result) for operation, result in pairs]
+        console.say(json_block({**head, "requestId": done.request_id, "results": shown}))
         return
     branch = "the conditions hold" if done.succeeded else "the conditions do not hold"
     if arguments.output != "raw":
         console.say(f"{branch}; revision {done.revision}")
-    for operation, result in zip(operations, results, strict=False):
-        for line in _lines(operation, result):
-            console.say(line)
+    for operation, result in pairs:
+        if isinstance(operation, Delete):
+            console.say(f"deleted {result.deleted}")
+        elif isinstance(operation, Get):
+            for item in result.items:
+                console.say(f"{printable(item.key)} = {printable(value_text(item))}")
 
 
-def _lines(operation: Operation, result: OpResult) -> list[str]:
-    match operation:
-        case Put():
-            return []
-        case Delete():
-            return [f"deleted {result.deleted}"]
-        case _:
-            return [
-                f"{printable(item.key)} = {printable(value_text(item))}" for item in result.items
-            ]
-
-
-def _as_fields(
-    done: TxnResult, operations: Sequence[Operation], results: Sequence[OpResult]
-) -> dict[str, object]:
-    shown: list[object] = []
-    for operation, result in zip(operations, results, strict=False):
-        match operation:
-            case Put():
-                shown.append({"put": {}})
-            case Delete():
-                shown.append({"delete": {"deleted": result.deleted}})
-            case Get():
-                items = [as_fields(item) for item in result.items]
-                shown.append({"get": {"items": items, "more": result.more}})
-    return {
-        "succeeded": done.succeeded,
-        "revision": done.revision,
-        "requestId": done.request_id,
-        "results": shown,
-    }
+def _result_fields(operation: Operation, result: OpResult) -> dict[str, object]:
+    if isinstance(operation, Put):
+        return {"put": {}}
+    if isinstance(operation, Delete):
+        return {"delete": {"deleted": result.deleted}}
+    return {"get": {"items": [as_fields(item) for item in result.items], "more": result.more}}

@@ -2,6 +2,7 @@
 
 from argparse import Namespace
 from collections.abc import Iterator, Mapping, Sequence
+from math import inf
 from pathlib import Path
 
 import msgspec
@@ -41,29 +42,19 @@ Fields = dict[str, object]
 
 def entry_fields(entry: Entry) -> Fields:
     """Return a log entry's JSON fields. If it cannot be decoded, ``unreadable`` has the reason."""
-    fields: Fields = {
-        "index": entry.index,
-        "term": entry.term,
-        "kind": entry.kind.name.lower(),
-        "bytes": len(entry.data),
-    }
+    kind, size = entry.kind.name.lower(), len(entry.data)
+    fields: Fields = {"index": entry.index, "term": entry.term, "kind": kind, "bytes": size}
     try:
-        return fields | _contents(entry)
-    except ValueError as error:
-        return fields | {"unreadable": str(error)}
-
-
-def _contents(entry: Entry) -> Fields:
-    match entry.kind:
-        case EntryKind.COMMANDS:
+        if entry.kind == EntryKind.COMMANDS:
             stamp, commands = decode_batch(entry.data)
-            return {"stamp": stamp, "commands": [command_fields(one) for one in commands]}
-        case EntryKind.MEMBERSHIP:
-            return {"membership": membership_fields(decode_membership(entry.data))}
-        case EntryKind.LEVEL:
-            return {"level": decode_level(entry.data)}
-        case _:
-            return {}
+            fields |= {"stamp": stamp, "commands": [command_fields(one) for one in commands]}
+        elif entry.kind == EntryKind.MEMBERSHIP:
+            fields["membership"] = membership_fields(decode_membership(entry.data))
+        elif entry.kind == EntryKind.LEVEL:
+            fields["level"] = decode_level(entry.data)
+    except ValueError as error:
+        fields["unreadable"] = str(error)
+    return fields
 
 
 def command_fields(command: Command) -> Fields:
@@ -83,9 +74,8 @@ def _fields_of(struct: msgspec.Struct) -> Fields:
     fields: Fields = {}
     for field in msgspec.structs.fields(struct):
         value = getattr(struct, field.name)
-        if field.name in _IMPLIED or value == field.default:
-            continue
-        fields[field.name] = _plain(field.name, value)
+        if field.name not in _IMPLIED and value != field.default:
+            fields[field.name] = _plain(field.name, value)
     return fields
 
 
@@ -110,13 +100,8 @@ def _value(raw: bytes) -> object:
 
 
 def membership_fields(membership: Membership) -> Mapping[str, object]:
-    named = {
-        "voters": membership.voters,
-        "outgoing": membership.outgoing,
-        "learners": membership.learners,
-        "heirs": membership.heirs,
-    }
-    fields: dict[str, object] = {role: list(ids) for role, ids in named.items() if ids}
+    roles = ("voters", "outgoing", "learners", "heirs")
+    fields: Fields = {role: list(ids) for role in roles if (ids := getattr(membership, role))}
     return fields | ({"moved": membership.moves} if membership.moves else {})
 
 
@@ -165,7 +150,7 @@ Line = tuple[dict[str, object], list[str]]
 
 
 def directory_line(path: Path, identity: Identity | FormerIdentity | None, problem: str) -> Line:
-    fields: dict[str, object] = {"found": "directory", "path": str(path)}
+    fields: Fields = {"found": "directory", "path": str(path)}
     if identity is None:
         return fields | {"trouble": problem}, [f"{path}: {problem}"]
     formers = ", ".join(identity.members) or "others (this node joined, was restored or recovered)"
@@ -185,16 +170,14 @@ def directory_line(path: Path, identity: Identity | FormerIdentity | None, probl
     return fields | named, lines
 
 
+def _file_fields(kind: str, file: FoundSnapshot | FoundSegment) -> Fields:
+    return {"found": kind, "path": str(file.path), "bytes": file.size_bytes}
+
+
 def snapshot_line(snapshot: FoundSnapshot) -> Line:
-    fields: dict[str, object] = {
-        "found": "snapshot",
-        "path": str(snapshot.path),
-        "bytes": snapshot.size_bytes,
-        "sound": not snapshot.damage,
-    }
+    fields = _file_fields("snapshot", snapshot) | {"sound": not snapshot.damage}
     lines = [f"snapshot {snapshot.path.name}, {size_text(snapshot.size_bytes)}"]
-    head = snapshot.head
-    if head is not None:
+    if (head := snapshot.head) is not None:
         fields |= {
             "index": head.last.index,
             "term": head.last.term,
@@ -213,25 +196,17 @@ def snapshot_line(snapshot: FoundSnapshot) -> Line:
 
 
 def segment_line(segment: FoundSegment) -> Line:
-    fields: dict[str, object] = {
-        "found": "segment",
-        "path": str(segment.path),
-        "bytes": segment.size_bytes,
-        "first": segment.first,
-        "following": segment.following,
-    }
+    fields = _file_fields("segment", segment)
+    fields |= {"first": segment.first, "following": segment.following}
     then = "active" if segment.following is None else f"sealed; next record {segment.following}"
-    text = (
-        f"segment {segment.path.name}, {size_text(segment.size_bytes)}, from record "
-        f"{segment.first}, {then}"
-    )
-    return fields, [text]
+    name = f"segment {segment.path.name}, {size_text(segment.size_bytes)}"
+    return fields, [f"{name}, from record {segment.first}, {then}"]
 
 
 def record_line(record: FoundRecord, log_end: int) -> Line:
     """Describe a WAL record. ``log_end`` is the index of the last entry stored before it."""
     batch = record.batch
-    fields: dict[str, object] = {
+    fields: Fields = {
         "found": "record",
         "sequence": record.sequence,
         "offset": record.offset,
@@ -259,18 +234,14 @@ def _state(state: HardState) -> str:
 
 
 def damage_line(damage: Damage) -> Line:
-    fields: dict[str, object] = {
-        "found": "damage",
-        "path": str(damage.path),
-        "offset": damage.offset,
-        "reason": damage.reason,
-    }
-    return fields, [f"  DAMAGED {damage.path.name} at byte {damage.offset}: {damage.reason}"]
+    path, offset, reason = damage.path, damage.offset, damage.reason
+    fields: Fields = {"found": "damage", "path": str(path), "offset": offset, "reason": reason}
+    return fields, [f"  DAMAGED {path.name} at byte {offset}: {reason}"]
 
 
 def verdict_line(verdict: Verdict) -> Line:
     """Describe whether a node would start from the directory, and with which state."""
-    fields: dict[str, object] = {"found": "verdict", "starts": verdict.recovered is not None}
+    fields: Fields = {"found": "verdict", "starts": verdict.recovered is not None}
     recovered, wrong = verdict.recovered, ""
     if verdict.wrong_at is not None:
         fields["wrongAt"] = verdict.wrong_at
@@ -280,13 +251,10 @@ def verdict_line(verdict: Verdict) -> Line:
         if verdict.as_last_copy is not None:
             last = _last(verdict.as_last_copy)
             fields["recoverable"] = {"term": last.term, "index": last.index}
-            kept = (
-                f"; `kvorum recover` would keep the log up to entry {last.index} of term "
-                f"{last.term}"
-            )
-        return fields | {"reason": verdict.refusal}, [
-            f"a node would not start from it: {verdict.refusal}{kept}{wrong}"
-        ]
+            end = f"entry {last.index} of term {last.term}"
+            kept = f"; `kvorum recover` would keep the log up to {end}"
+        fields["reason"] = verdict.refusal
+        return fields, [f"a node would not start from it: {verdict.refusal}{kept}{wrong}"]
     last = _last(recovered)
     fields |= {
         "warnings": recovered.warnings,
@@ -313,14 +281,9 @@ def _last(recovered: Recovered) -> EntryId:
 
 
 def run_wal_dump(arguments: Namespace, console: Console) -> int:
-    return dump(
-        OsFileSystem(),
-        arguments.data_dir,
-        first=getattr(arguments, "from"),
-        last=arguments.to,
-        as_json=arguments.output == "json",
-        console=console,
-    )
+    path, as_json = arguments.data_dir, arguments.output == "json"
+    first, last = getattr(arguments, "from"), arguments.to
+    return dump(OsFileSystem(), path, first=first, last=last, as_json=as_json, console=console)
 
 
 def dump(
@@ -357,11 +320,8 @@ def _dump_directory(fs: FileSystem, path: Path, first: int, last: int | None) ->
             case Damage():
                 yield damage_line(found)
             case FoundRecord(batch=batch):
-                wanted = [
-                    entry
-                    for entry in batch.entries
-                    if first <= entry.index and (last is None or entry.index <= last)
-                ]
+                end_wanted = inf if last is None else last
+                wanted = [entry for entry in batch.entries if first <= entry.index <= end_wanted]
                 if wanted or (first == 1 and last is None):
                     yield record_line(found, end)
                 for entry in wanted:
@@ -382,6 +342,6 @@ def _identity(fs: FileSystem, path: Path) -> tuple[Identity | FormerIdentity | N
     try:
         return read_identity(fs, path), ""
     except FileNotFoundError:
-        return None, (f"{IDENTITY} is missing, so the node is unknown")
+        return None, f"{IDENTITY} is missing, so the node is unknown"
     except DataDirectoryError as error:
         return None, str(error)
