@@ -14,9 +14,9 @@ from kvorum.cli.console import EXIT_CODES, Console, Exit
 from kvorum.cli.credentials import add_credentials, admin_socket
 from kvorum.cli.parsers import cluster, data, node
 from kvorum.cli.parsers.common import (
+    Arguments,
     CommandParser,
     Commands,
-    add_command,
     add_connection_options,
     parser_class,
 )
@@ -99,23 +99,14 @@ def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
         formatter_class=_TopicFormatter,
     )
     parser.add_argument("--version", action="store_true", help="show the version and exit")
-    commands = parser.add_subparsers(
-        title="commands", dest="command", metavar="COMMAND", prog=parser.prog
-    )
-    add_connection_options(parser, default=None)
-    data.add_commands(commands)
-    cluster.add_commands(commands)
-    node.add_commands(commands)
-    _add_help_and_version(commands)
+    commands = Commands(parser, title="commands", dest="command", prog=parser.prog)
+    add_connection_options(Arguments(parser), default=None)
+    for topic in (data, cluster, node):
+        topic.add_commands(commands)
+    shown = commands.local("help", "show help for a command", HELP, ".arguments:run_help")
+    shown.add("COMMAND", dest="words", nargs="*")
+    commands.local("version", "show the version", VERSION, RUN_VERSION)
     return parser
-
-
-def _add_help_and_version(commands: Commands) -> None:
-    shown = add_command(
-        commands, "help", "show help for a command", HELP, run=".arguments:run_help"
-    )
-    shown.add_argument("words", nargs="*", metavar="COMMAND")
-    add_command(commands, "version", "show the version", VERSION, run=RUN_VERSION)
 
 
 def run_help(arguments: Namespace, _console: Console) -> int:

@@ -1,9 +1,10 @@
 """Arguments and help of the commands for authentication, membership, rollouts and health."""
 
-from argparse import ArgumentParser, ArgumentTypeError
+from argparse import ArgumentTypeError
+from functools import partial
 from pathlib import Path
 
-from kvorum.cli.parsers.common import Commands, add_client_command, add_group, duration_s, non_empty
+from kvorum.cli.parsers.common import Arguments, Commands, duration_s, non_empty
 from kvorum.sizes import parse_size
 
 
@@ -12,7 +13,8 @@ def add_commands(commands: Commands) -> None:
     _add_member_commands(commands)
     _add_rollout_commands(commands)
     _add_health_commands(commands)
-    _add_selftest(commands)
+    summary = "run a smoke test against a cluster"
+    commands.client("selftest", summary, SELFTEST, ".selftest:run_selftest")
 
 
 # --- Authentication --------------------------------------------------------------------------
@@ -82,197 +84,98 @@ examples:
   kvorum token revoke --all
 """
 
-_EXAMPLES = {
-    "auth enable": "--optional",
-    "user add": "ann --role jobs",
-    "user delete": "ann",
-    "user passwd": "ann",
-    "user get": "ann",
-    "user grant": "ann kvorum:operator",
-    "user revoke": "ann jobs",
-    "role add": "jobs",
-    "role delete": "jobs",
-    "role get": "jobs",
-    "role grant": "jobs both --prefix jobs/ --with-locks",
-    "role revoke": "jobs --prefix jobs/",
-    "token create": "nightly --for ann --lasts 30d",
-    "token list": "--for ann",
-    "token revoke": "9f86d081884c7d65",
-    "token rotate": "9f86d081884c7d65 --overlap 1d",
-}
-"""The example arguments shown in the help of each subcommand."""
-
-_RUN_AUTH = ".auth:run_"
-_USER_NAME, _ROLE_NAME = "user name", "role name"
+_ROLE_NAME, _TOKEN_ID = "role name", "token ID, from `kvorum token list`"
 
 
 def _add_auth_commands(commands: Commands) -> None:
-    login = add_client_command(
-        commands, "login", "log in and save a token for later commands", LOGIN, ".auth:run_login"
-    )
-    login.add_argument("name", nargs="?", metavar="NAME", help=_USER_NAME)
-    add_client_command(
-        commands, "logout", "log out and delete the saved token", LOGOUT, ".auth:run_logout"
-    )
-    add_client_command(
-        commands, "whoami", "show your user, roles and permissions", WHOAMI, ".auth:run_whoami"
-    )
-    _add_auth(commands)
-    _add_user(commands)
-    _add_role(commands)
-    _add_token(commands)
+    summary = "log in and save a token for later commands"
+    commands.client("login", summary, LOGIN, ".auth:run_login").add("[NAME]", "user name")
+    commands.client("logout", "log out and delete the saved token", LOGOUT, ".auth:run_logout")
+    commands.client("whoami", "show your user, roles and permissions", WHOAMI, ".auth:run_whoami")
+    command = partial(_command, commands.group("auth", "enable or disable authentication", AUTH))
+    summary = "enable authentication (requires root's password)"
+    enable = command("auth enable --optional", summary, "enable")
+    enable.flag("--optional", "allow all requests, but record the clients that would be rejected")
+    enable.flag("--open-peers", "enable it even though the peer port is not authenticated")
+    command("auth disable", "disable authentication", "disable")
+    summary = "show the authentication mode and the clients that would be rejected"
+    command("auth status", summary, "status")
+    _add_user(commands.group("user", "manage users", USER))
+    _add_role(commands.group("role", "manage roles and their permissions", ROLE))
+    _add_token(commands.group("token", "manage API tokens", TOKEN))
 
 
-def _add_auth(commands: Commands) -> None:
-    of = add_group(commands, "auth", "enable or disable authentication", AUTH)
-    enable = _command(
-        of, "auth enable", "enable authentication (requires root's password)", "enable"
-    )
-    enable.add_argument(
-        "--optional",
-        action="store_true",
-        help="allow all requests, but record the clients that would be rejected",
-    )
-    enable.add_argument(
-        "--open-peers",
-        action="store_true",
-        help="enable it even though the peer port is not authenticated",
-    )
-    _command(of, "auth disable", "disable authentication", "disable")
-    _command(
-        of,
-        "auth status",
-        "show the authentication mode and the clients that would be rejected",
-        "status",
-    )
-
-
-def _add_user(commands: Commands) -> None:
-    of = add_group(commands, "user", "manage users", USER)
-    add = _command(of, "user add", "add a user", "add_user", _USER_NAME)
-    add.add_argument(
-        "--role", action="append", default=[], metavar="ROLE", help="grant this role (repeatable)"
-    )
-    add.add_argument(
-        "--no-password",
-        action="store_true",
-        help="add a user that authenticates only by token or certificate",
-    )
-    _command(of, "user delete", "delete a user and the user's tokens", "delete_user", _USER_NAME)
-    passwd = _command(of, "user passwd", "change a user's password", "set_password")
+def _add_user(of: Commands) -> None:
+    named = partial(_command, of, named="user name")
+    new = named("user add ann --role jobs", "add a user", "add_user")
+    new.repeated("--role ROLE", "grant this role (repeatable)")
+    new.flag("--no-password", "add a user that authenticates only by token or certificate")
+    named("user delete ann", "delete a user and the user's tokens", "delete_user")
+    passwd = _command(of, "user passwd ann", "change a user's password", "set_password")
     _command(of, "user list", "list users (all for root, otherwise yourself)", "list_users")
-    for own in (passwd, _command(of, "user get", "show a user", "show_user")):
-        own.add_argument("name", nargs="?", metavar="NAME", help="user name (default: you)")
-    for name, summary in (
-        ("grant", "grant a role to a user"),
-        ("revoke", "revoke a role from a user"),
-    ):
-        change = _command(of, f"user {name}", summary, f"{name}_role", _USER_NAME)
-        change.add_argument("role", metavar="ROLE", help=_ROLE_NAME)
+    for own in (passwd, _command(of, "user get ann", "show a user", "show_user")):
+        own.add("[NAME]", "user name (default: you)")
+    grant = named("user grant ann kvorum:operator", "grant a role to a user", "grant_role")
+    grant.add("ROLE", _ROLE_NAME)
+    revoke = named("user revoke ann jobs", "revoke a role from a user", "revoke_role")
+    revoke.add("ROLE", _ROLE_NAME)
 
 
-def _add_role(commands: Commands) -> None:
-    of = add_group(commands, "role", "manage roles and their permissions", ROLE)
-    _command(of, "role add", "add a role", "add_role", _ROLE_NAME)
-    _command(
-        of, "role delete", "delete a role and revoke it from all users", "delete_role", _ROLE_NAME
-    )
+def _add_role(of: Commands) -> None:
+    named = partial(_command, of, named=_ROLE_NAME)
+    named("role add jobs", "add a role", "add_role")
+    named("role delete jobs", "delete a role and revoke it from all users", "delete_role")
     _command(of, "role list", "list roles (all for root, otherwise your own)", "list_roles")
-    _command(of, "role get", "show a role", "show_role", _ROLE_NAME)
-    grant = _command(
-        of, "role grant", "grant a permission to a role", "grant_permission", _ROLE_NAME
-    )
-    grant.add_argument("access", choices=("read", "write", "both"), help="type of access")
-    _add_keys(grant)
-    revoke = _command(
-        of, "role revoke", "revoke a permission from a role", "revoke_permission", _ROLE_NAME
-    )
-    _add_keys(revoke)
+    named("role get jobs", "show a role", "show_role")
+    example = "role grant jobs both --prefix jobs/ --with-locks"
+    grant = named(example, "grant a permission to a role", "grant_permission")
+    grant.parser.add_argument("access", choices=("read", "write", "both"), help="type of access")
+    example = "role revoke jobs --prefix jobs/"
+    for change in (grant, named(example, "revoke a permission from a role", "revoke_permission")):
+        keys = change.one_of(required=True)
+        keys.add("[KEY]", "a single key")
+        keys.add("--prefix TEXT", 'all keys with this prefix; "" selects every key')
+        keys.add("--start KEY", "first key of a range")
+        change.add("--end KEY", "with --start: end of the range (exclusive)", type=non_empty)
+        summary = "with --prefix: include the locks and elections whose names start with it"
+        change.flag("--with-locks", summary)
 
 
-def _add_token(commands: Commands) -> None:
-    of = add_group(commands, "token", "manage API tokens", TOKEN)
-    create = _command(
-        of,
-        "token create",
-        "create a token and print it",
-        "create_token",
-        "label that describes the token's purpose",
+def _add_token(of: Commands) -> None:
+    def add_owner(command: Arguments, summary: str) -> None:
+        command.add("--for USER", summary, dest="owner", type=non_empty)
+
+    example = "token create nightly --for ann --lasts 30d"
+    create = _command(of, example, "create a token and print it", "create_token")
+    create.add("NAME", "label that describes the token's purpose")
+    add_owner(create, "owner of the token (default: you)")
+    create.duration("--lasts TIME", "lifetime of the token (default: 90d)")
+    show = _command(of, "token list --for ann", "list tokens, without their secrets", "list_tokens")
+    add_owner(show, "list only this user's tokens (default: all for root, otherwise your own)")
+    revoke = _command(of, "token revoke 9f86d081884c7d65", "revoke tokens", "revoke_token")
+    revoke.add("[ID]", _TOKEN_ID)
+    add_owner(revoke, "revoke all tokens of this user")
+    revoke.flag("--all", "revoke all tokens of all users")
+    example = "token rotate 9f86d081884c7d65 --overlap 1d"
+    rotate = _command(of, example, "replace a token's secret and print the new one", "rotate_token")
+    rotate.add("ID", _TOKEN_ID)
+    rotate.duration(
+        "--overlap TIME",
+        "keep the previous secret valid for this long; any older secret is revoked immediately",
     )
-    create.add_argument(
-        "--for",
-        dest="owner",
-        type=non_empty,
-        metavar="USER",
-        help="owner of the token (default: you)",
-    )
-    create.add_argument(
-        "--lasts", type=duration_s, metavar="TIME", help="lifetime of the token (default: 90d)"
-    )
-    listing = _command(of, "token list", "list tokens, without their secrets", "list_tokens")
-    listing.add_argument(
-        "--for",
-        dest="owner",
-        type=non_empty,
-        metavar="USER",
-        help="list only this user's tokens (default: all for root, otherwise your own)",
-    )
-    revoke = _command(of, "token revoke", "revoke tokens", "revoke_token")
-    revoke.add_argument("id", nargs="?", metavar="ID", help="token ID, from `kvorum token list`")
-    revoke.add_argument(
-        "--for", dest="owner", type=non_empty, metavar="USER", help="revoke all tokens of this user"
-    )
-    revoke.add_argument("--all", action="store_true", help="revoke all tokens of all users")
-    rotate = _command(
-        of, "token rotate", "replace a token's secret and print the new one", "rotate_token"
-    )
-    rotate.add_argument("id", metavar="ID", help="token ID, from `kvorum token list`")
-    rotate.add_argument(
-        "--overlap",
-        type=duration_s,
-        metavar="TIME",
-        help="keep the previous secret valid for this long; any older secret is revoked "
-        "immediately",
-    )
-    rotate.add_argument(
-        "--lasts",
-        type=duration_s,
-        metavar="TIME",
-        help="new lifetime, counted from now (default: unchanged)",
-    )
+    rotate.duration("--lasts TIME", "new lifetime, counted from now (default: unchanged)")
 
 
-def _command(
-    of: Commands, name: str, summary: str, function: str, named: str = ""
-) -> ArgumentParser:
-    """Add an authentication subcommand such as "user add", and return its parser.
+def _command(of: Commands, example: str, summary: str, function: str, named: str = "") -> Arguments:
+    """Add the subcommand that an example such as "user add ann" runs.
 
     If ``named`` is given, the command takes a NAME argument with that help text.
     """
-    example = f"  kvorum {name} {_EXAMPLES.get(name, '')}".rstrip()
-    description = f"{summary[0].upper()}{summary[1:]}.\n\nexamples:\n{example}\n"
-    own_name = name.rpartition(" ")[2]
-    parser = add_client_command(of, own_name, summary, description, f"{_RUN_AUTH}{function}")
+    about = f"{summary[0].upper()}{summary[1:]}.\n\nexamples:\n  kvorum {example}\n"
+    command = of.client(example.split()[1], summary, about, f".auth:run_{function}")
     if named:
-        parser.add_argument("name", metavar="NAME", help=named)
-    return parser
-
-
-def _add_keys(parser: ArgumentParser) -> None:
-    keys = parser.add_mutually_exclusive_group(required=True)
-    keys.add_argument("key", nargs="?", metavar="KEY", help="a single key")
-    keys.add_argument(
-        "--prefix", metavar="TEXT", help='all keys with this prefix; "" selects every key'
-    )
-    keys.add_argument("--start", metavar="KEY", help="first key of a range")
-    parser.add_argument(
-        "--end", type=non_empty, metavar="KEY", help="with --start: end of the range (exclusive)"
-    )
-    parser.add_argument(
-        "--with-locks",
-        action="store_true",
-        help="with --prefix: include the locks and elections whose names start with it",
-    )
+        command.add("NAME", named)
+    return command
 
 
 # --- Membership ------------------------------------------------------------------------------
@@ -333,29 +236,22 @@ examples:
 """
 
 _ANY_NAME = "ID, address or name (SELF_ID) of the member"
-_RUN_MEMBERS = ".members:run_"
 
 
 def _add_member_commands(commands: Commands) -> None:
-    of = add_group(commands, "member", "list, add, promote and remove members", MEMBER)
-    add_client_command(of, "list", "list the members", LIST, f"{_RUN_MEMBERS}list")
-    add = add_client_command(of, "add", "add a node as a learner", ADD, f"{_RUN_MEMBERS}add")
-    add.add_argument("address", metavar="ADDRESS", help="SELF_ADDRESS of the new node: host:port")
-    promote = add_client_command(
-        of, "promote", "promote a learner to a voter", PROMOTE, f"{_RUN_MEMBERS}promote"
+    of = commands.group("member", "list, add, promote and remove members", MEMBER)
+    of.client("list", "list the members", LIST, ".members:run_list")
+    add = of.client("add", "add a node as a learner", ADD, ".members:run_add")
+    add.add("ADDRESS", "SELF_ADDRESS of the new node: host:port")
+    promote = of.client("promote", "promote a learner to a voter", PROMOTE, ".members:run_promote")
+    promote.add("ID", _ANY_NAME)
+    remove = of.client("remove", "remove a member", REMOVE, ".members:run_remove")
+    remove.add("ID", _ANY_NAME)
+    remove.flag("--yes", "do not ask for confirmation")
+    transfer = commands.client(
+        "transfer", "transfer leadership to another node", TRANSFER, ".members:run_transfer"
     )
-    promote.add_argument("id", metavar="ID", help=_ANY_NAME)
-    remove = add_client_command(of, "remove", "remove a member", REMOVE, f"{_RUN_MEMBERS}remove")
-    remove.add_argument("id", metavar="ID", help=_ANY_NAME)
-    remove.add_argument("--yes", action="store_true", help="do not ask for confirmation")
-    transfer = add_client_command(
-        commands,
-        "transfer",
-        "transfer leadership to another node",
-        TRANSFER,
-        f"{_RUN_MEMBERS}transfer",
-    )
-    transfer.add_argument("id", nargs="?", metavar="ID", help=_ANY_NAME)
+    transfer.add("[ID]", _ANY_NAME)
 
 
 # --- Rollouts --------------------------------------------------------------------------------
@@ -410,76 +306,40 @@ _DRAIN_S = 10.0
 
 
 def _add_rollout_commands(commands: Commands) -> None:
-    of = add_group(
-        commands, "rollout", "update membership when a StatefulSet is scaled or upgraded", ROLLOUT
-    )
-    before = add_client_command(
-        of,
-        "before",
-        "prepare the cluster for a change of pods",
-        BEFORE,
-        ".rollout:run_before",
-        timeout="60s",
-        epilog="",
-    )
+    summary = "update membership when a StatefulSet is scaled or upgraded"
+    step = partial(commands.group("rollout", summary, ROLLOUT).client, epilog="")
+    summary = "prepare the cluster for a change of pods"
+    before = step("before", summary, BEFORE, ".rollout:run_before", timeout="60s")
     _add_options(before)
-    before.add_argument(
-        "--no-lead",
-        action="store_true",
-        help="do not transfer leadership unless the leader is being removed",
-    )
-    before.add_argument(
-        "--force", action="store_true", help="continue even if a remaining voter is unhealthy"
-    )
-    before.add_argument(
-        "--drain",
+    before.flag("--no-lead", "do not transfer leadership unless the leader is being removed")
+    before.flag("--force", "continue even if a remaining voter is unhealthy")
+    before.add(
+        "--drain TIME",
+        "how long to wait for a Service or load balancer to stop using a node before it is "
+        f"removed (default: {_DRAIN_S:g}s; with 0s, its clients may see errors)",
         type=_drain_s,
         default=_DRAIN_S,
-        metavar="TIME",
-        help="how long to wait for a Service or load balancer to stop using a node before it is "
-        f"removed (default: {_DRAIN_S:g}s; with 0s, its clients may see errors)",
     )
-    after = add_client_command(
-        of,
-        "after",
-        "wait for the nodes and promote them to voters",
-        AFTER,
-        ".rollout:run_after",
-        timeout="240s",
-        epilog="",
-    )
-    _add_options(after)
+    summary = "wait for the nodes and promote them to voters"
+    _add_options(step("after", summary, AFTER, ".rollout:run_after", timeout="240s"))
 
 
 def _drain_s(text: str) -> float:
     return 0.0 if text in ("0", "0s") else duration_s(text)
 
 
-def _add_options(parser: ArgumentParser) -> None:
-    parser.add_argument(
-        "--replicas", type=int, required=True, metavar="N", help="desired number of voters"
-    )
-    parser.add_argument(
-        "--members",
-        required=True,
-        metavar="PATTERN",
-        help="peer address (SELF_ADDRESS) of each node, with {} for its number",
-    )
-    parser.add_argument(
-        "--read-replicas", type=int, metavar="N", help="desired number of read replicas"
-    )
-    parser.add_argument(
-        "--read-members",
-        metavar="PATTERN",
-        help="peer addresses of the read replicas, as for --members",
-    )
-    parser.add_argument(
-        "--rest-port",
+def _add_options(parser: Arguments) -> None:
+    parser.add("--replicas N", "desired number of voters", type=int, required=True)
+    summary = "peer address (SELF_ADDRESS) of each node, with {} for its number"
+    parser.add("--members PATTERN", summary, required=True)
+    parser.add("--read-replicas N", "desired number of read replicas", type=int)
+    parser.add("--read-members PATTERN", "peer addresses of the read replicas, as for --members")
+    parser.add(
+        "--rest-port PORT",
+        "REST port used to contact the leader directly, at the host of its peer address "
+        f"(default: {_REST_PORT})",
         type=int,
         default=_REST_PORT,
-        metavar="PORT",
-        help="REST port used to contact the leader directly, at the host of its peer address "
-        f"(default: {_REST_PORT})",
     )
 
 
@@ -517,43 +377,20 @@ examples:
 
 
 def _add_health_commands(commands: Commands) -> None:
-    status = add_client_command(
-        commands, "status", "show cluster health", STATUS, ".status:run_status", epilog=""
+    status = commands.client(
+        "status", "show cluster health", STATUS, ".status:run_status", epilog=""
     )
-    status.add_argument("--once", action="store_true", help="print the status once and exit")
-    status.add_argument(
-        "--interval",
-        type=duration_s,
-        default=1.0,
-        metavar="TIME",
-        help="refresh interval (default: 1s)",
+    status.flag("--once", "print the status once and exit")
+    status.duration("--interval TIME", "refresh interval (default: 1s)", default=1.0)
+    check = commands.client(
+        "check", "benchmark a cluster or a disk", CHECK, ".check:run_check", epilog=""
     )
-    check = add_client_command(
-        commands, "check", "benchmark a cluster or a disk", CHECK, ".check:run_check", epilog=""
-    )
-    check.add_argument(
-        "--disk", type=Path, metavar="DIR", help="benchmark this directory instead of a cluster"
-    )
-    check.add_argument(
-        "--seconds",
-        type=duration_s,
-        default=3.0,
-        metavar="TIME",
-        help="duration of each step (default: 3s)",
-    )
-    check.add_argument(
-        "--writers",
-        default="1,16,64",
-        metavar="N,…",
-        help="numbers of concurrent writers to test (default: 1,16,64)",
-    )
-    check.add_argument(
-        "--value-bytes",
-        type=_size,
-        default=100,
-        metavar="SIZE",
-        help="size of each value, such as 4KiB (default: 100)",
-    )
+    check.add("--disk DIR", "benchmark this directory instead of a cluster", type=Path)
+    check.duration("--seconds TIME", "duration of each step (default: 3s)", default=3.0)
+    summary = "numbers of concurrent writers to test (default: 1,16,64)"
+    check.add("--writers N,…", summary, default="1,16,64")
+    summary = "size of each value, such as 4KiB (default: 100)"
+    check.add("--value-bytes SIZE", summary, type=_size, default=100)
 
 
 def _size(text: str) -> int:
@@ -572,13 +409,3 @@ examples:
   kvorum selftest --endpoint http://kv.db.svc:8081
   kvorum selftest -o json
 """
-
-
-def _add_selftest(commands: Commands) -> None:
-    add_client_command(
-        commands,
-        "selftest",
-        "run a smoke test against a cluster",
-        SELFTEST,
-        ".selftest:run_selftest",
-    )

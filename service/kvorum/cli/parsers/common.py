@@ -17,10 +17,11 @@ from argparse import (
     _SubParsersAction,
 )
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from importlib import import_module
 from itertools import islice
 from pathlib import Path
-from typing import Any, NoReturn, Protocol, cast
+from typing import Any, NamedTuple, NoReturn, cast
 
 from kvorum.cli.console import EXIT_CODES, Console
 from kvorum.cli.errors import report_failure, usage_error
@@ -28,6 +29,41 @@ from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
 from kvorum.saved_text import with_home
 from kvorum.sizes import parse_duration_ms
+
+
+class Arguments(NamedTuple):
+    """A builder for the arguments of a parser, or of one of its groups."""
+
+    parser: _ActionsContainer
+
+    def add(self, usage: str, summary: str | None = None, **options: Any) -> None:
+        """Add an argument as its help shows it: ``KEY``, ``[KEY]``, ``--ttl TIME`` or ``-o --out``.
+
+        A positional argument is stored under its name in lower case, unless ``dest`` is given.
+        """
+        names = [word for word in usage.split() if word.startswith("-")]
+        metavar = usage.removeprefix(" ".join(names)).strip() or None
+        if not names:
+            metavar = usage.strip("[]")
+            names = [options.pop("dest", metavar.lower())]
+            options.setdefault("nargs", "?" if usage.startswith("[") else None)
+        self.parser.add_argument(*names, metavar=metavar, help=summary, **options)
+
+    def flag(self, name: str, summary: str) -> None:
+        self.parser.add_argument(name, action="store_true", help=summary)
+
+    def duration(self, usage: str, summary: str, **options: Any) -> None:
+        self.add(usage, summary, type=duration_s, **options)
+
+    def repeated(self, usage: str, summary: str, **options: Any) -> None:
+        self.add(usage, summary, action="append", default=[], **options)
+
+    def one_of(self, *, required: bool = False) -> "Arguments":
+        return Arguments(self.parser.add_mutually_exclusive_group(required=required))
+
+    def section(self, title: str) -> "Arguments":
+        return Arguments(self.parser.add_argument_group(title))
+
 
 # --- Connection options ----------------------------------------------------------------------
 #
@@ -41,82 +77,48 @@ _PATHS = frozenset({"FILE", "DIR", "DATA_DIR", "DEST"})
 """The metavars of arguments that are paths."""
 
 
-def add_connection_options(
-    parser: ArgumentParser, *, default: str | None, timeout: str = "10s"
-) -> None:
+def add_connection_options(parser: Arguments, *, default: str | None, timeout: str = "10s") -> None:
     """Add the options for endpoints, credentials, timeout and output format."""
-    group = parser.add_argument_group("connection options")
-    group.add_argument(
-        "--endpoint",
-        type=endpoints,
-        default=default,
-        metavar="URL,…",
-        help="comma-separated REST addresses of nodes, tried in order (default: KVORUM_ENDPOINT, "
+    add = partial(parser.section("connection options").add, default=default)
+    add(
+        "--endpoint URL,…",
+        "comma-separated REST addresses of nodes, tried in order (default: KVORUM_ENDPOINT, "
         f"or {DEFAULT_ENDPOINT})",
+        type=endpoints,
     )
-    _add_credentials(group, default)
-    group.add_argument(
-        "--timeout",
-        type=duration_s,
-        default=default,
-        metavar="TIME",
-        help=f"time limit including retries, such as 500ms, 10s or 2m (default: {timeout})",
+    add(
+        "--cacert FILE",
+        "PEM file with the CA of https endpoints (default: KVORUM_CACERT, SSL_CERT_FILE, or the "
+        "public CAs)",
     )
-    group.add_argument(
-        "-o",
-        "--output",
-        choices=OUTPUTS,
-        default=default,
-        help="output format; raw prints only the result itself",
+    # Commands have their own KEY and --user, so these options are stored under other names.
+    add(
+        "--cert FILE", "PEM file with a client certificate (default: KVORUM_CERT)", dest="cert_file"
     )
-
-
-def _add_credentials(group: _ActionsContainer, default: str | None) -> None:
-    """Add the TLS and authentication options."""
-    group.add_argument(
-        "--cacert",
-        default=default,
-        metavar="FILE",
-        help="PEM file with the CA of https endpoints (default: KVORUM_CACERT, SSL_CERT_FILE, or "
-        "the public CAs)",
+    add(
+        "--key FILE", "private key of the client certificate (default: KVORUM_KEY)", dest="key_file"
     )
-    group.add_argument(
-        "--cert",
-        dest="cert_file",
-        default=default,
-        metavar="FILE",
-        help="PEM file with a client certificate (default: KVORUM_CERT)",
-    )
-    group.add_argument(
-        "--key",
-        dest="key_file",  # many commands have a KEY argument
-        default=default,
-        metavar="FILE",
-        help="private key of the client certificate (default: KVORUM_KEY)",
-    )
-    group.add_argument(
-        "--user",
-        dest="as_user",  # `kvorum certs` has its own --user
-        default=default,
-        metavar="NAME",
-        help="user to authenticate as; the password is read from KVORUM_PASSWORD_FILE or "
+    add(
+        "--user NAME",
+        "user to authenticate as; the password is read from KVORUM_PASSWORD_FILE or "
         "prompted for (default: KVORUM_USER, the user of --cert, or the last `kvorum login`)",
+        dest="as_user",
     )
-    group.add_argument(
-        "--token-file",
-        default=default,
-        metavar="FILE",
-        help="file with an API token to use instead of a password (default: KVORUM_TOKEN_FILE)",
+    add(
+        "--token-file FILE",
+        "file with an API token to use instead of a password (default: KVORUM_TOKEN_FILE)",
     )
+    summary = f"time limit including retries, such as 500ms, 10s or 2m (default: {timeout})"
+    add("--timeout TIME", summary, type=duration_s)
+    add("-o --output", "output format; raw prints only the result itself", choices=OUTPUTS)
 
 
-def add_request_id(parser: ArgumentParser) -> None:
+def add_request_id(parser: Arguments) -> None:
     """Add --request-id to a command that makes one write. By default the client generates an ID."""
-    parser.add_argument(
-        "--request-id",
+    parser.add(
+        "--request-id ID",
+        "idempotency key: a write that is retried with the same ID is applied only once",
         default="",
-        metavar="ID",
-        help="idempotency key: a write that is retried with the same ID is applied only once",
     )
 
 
@@ -168,10 +170,9 @@ class CommandParser(ArgumentParser):
     the arguments after ``--`` are stored unparsed in ``command_line``.
     """
 
-    takes_command_line = False
-
-    def __init__(self, **options: Any) -> None:
+    def __init__(self, *, takes_command_line: bool = False, **options: Any) -> None:
         super().__init__(**{"allow_abbrev": False, **options})
+        self.takes_command_line = takes_command_line
 
     def parse_known_args(  # type: ignore[override]  # the base has overloads, with one body
         self, args: Sequence[str] | None = None, namespace: Namespace | None = None
@@ -263,70 +264,45 @@ def _closest_command(word: str, commands: Iterable[str]) -> str:
     return next(iter(get_close_matches(word, sorted(known - _DESTRUCTIVE), 1)), "")
 
 
-class Commands(Protocol):
-    """The return type of ``add_subparsers``, which has no public name in argparse."""
+class Commands:
+    """A builder for the subcommands of a parser."""
 
-    def add_parser(self, name: str, **options: Any) -> CommandParser: ...
+    def __init__(self, parser: ArgumentParser, **options: Any) -> None:
+        self._subparsers = parser.add_subparsers(metavar="COMMAND", **options)
 
+    def local(self, name: str, summary: str, about: str, run: str, **options: Any) -> Arguments:
+        """Add a command that needs no cluster. ``about`` is the text of its own help.
 
-def add_command(
-    commands: Commands,
-    name: str,
-    summary: str,
-    description: str,
-    *,
-    run: str = "",
-    epilog: str = "",
-) -> CommandParser:
-    """Add a command and return its parser.
-
-    ``run`` names the command's function as ".module:function", or is empty if the command has
-    subcommands. The function takes the arguments and a console, and returns the exit code.
-    """
-    parser = commands.add_parser(
-        name,
-        help=summary,
-        description=description,
-        epilog=epilog or None,
-        formatter_class=RawDescriptionHelpFormatter,
-    )
-    if run:
+        ``run`` names the command's function as ".module:function". The function takes the arguments
+        and a console, and returns the exit code.
+        """
+        parser = self._parser(name, summary, about, **options)
         parser.set_defaults(run=run)
-    return parser
+        return Arguments(parser)
+
+    def client(
+        self, name: str, summary: str, about: str, run: str, timeout: str = "10s", **options: Any
+    ) -> Arguments:
+        """Add a command that connects to a cluster. ``timeout`` is the default in its help."""
+        command = self.local(name, summary, about, run, **{"epilog": EXIT_CODES, **options})
+        add_connection_options(command, default=SUPPRESS, timeout=timeout)
+        command.parser.set_defaults(needs_cluster=True)
+        return command
+
+    def group(self, name: str, summary: str, about: str) -> "Commands":
+        """Add a command with subcommands, such as ``lease``."""
+        return Commands(self._parser(name, summary, about), dest=f"{name}_command", required=True)
+
+    def _parser(self, name: str, summary: str, about: str, **options: Any) -> ArgumentParser:
+        options |= {"description": about, "formatter_class": RawDescriptionHelpFormatter}
+        parser: ArgumentParser = self._subparsers.add_parser(name, help=summary, **options)
+        return parser
 
 
-def add_client_command(
-    commands: Commands,
-    name: str,
-    summary: str,
-    description: str,
-    run: str,
-    *,
-    timeout: str = "10s",
-    epilog: str = EXIT_CODES,
-) -> CommandParser:
-    """Add a command that connects to a cluster. ``timeout`` is the default shown in its help."""
-    parser = add_command(commands, name, summary, description, run=run, epilog=epilog)
-    add_connection_options(parser, default=SUPPRESS, timeout=timeout)
-    parser.set_defaults(needs_cluster=True)
-    return parser
-
-
-def add_group(commands: Commands, name: str, summary: str, description: str) -> Commands:
-    """Add a command with subcommands, such as ``lease``, and return its subparsers."""
-    group = add_command(commands, name, summary, description)
-    of: Commands = group.add_subparsers(dest=f"{name}_command", metavar="COMMAND", required=True)
-    return of
-
-
-def add_output(parser: ArgumentParser) -> None:
+def add_output(parser: Arguments) -> None:
     """Add the ``-o``/``--output`` format option to a command without connection options."""
-    parser.add_argument(
-        "-o",
-        "--output",
-        choices=("json", "table"),
-        default=SUPPRESS,
-        help="output format (default: table)",
+    parser.add(
+        "-o --output", "output format (default: table)", choices=("json", "table"), default=SUPPRESS
     )
 
 

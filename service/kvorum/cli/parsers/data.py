@@ -1,17 +1,14 @@
 """Arguments and help of the commands for keys, leases, locks, elections, import and export."""
 
-from argparse import ArgumentParser, ArgumentTypeError, _ActionsContainer, _MutuallyExclusiveGroup
+from argparse import ArgumentTypeError
 from collections.abc import Callable
 from typing import NamedTuple
 
 from kvorum.addresses import split_address
 from kvorum.cli.parsers.common import (
+    Arguments,
     Commands,
-    add_client_command,
-    add_command,
-    add_group,
     add_request_id,
-    duration_s,
     named_path,
     non_empty,
     number,
@@ -20,13 +17,16 @@ from kvorum.cli.parsers.node import add_point_options, backup_source
 
 
 def add_commands(commands: Commands) -> None:
-    _add_key_commands(commands)
+    _add_reads(commands)
+    _add_writes(commands)
     _add_lease(commands)
     _add_lock(commands)
     _add_elect(commands)
     _add_import(commands)
     _add_export(commands)
-    _add_completion(commands)
+    summary = "print a shell completion script"
+    completion = commands.local("completion", summary, COMPLETION, ".arguments:run_completion")
+    completion.parser.add_argument("shell", choices=("bash", "zsh", "tcsh"))
 
 
 # --- Keys ------------------------------------------------------------------------------------
@@ -156,189 +156,105 @@ REVISION = number("revision")
 COUNT = number("number")
 
 
-def _add_key_commands(commands: Commands) -> None:
-    _add_get(commands)
-    _add_put(commands)
-    _add_del(commands)
-    _add_cas(commands)
-    _add_increment(commands)
-    _add_ls(commands)
-    txn = add_client_command(
-        commands, "txn", "run several operations atomically", TXN, ".txn:run_txn"
+def _add_writes(commands: Commands) -> None:
+    put = commands.client("put", "set a key", PUT, ".keys:run_put")
+    put.add("KEY")
+    put.add("[VALUE]", "the value, or `-` for standard input")
+    put.add("--file FILE", "read the value from a file", type=named_path)
+    add_text_options(put).flag("--raw", "store VALUE as bytes")
+    put.add(
+        "--content-type TYPE", "content type of a bytes value (default: application/octet-stream)"
     )
-    txn.add_argument(
-        "file",
-        nargs="?",
-        type=named_path,
-        metavar="FILE",
-        help="file with the transaction (default or `-`: standard input)",
-    )
-    add_request_id(txn)
-    _add_watch(commands)
-    compact = add_client_command(
-        commands, "compact", "delete old revisions", COMPACT, ".keys:run_compact"
-    )
-    until = compact.add_mutually_exclusive_group(required=True)
-    until.add_argument(
-        "revision", nargs="?", type=REVISION, metavar="REVISION", help="oldest revision to keep"
-    )
-    until.add_argument(
-        "--keep", type=COUNT, metavar="N", help="keep the current revision and the N before it"
-    )
-    add_request_id(compact)
+    life = put.one_of()
+    life.duration("--ttl TIME", "delete the key after this time, such as 30s or 5m")
+    life.add("--lease ID", "attach the key to this lease", type=non_empty)
+    only = put.one_of()
+    _add_if_revision(only)
+    only.flag("--if-absent", "write only if the key does not exist")
+    put.flag("--previous", "also print the previous value")
+
+    delete = commands.client("del", "delete keys", DELETE, ".keys:run_del")
+    delete.add("KEY", dest="keys", nargs="*")
+    _add_range(delete, bound=non_empty)
+    delete.flag("--all", "delete all keys")
+    _add_if_revision(delete)
+    delete.flag("--previous", "also print the previous values")
+
+    cas = commands.client("cas", "set a key if it has the expected value", CAS, ".keys:run_cas")
+    cas.add("KEY")
+    cas.add("EXPECTED", "the value that the key must have")
+    cas.add("[NEW]", "the value to set", dest="value")
+    cas.add("--file FILE", "read NEW from a text file", type=named_path)
+    add_text_options(cas)
+
+    increment = commands.client("increment", "add to a counter", INCREMENT, ".keys:run_increment")
+    increment.add("KEY")
+    increment.add("--by N", "the integer to add (default: 1)", type=int, default=1)
+
+    txn = commands.client("txn", "run several operations atomically", TXN, ".txn:run_txn")
+    txn.add("[FILE]", "file with the transaction (default or `-`: standard input)", type=named_path)
+
+    compact = commands.client("compact", "delete old revisions", COMPACT, ".keys:run_compact")
+    until = compact.one_of(required=True)
+    until.add("[REVISION]", "oldest revision to keep", type=REVISION)
+    until.add("--keep N", "keep the current revision and the N before it", type=COUNT)
+
+    for command in (put, delete, cas, increment, txn, compact):
+        add_request_id(command)
 
 
-def _add_get(commands: Commands) -> None:
-    get = add_client_command(commands, "get", "print the value of a key", GET, ".keys:run_get")
-    get.add_argument("key", nargs="?", metavar="KEY")
-    get.add_argument(
-        "--prefix",
-        metavar="PREFIX",
-        help="print all keys that start with PREFIX, with their values",
-    )
+def _add_reads(commands: Commands) -> None:
+    get = commands.client("get", "print the value of a key", GET, ".keys:run_get")
+    get.add("[KEY]")
+    get.add("--prefix PREFIX", "print all keys that start with PREFIX, with their values")
     _add_reading(get)
 
+    listing = commands.client("ls", "list keys", LS, ".keys:run_ls")
+    listing.add("[PREFIX]", "key prefix (default: all keys that you may read)")
+    listing.add("--prefix PREFIX", "same as the PREFIX argument", dest="same_prefix")
+    listing.add("--start KEY", "first key of the range")
+    listing.add("--end KEY", "end of the range (exclusive)")
+    listing.add("--limit N", "list at most N keys", type=COUNT)
+    listing.flag("--reverse", "list in reverse order")
+    form = listing.one_of()
+    form.flag("--keys-only", "print only the keys, one per line")
+    form.flag("--count", "print only the number of keys")
+    form.flag("--folders", "print only the next level of names, up to a slash")
+    _add_reading(listing)
 
-def _add_put(commands: Commands) -> None:
-    put = add_client_command(commands, "put", "set a key", PUT, ".keys:run_put")
-    put.add_argument("key", metavar="KEY")
-    put.add_argument(
-        "value", nargs="?", metavar="VALUE", help="the value, or `-` for standard input"
-    )
-    put.add_argument("--file", type=named_path, metavar="FILE", help="read the value from a file")
-    add_text_options(put).add_argument("--raw", action="store_true", help="store VALUE as bytes")
-    put.add_argument(
-        "--content-type",
-        metavar="TYPE",
-        help="content type of a bytes value (default: application/octet-stream)",
-    )
-    life = put.add_mutually_exclusive_group()
-    life.add_argument(
-        "--ttl",
-        type=duration_s,
-        metavar="TIME",
-        help="delete the key after this time, such as 30s or 5m",
-    )
-    life.add_argument("--lease", type=non_empty, metavar="ID", help="attach the key to this lease")
-    only = put.add_mutually_exclusive_group()
-    _add_if_revision(only)
-    only.add_argument(
-        "--if-absent", action="store_true", help="write only if the key does not exist"
-    )
-    put.add_argument("--previous", action="store_true", help="also print the previous value")
-    add_request_id(put)
+    watch = commands.client("watch", "print changes as they happen", WATCH, ".keys:run_watch")
+    watch.add("[KEY]")
+    _add_range(watch)
+    watch.add("--from-revision N", "start at revision N (default: the next change)", type=REVISION)
+    watch.flag("--previous", "also print the previous value")
+    watch.add("--types put|delete", "print only changes of this type", type=_types)
+    watch.add("--changes N", "exit after N changes", type=COUNT)
 
 
-def add_text_options(parser: ArgumentParser) -> _MutuallyExclusiveGroup:
+def add_text_options(parser: Arguments) -> Arguments:
     """Add --string and --json, which control how a value argument is parsed."""
-    form = parser.add_mutually_exclusive_group()
-    form.add_argument(
-        "--string",
-        action="store_true",
-        help="treat the value as a string, even if it is valid JSON",
-    )
-    form.add_argument("--json", action="store_true", help="reject a value that is not valid JSON")
+    form = parser.one_of()
+    form.flag("--string", "treat the value as a string, even if it is valid JSON")
+    form.flag("--json", "reject a value that is not valid JSON")
     return form
 
 
-def _add_if_revision(parser: _ActionsContainer) -> None:
-    parser.add_argument(
-        "--if-revision",
-        type=REVISION,
-        metavar="N",
-        help="write only if the key was last modified at revision N (modRevision)",
-    )
+def _add_if_revision(parser: Arguments) -> None:
+    summary = "write only if the key was last modified at revision N (modRevision)"
+    parser.add("--if-revision N", summary, type=REVISION)
 
 
-def _add_del(commands: Commands) -> None:
-    delete = add_client_command(commands, "del", "delete keys", DELETE, ".keys:run_del")
-    delete.add_argument("keys", nargs="*", metavar="KEY")
-    _add_range(delete, bound=non_empty)
-    delete.add_argument("--all", action="store_true", help="delete all keys")
-    _add_if_revision(delete)
-    delete.add_argument("--previous", action="store_true", help="also print the previous values")
-    add_request_id(delete)
+def _add_range(parser: Arguments, bound: Callable[[str], str] = str) -> None:
+    parser.add("--prefix PREFIX", "select all keys that start with PREFIX")
+    parser.add("--start KEY", "first key of the range", type=bound)
+    parser.add("--end KEY", "end of the range (exclusive)", type=bound)
 
 
-def _add_cas(commands: Commands) -> None:
-    cas = add_client_command(
-        commands, "cas", "set a key if it has the expected value", CAS, ".keys:run_cas"
-    )
-    cas.add_argument("key", metavar="KEY")
-    cas.add_argument("expected", metavar="EXPECTED", help="the value that the key must have")
-    cas.add_argument("value", nargs="?", metavar="NEW", help="the value to set")
-    cas.add_argument("--file", type=named_path, metavar="FILE", help="read NEW from a text file")
-    add_text_options(cas)
-    add_request_id(cas)
-
-
-def _add_increment(commands: Commands) -> None:
-    increment = add_client_command(
-        commands, "increment", "add to a counter", INCREMENT, ".keys:run_increment"
-    )
-    increment.add_argument("key", metavar="KEY")
-    increment.add_argument(
-        "--by", type=int, default=1, metavar="N", help="the integer to add (default: 1)"
-    )
-    add_request_id(increment)
-
-
-def _add_ls(commands: Commands) -> None:
-    listing = add_client_command(commands, "ls", "list keys", LS, ".keys:run_ls")
-    listing.add_argument(
-        "prefix",
-        nargs="?",
-        metavar="PREFIX",
-        help="key prefix (default: all keys that you may read)",
-    )
-    listing.add_argument(
-        "--prefix", dest="same_prefix", metavar="PREFIX", help="same as the PREFIX argument"
-    )
-    listing.add_argument("--start", metavar="KEY", help="first key of the range")
-    listing.add_argument("--end", metavar="KEY", help="end of the range (exclusive)")
-    listing.add_argument("--limit", type=COUNT, metavar="N", help="list at most N keys")
-    listing.add_argument("--reverse", action="store_true", help="list in reverse order")
-    form = listing.add_mutually_exclusive_group()
-    form.add_argument("--keys-only", action="store_true", help="print only the keys, one per line")
-    form.add_argument("--count", action="store_true", help="print only the number of keys")
-    form.add_argument(
-        "--folders", action="store_true", help="print only the next level of names, up to a slash"
-    )
-    _add_reading(listing)
-
-
-def _add_watch(commands: Commands) -> None:
-    watch = add_client_command(
-        commands, "watch", "print changes as they happen", WATCH, ".keys:run_watch"
-    )
-    watch.add_argument("key", nargs="?", metavar="KEY")
-    _add_range(watch)
-    watch.add_argument(
-        "--from-revision",
-        type=REVISION,
-        metavar="N",
-        help="start at revision N (default: the next change)",
-    )
-    watch.add_argument("--previous", action="store_true", help="also print the previous value")
-    watch.add_argument(
-        "--types", type=_types, metavar="put|delete", help="print only changes of this type"
-    )
-    watch.add_argument("--changes", type=COUNT, metavar="N", help="exit after N changes")
-
-
-def _add_range(parser: ArgumentParser, bound: Callable[[str], str] = str) -> None:
-    parser.add_argument("--prefix", metavar="PREFIX", help="select all keys that start with PREFIX")
-    parser.add_argument("--start", type=bound, metavar="KEY", help="first key of the range")
-    parser.add_argument("--end", type=bound, metavar="KEY", help="end of the range (exclusive)")
-
-
-def _add_reading(parser: ArgumentParser) -> None:
-    parser.add_argument("--revision", type=REVISION, metavar="N", help="read at revision N")
-    parser.add_argument(
+def _add_reading(parser: Arguments) -> None:
+    parser.add("--revision N", "read at revision N", type=REVISION)
+    parser.flag(
         "--stale",
-        action="store_true",
-        help="read the node's local state: faster and works without a leader, but may be out of "
-        "date",
+        "read the node's local state: faster and works without a leader, but may be out of date",
     )
 
 
@@ -436,92 +352,61 @@ examples:
 
 
 def _add_lease(commands: Commands) -> None:
-    of = add_group(
-        commands, "lease", "manage leases, which delete their keys when they expire", LEASE
-    )
-    grant = add_client_command(of, "grant", "create a lease", GRANT, ".leases:run_grant")
-    grant.add_argument(
-        "ttl", type=duration_s, metavar="TTL", help="time to live, such as 30s or 5m"
-    )
-    grant.add_argument("--id", metavar="ID", default="", help="lease ID (default: generated)")
+    of = commands.group("lease", "manage leases, which delete their keys when they expire", LEASE)
+    grant = of.client("grant", "create a lease", GRANT, ".leases:run_grant")
+    grant.duration("TTL", "time to live, such as 30s or 5m")
+    grant.add("--id ID", "lease ID (default: generated)", default="")
     add_request_id(grant)
-    keepalive = add_client_command(
-        of, "keepalive", "renew a lease", KEEPALIVE, ".leases:run_keepalive"
-    )
-    keepalive.add_argument("id", metavar="ID")
-    keepalive.add_argument("--forever", action="store_true", help="keep renewing until Ctrl-C")
-    keepalive.add_argument(
-        "--revoke", action="store_true", help="with --forever: revoke the lease on exit"
-    )
-    revoke = add_client_command(of, "revoke", "revoke a lease", REVOKE, ".leases:run_revoke")
-    revoke.add_argument("id", metavar="ID")
+    keepalive = of.client("keepalive", "renew a lease", KEEPALIVE, ".leases:run_keepalive")
+    keepalive.add("ID")
+    keepalive.flag("--forever", "keep renewing until Ctrl-C")
+    keepalive.flag("--revoke", "with --forever: revoke the lease on exit")
+    revoke = of.client("revoke", "revoke a lease", REVOKE, ".leases:run_revoke")
+    revoke.add("ID")
     add_request_id(revoke)
-    add_client_command(of, "list", "list leases", LEASES, ".leases:run_list")
-    show = add_client_command(of, "show", "show a lease and its keys", SHOW, ".leases:run_show")
-    show.add_argument("id", metavar="ID")
+    of.client("list", "list leases", LEASES, ".leases:run_list")
+    of.client("show", "show a lease and its keys", SHOW, ".leases:run_show").add("ID")
 
 
 def _add_lock(commands: Commands) -> None:
-    lock = add_client_command(
-        commands, "lock", "run a command while holding a lock", LOCK, ".leases:run_lock"
+    summary = "run a command while holding a lock"
+    usage = "kvorum lock [options] NAME [-- COMMAND …]"
+    lock = commands.client(
+        "lock", summary, LOCK, ".leases:run_lock", usage=usage, takes_command_line=True
     )
-    lock.takes_command_line = True
-    lock.usage = "kvorum lock [options] NAME [-- COMMAND …]"
-    lock.add_argument("name", metavar="NAME")
+    lock.add("NAME")
     _add_ttl(lock)
-    wait = lock.add_mutually_exclusive_group()
-    wait.add_argument(
-        "--wait",
-        type=duration_s,
-        metavar="TIME",
-        help="how long to wait for the lock (default: no limit)",
-    )
-    wait.add_argument("--no-wait", action="store_true", help="fail immediately if the lock is held")
-    wait.add_argument("--show", action="store_true", help="print the current holder")
-    lock.add_argument(
-        "--lost",
-        choices=("kill", "warn"),
-        default="kill",
-        help="what to do with COMMAND when the lock is lost (default: kill)",
-    )
+    wait = lock.one_of()
+    wait.duration("--wait TIME", "how long to wait for the lock (default: no limit)")
+    wait.flag("--no-wait", "fail immediately if the lock is held")
+    wait.flag("--show", "print the current holder")
+    summary = "what to do with COMMAND when the lock is lost (default: kill)"
+    lock.add("--lost", summary, choices=("kill", "warn"), default="kill")
 
 
 def _add_elect(commands: Commands) -> None:
-    elect = add_client_command(
-        commands, "elect", "campaign in an election, or show its leader", ELECT, ".leases:run_elect"
+    elect = commands.client(
+        "elect", "campaign in an election, or show its leader", ELECT, ".leases:run_elect"
     )
-    elect.add_argument("name", metavar="NAME")
-    elect.add_argument(
-        "value",
-        nargs="?",
-        metavar="VALUE",
-        help="value to publish as leader (default: host name and PID)",
-    )
+    elect.add("NAME")
+    elect.add("[VALUE]", "value to publish as leader (default: host name and PID)")
     add_text_options(elect)
     _add_ttl(elect)
-    watch = elect.add_mutually_exclusive_group()
-    watch.add_argument(
-        "--observe",
-        action="store_true",
-        help="print the current leader and every change until Ctrl-C",
-    )
-    watch.add_argument("--leader", action="store_true", help="print the current leader")
+    watch = elect.one_of()
+    watch.flag("--observe", "print the current leader and every change until Ctrl-C")
+    watch.flag("--leader", "print the current leader")
 
 
-def _add_ttl(parser: ArgumentParser) -> None:
-    parser.add_argument(
-        "--ttl",
-        type=duration_s,
-        default=10.0,
-        metavar="TIME",
-        help="lease TTL: how long others wait if this process dies (default: 10s)",
-    )
+def _add_ttl(parser: Arguments) -> None:
+    summary = "lease TTL: how long others wait if this process dies (default: 10s)"
+    parser.duration("--ttl TIME", summary, default=10.0)
 
 
 # --- Import, export and shell completion -----------------------------------------------------
 
 EXPORT_FORMATS = ("json", "jsonl", "env")
 IMPORT_FORMATS = (*EXPORT_FORMATS, "yaml", "toml")
+_FORMAT = "file format (default: detected from the file name, or jsonl)"
 
 
 class Everything(str):
@@ -598,135 +483,62 @@ examples:
 """
 
 
-def _add_completion(commands: Commands) -> None:
-    completion = add_command(
-        commands,
-        "completion",
-        "print a shell completion script",
-        COMPLETION,
-        run=".arguments:run_completion",
-    )
-    completion.add_argument("shell", choices=("bash", "zsh", "tcsh"))
-
-
 def _add_import(commands: Commands) -> None:
-    load = add_client_command(
-        commands, "import", "import keys from a file or from etcd", IMPORT, ".importing:run_import"
+    load = commands.client(
+        "import", "import keys from a file or from etcd", IMPORT, ".importing:run_import"
     )
-    load.add_argument(
-        "file",
-        type=_named,
-        nargs="?",
-        metavar="FILE",
-        help="file to import, or `-` for standard input",
-    )
-    _add_format(load, IMPORT_FORMATS)
+    load.add("[FILE]", "file to import, or `-` for standard input", type=_named)
+    load.add("--format", _FORMAT, choices=IMPORT_FORMATS)
     _add_move(load, "--from-etcd", "copy the keys of this etcd cluster, then mirror its changes")
-    load.add_argument(
-        "--only",
-        type=non_empty,
-        metavar="PREFIX",
-        help="with --from-etcd: copy only keys that start with PREFIX",
+    load.add(
+        "--only PREFIX", "with --from-etcd: copy only keys that start with PREFIX", type=non_empty
     )
-    load.add_argument("--prefix", default="", metavar="PREFIX", help="prepend PREFIX to each key")
-    load.add_argument(
-        "--flatten", action="store_true", help="store each nested member as a key, such as db/port"
+    load.add("--prefix PREFIX", "prepend PREFIX to each key", default="")
+    load.flag("--flatten", "store each nested member as a key, such as db/port")
+    load.flag(
+        "--raw", "store strings as raw bytes, so that etcd clients read them without JSON quotes"
     )
-    load.add_argument(
-        "--raw",
-        action="store_true",
-        help="store strings as raw bytes, so that etcd clients read them without JSON quotes",
-    )
-    load.add_argument(
-        "--dry-run", action="store_true", help="validate the file without importing it"
-    )
-    load.add_argument(
-        "--again", action="store_true", help="start from the beginning instead of resuming"
-    )
-    load.add_argument(
-        "--batch",
-        type=COUNT,
-        default=100,
-        metavar="N",
-        help="keys per batch, at most 512; 500 is faster for small values (default: 100)",
-    )
-    load.add_argument(
-        "--parallel",
-        type=COUNT,
-        default=4,
-        metavar="N",
-        help="concurrent batches, at most 64 (default: 4)",
-    )
+    load.flag("--dry-run", "validate the file without importing it")
+    load.flag("--again", "start from the beginning instead of resuming")
+    summary = "keys per batch, at most 512; 500 is faster for small values (default: 100)"
+    load.add("--batch N", summary, type=COUNT, default=100)
+    load.add("--parallel N", "concurrent batches, at most 64 (default: 4)", type=COUNT, default=4)
 
 
 def _add_export(commands: Commands) -> None:
-    save = add_client_command(
-        commands, "export", "export keys to a file or to etcd", EXPORT, ".exporting:run_export"
+    save = commands.client(
+        "export", "export keys to a file or to etcd", EXPORT, ".exporting:run_export"
     )
-    save.add_argument(
-        "file",
-        type=_target,
-        nargs="?",
-        default="-",
-        metavar="FILE",
-        help="output file (default or `-`: standard output)",
-    )
-    _add_format(save, EXPORT_FORMATS)
+    save.add("[FILE]", "output file (default or `-`: standard output)", type=_target, default="-")
+    save.add("--format", _FORMAT, choices=EXPORT_FORMATS)
     _add_move(save, "--to-etcd", "copy the keys to this etcd cluster, then mirror changes")
-    save.add_argument(
-        "--prefix",
-        default=Everything(),
-        metavar="PREFIX",
-        help="export only keys that start with PREFIX",
-    )
-    save.add_argument("--strip", action="store_true", help="remove PREFIX from the keys")
-    save.add_argument("--leased", action="store_true", help="include keys with a lease")
-    save.add_argument(
-        "--revision", type=REVISION, metavar="N", help="export the data at revision N"
-    )
-    save.add_argument(
-        "--from",
-        dest="source",
-        type=backup_source,
-        metavar="BACKUP",
-        help="read a backup file, or the DEST of `kvorum backup --follow`, instead of the cluster",
-    )
+    save.add("--prefix PREFIX", "export only keys that start with PREFIX", default=Everything())
+    save.flag("--strip", "remove PREFIX from the keys")
+    save.flag("--leased", "include keys with a lease")
+    save.add("--revision N", "export the data at revision N", type=REVISION)
+    summary = "read a backup file, or the DEST of `kvorum backup --follow`, instead of the cluster"
+    save.add("--from BACKUP", summary, dest="source", type=backup_source)
     add_point_options(save)
-    save.set_defaults(latest_users=False, skip_hash_check=False)
+    save.parser.set_defaults(latest_users=False, skip_hash_check=False)
 
 
-def _add_move(parser: ArgumentParser, name: str, summary: str) -> None:
-    moving = parser.add_argument_group("etcd migration options")
-    moving.add_argument(
-        name,
-        dest="etcd",
-        type=_addresses,
-        metavar="HOST:PORT,…",
-        help=f"{summary}; addresses are tried in order",
+def _add_move(parser: Arguments, name: str, summary: str) -> None:
+    moving = parser.section("etcd migration options")
+    summary += "; addresses are tried in order"
+    moving.add(f"{name} HOST:PORT,…", summary, dest="etcd", type=_addresses)
+    moving.add(
+        "--etcd-cacert FILE",
+        "PEM file with the CA of an https:// etcd (default: SSL_CERT_FILE, or the public CAs)",
     )
-    moving.add_argument(
-        "--etcd-cacert",
-        metavar="FILE",
-        help="PEM file with the CA of an https:// etcd (default: SSL_CERT_FILE, or the public CAs)",
+    moving.add("--etcd-cert FILE", "PEM file with a client certificate for etcd")
+    moving.add("--etcd-key FILE", "private key of that certificate")
+    moving.add(
+        "--etcd-user NAME[:PASSWORD]",
+        "log in to etcd as this user; without a password or password file, prompt for it",
     )
-    moving.add_argument(
-        "--etcd-cert", metavar="FILE", help="PEM file with a client certificate for etcd"
-    )
-    moving.add_argument("--etcd-key", metavar="FILE", help="private key of that certificate")
-    moving.add_argument(
-        "--etcd-user",
-        metavar="NAME[:PASSWORD]",
-        help="log in to etcd as this user; without a password or password file, prompt for it",
-    )
-    moving.add_argument(
-        "--etcd-password-file", metavar="FILE", help="file with the password of that user"
-    )
-    moving.add_argument("--once", action="store_true", help="exit after the initial copy")
-    moving.add_argument(
-        "--replace",
-        action="store_true",
-        help="overwrite or delete keys that already exist in the target",
-    )
+    moving.add("--etcd-password-file FILE", "file with the password of that user")
+    moving.flag("--once", "exit after the initial copy")
+    moving.flag("--replace", "overwrite or delete keys that already exist in the target")
 
 
 class EtcdAddresses(NamedTuple):
@@ -763,11 +575,3 @@ def _target(text: str) -> str:
             f"expected a file, not a directory; to select keys, use --prefix {text}"
         )
     return _named(text)
-
-
-def _add_format(parser: ArgumentParser, formats: tuple[str, ...]) -> None:
-    parser.add_argument(
-        "--format",
-        choices=formats,
-        help="file format (default: detected from the file name, or jsonl)",
-    )

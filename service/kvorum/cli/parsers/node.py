@@ -1,17 +1,15 @@
 """Arguments and help of the commands that run nodes, back them up and recover them."""
 
 import re
-from argparse import ArgumentParser, ArgumentTypeError, BooleanOptionalAction
+from argparse import ArgumentTypeError, BooleanOptionalAction
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kvorum.cli.backup_location import PREFIX, S3Location, is_s3, parse_location
 from kvorum.cli.parsers.common import (
+    Arguments,
     Commands,
-    add_client_command,
-    add_command,
-    add_group,
     add_output,
     duration_s,
     named_path,
@@ -86,78 +84,29 @@ examples:
 
 
 def _add_node_commands(commands: Commands) -> None:
-    one = add_command(commands, "serve", "start a node", SERVE, run=".serve:run_serve")
-    one.add_argument("--env-file", type=Path, metavar="FILE", help="file with the node's settings")
-    every = add_command(
-        commands, "dev", "start a local development cluster", DEV, run=".dev:run_dev"
-    )
-    every.add_argument(
-        "--env-file",
-        type=Path,
-        metavar="FILE",
-        action="append",
-        help="settings of one node (repeatable; default: 1.env, 2.env, ... in this directory)",
-    )
-    every.add_argument(
-        "size",
-        nargs="?",
-        type=number("number of nodes", 1, 9),
-        metavar="N",
-        help="create N nodes, 1 to 9",
-    )
-    every.add_argument(
-        "--dir",
-        type=Path,
-        metavar="DIR",
-        help="directory for the created nodes (default: kvorum-dev)",
-    )
-    every.add_argument("--tls", action="store_true", help="create certificates and enable TLS")
-    every.add_argument(
-        "--users", action="store_true", help="enable authentication, with a generated root password"
-    )
-    add_command(
-        commands,
-        "variables",
-        "list node settings",
-        VARIABLES,
-        run=".serve:run_variables",
-    )
-    recover = add_command(
-        commands,
-        "recover",
-        "UNSAFE: recover from quorum loss using one node's data",
-        RECOVER,
-        run=".recovery:run_recover",
-    )
-    recover.add_argument(
-        "--data-dir", type=Path, metavar="DIR", required=True, help="DATA_DIR of the surviving node"
-    )
-    recover.add_argument("--yes", action="store_true", help="do not ask for confirmation")
-    _add_wal_dump(commands)
+    serve = commands.local("serve", "start a node", SERVE, ".serve:run_serve")
+    serve.add("--env-file FILE", "file with the node's settings", type=Path)
 
+    dev = commands.local("dev", "start a local development cluster", DEV, ".dev:run_dev")
+    summary = "settings of one node (repeatable; default: 1.env, 2.env, ... in this directory)"
+    dev.add("--env-file FILE", summary, type=Path, action="append")
+    dev.add("[N]", "create N nodes, 1 to 9", dest="size", type=number("number of nodes", 1, 9))
+    dev.add("--dir DIR", "directory for the created nodes (default: kvorum-dev)", type=Path)
+    dev.flag("--tls", "create certificates and enable TLS")
+    dev.flag("--users", "enable authentication, with a generated root password")
 
-def _add_wal_dump(commands: Commands) -> None:
-    dump = add_command(
-        commands,
-        "wal-dump",
-        "inspect the log and snapshots in a data directory",
-        WAL_DUMP,
-        run=".wal_dump:run_wal_dump",
-    )
-    dump.add_argument(
-        "data_dir",
-        type=Path,
-        metavar="DATA_DIR",
-        help="data directory of a running or stopped node",
-    )
-    dump.add_argument(
-        "--from",
-        type=number("log index"),
-        default=1,
-        metavar="INDEX",
-        help="first entry to show",
-    )
-    dump.add_argument("--to", type=number("log index"), metavar="INDEX", help="last entry to show")
+    commands.local("variables", "list node settings", VARIABLES, ".serve:run_variables")
+
+    summary = "UNSAFE: recover from quorum loss using one node's data"
+    recover = commands.local("recover", summary, RECOVER, ".recovery:run_recover")
+    recover.add("--data-dir DIR", "DATA_DIR of the surviving node", type=Path, required=True)
+    recover.flag("--yes", "do not ask for confirmation")
+
+    summary = "inspect the log and snapshots in a data directory"
+    dump = commands.local("wal-dump", summary, WAL_DUMP, ".wal_dump:run_wal_dump")
+    dump.add("DATA_DIR", "data directory of a running or stopped node", type=Path)
+    dump.add("--from INDEX", "first entry to show", type=number("log index"), default=1)
+    dump.add("--to INDEX", "last entry to show", type=number("log index"))
     add_output(dump)
 
 
@@ -230,39 +179,26 @@ BUMP_MAX = 10**15
 
 
 def _add_snapshot_commands(commands: Commands) -> None:
-    ones = add_group(commands, "snapshot", "save, verify and restore backups", SNAPSHOT)
-    save = add_client_command(
-        ones, "save", "download a backup", SAVE, ".snapshot:run_save", timeout="10m"
-    )
-    save.add_argument("file", type=_target, metavar="FILE", help="destination file or directory")
-    save.add_argument("--force", action="store_true", help="replace FILE if it exists")
+    ones = commands.group("snapshot", "save, verify and restore backups", SNAPSHOT)
+    save = ones.client("save", "download a backup", SAVE, ".snapshot:run_save", timeout="10m")
+    save.add("FILE", "destination file or directory", type=_target)
+    save.flag("--force", "replace FILE if it exists")
     _add_recipients(save)
-    status = add_command(
-        ones,
-        "status",
-        "verify a backup and show a summary",
-        STATUS,
-        run=".point_in_time:run_status",
+    status = ones.local(
+        "status", "verify a backup and show a summary", STATUS, ".point_in_time:run_status"
     )
-    status.add_argument("source", type=backup_source, metavar="FILE", help=_FILE)
-    status.add_argument(
-        "--verify",
-        action=BooleanOptionalAction,
-        default=True,
-        help="read and replay all of a continuous backup (default); otherwise only list it",
-    )
+    status.add("FILE", _FILE, dest="source", type=backup_source)
+    summary = "read and replay all of a continuous backup (default); otherwise only list it"
+    status.add("--verify", summary, action=BooleanOptionalAction, default=True)
     add_point_options(status, has_until=False)
     _add_hash_option(status)
     add_output(status)
     _add_restore(ones)
 
 
-def _add_hash_option(parser: ArgumentParser) -> None:
-    parser.add_argument(
-        "--skip-hash-check",
-        action="store_true",
-        help="accept an etcd database without a valid SHA-256, such as a copy of member/snap/db",
-    )
+def _add_hash_option(parser: Arguments) -> None:
+    summary = "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db"
+    parser.flag("--skip-hash-check", summary)
 
 
 def _target(text: str) -> str:
@@ -280,50 +216,25 @@ def _target(text: str) -> str:
 
 
 def _add_restore(ones: Commands) -> None:
-    restore = add_command(
-        ones,
-        "restore",
-        "restore one node of a new cluster from a backup",
-        RESTORE,
-        run=".recovery:run_restore",
-    )
-    restore.add_argument("source", type=backup_source, metavar="FILE", help=_FILE)
-    restore.add_argument(
-        "--env-file", type=named_path, metavar="FILE", help="file with the node's settings"
-    )
-    restore.add_argument("--data-dir", type=named_path, metavar="DIR", help="DATA_DIR of the node")
-    restore.add_argument("--self-id", metavar="NAME", help="SELF_ID of the node")
-    restore.add_argument("--self-address", metavar="HOST:PORT", help="SELF_ADDRESS of the node")
-    restore.add_argument(
-        "--other-nodes",
-        metavar="HOST:PORT,…",
-        help="OTHER_NODES: the other nodes of the new cluster",
-    )
-    restore.add_argument(
-        "--bump-revision",
-        type=_bump,
-        default=BUMP,
-        metavar="BUMP",
-        help=f"raise revisions by at least BUMP, the same for all nodes (default: {BUMP:,})",
-    )
-    restore.add_argument(
-        "--restore-id",
-        type=_restore_id,
-        metavar="ID",
-        help="ID printed by the first node's restore; without it, a separate cluster is created",
-    )
+    summary = "restore one node of a new cluster from a backup"
+    restore = ones.local("restore", summary, RESTORE, ".recovery:run_restore")
+    restore.add("FILE", _FILE, dest="source", type=backup_source)
+    restore.add("--env-file FILE", "file with the node's settings", type=named_path)
+    restore.add("--data-dir DIR", "DATA_DIR of the node", type=named_path)
+    restore.add("--self-id NAME", "SELF_ID of the node")
+    restore.add("--self-address HOST:PORT", "SELF_ADDRESS of the node")
+    restore.add("--other-nodes HOST:PORT,…", "OTHER_NODES: the other nodes of the new cluster")
+    summary = f"raise revisions by at least BUMP, the same for all nodes (default: {BUMP:,})"
+    restore.add("--bump-revision BUMP", summary, type=_bump, default=BUMP)
+    summary = "ID printed by the first node's restore; without it, a separate cluster is created"
+    restore.add("--restore-id ID", summary, type=_restore_id)
     add_point_options(restore)
-    users = restore.add_mutually_exclusive_group()
-    users.add_argument(
+    users = restore.one_of()
+    users.flag(
         "--latest-users",
-        action="store_true",
-        help="take users, roles and tokens from the end of a continuous backup, not from --until",
+        "take users, roles and tokens from the end of a continuous backup, not from --until",
     )
-    users.add_argument(
-        "--without-users",
-        action="store_true",
-        help="omit users, roles and tokens, which disables authentication",
-    )
+    users.flag("--without-users", "omit users, roles and tokens, which disables authentication")
     _add_hash_option(restore)
     add_output(restore)
 
@@ -332,36 +243,21 @@ def backup_source(text: str) -> Path | S3Location:
     return parse_location(text) if is_s3(text) else Path(text)
 
 
-def add_point_options(parser: ArgumentParser, *, has_until: bool = True) -> None:
+def add_point_options(parser: Arguments, *, has_until: bool = True) -> None:
     """Add the options for reading an encrypted or continuous backup."""
     if has_until:
-        until = parser.add_mutually_exclusive_group()
-        until.add_argument(
-            "--until",
-            type=time_ms,
-            metavar="TIME",
-            help="use a continuous backup's state at TIME, such as '15m ago', 14:30 or "
+        until = parser.one_of()
+        until.add(
+            "--until TIME",
+            "use a continuous backup's state at TIME, such as '15m ago', 14:30 or "
             "2026-11-23T14:30:00Z; local time unless a zone is given (default: the newest state)",
+            type=time_ms,
         )
-        until.add_argument(
-            "--until-revision",
-            type=number("revision", 0),
-            metavar="N",
-            help="use a continuous backup's state at revision N",
-        )
-    parser.add_argument(
-        "--chain",
-        metavar="NAME",
-        help="use only the full backups whose file names start with NAME",
-    )
-    parser.add_argument(
-        "--identity",
-        type=named_path,
-        action="append",
-        default=[],
-        metavar="FILE",
-        help="decrypt with the age or SSH private key in FILE (repeatable)",
-    )
+        summary = "use a continuous backup's state at revision N"
+        until.add("--until-revision N", summary, type=number("revision", 0))
+    parser.add("--chain NAME", "use only the full backups whose file names start with NAME")
+    summary = "decrypt with the age or SSH private key in FILE (repeatable)"
+    parser.repeated("--identity FILE", summary, type=named_path)
 
 
 _AGO_PART = re.compile(r"(\d+(?:\.\d+)?) ?([smhd])(?:ec(?:ond)?s?|in(?:ute)?s?|(?:ou)?rs?|ays?)? ?")
@@ -391,14 +287,9 @@ def time_ms(text: str) -> int:
         ) from None
 
 
-def _add_recipients(parser: ArgumentParser) -> None:
-    parser.add_argument(
-        "--encrypt-to",
-        action="append",
-        default=[],
-        metavar="RECIPIENT",
-        help="encrypt with age for this public key, age1… or 'ssh-ed25519 …' (repeatable)",
-    )
+def _add_recipients(parser: Arguments) -> None:
+    summary = "encrypt with age for this public key, age1… or 'ssh-ed25519 …' (repeatable)"
+    parser.repeated("--encrypt-to RECIPIENT", summary)
 
 
 def _bump(text: str) -> int:
@@ -456,59 +347,33 @@ _PREFIX = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 
 def _add_backup(commands: Commands) -> None:
-    backup = add_client_command(
-        commands,
-        "backup",
-        "back up to a directory or S3, with retention",
-        BACKUP,
-        ".backup:run_backup",
-        timeout="10m",
-    )
-    backup.add_argument(
-        "destination", type=_destination, metavar="DEST", help="a directory, or s3://bucket/path"
-    )
-    backup.add_argument(
-        "--keep",
-        type=number("number of backups", 1, KEEP_MAX),
-        metavar="N",
-        help="keep the N newest backups with this --prefix and delete the rest (default: keep all)",
-    )
-    backup.add_argument(
-        "--prefix",
-        type=_prefix,
-        default=PREFIX,
-        metavar="NAME",
-        help="prefix of the backup names; use a different one for each cluster (default: "
-        f"{PREFIX})",
-    )
-    backup.add_argument(
+    summary = "back up to a directory or S3, with retention"
+    backup = commands.client("backup", summary, BACKUP, ".backup:run_backup", timeout="10m")
+    backup.add("DEST", "a directory, or s3://bucket/path", dest="destination", type=_destination)
+    summary = "keep the N newest backups with this --prefix and delete the rest (default: keep all)"
+    backup.add("--keep N", summary, type=number("number of backups", 1, KEEP_MAX))
+    summary = "prefix of the backup names; use a different one for each cluster"
+    backup.add("--prefix NAME", f"{summary} (default: {PREFIX})", type=_prefix, default=PREFIX)
+    backup.add(
         "--read-back",
+        "verify an S3 upload by downloading it again (default); otherwise compare only its "
+        "ETag or size",
         action=BooleanOptionalAction,
         default=True,
-        help="verify an S3 upload by downloading it again (default); otherwise compare only its "
-        "ETag or size",
     )
     _add_recipients(backup)
-    backup.add_argument(
+    backup.add(
         "--follow",
+        "keep running, and store all changes for point-in-time restores",
         action="store_const",
         dest="run",
         const=".backup_follow:run_follow",
         default=".backup:run_backup",
-        help="keep running, and store all changes for point-in-time restores",
     )
-    backup.add_argument(
-        "--max-lag",
-        type=duration_s,
-        metavar="DURATION",
-        help=f"with --follow, store each write within this time (default: {MAX_LAG_S:.0f}s)",
-    )
-    backup.add_argument(
-        "--full-every",
-        type=duration_s,
-        metavar="DURATION",
-        help="with --follow, take a full backup at this interval (default: 1d)",
-    )
+    summary = f"with --follow, store each write within this time (default: {MAX_LAG_S:.0f}s)"
+    backup.duration("--max-lag DURATION", summary)
+    summary = "with --follow, take a full backup at this interval (default: 1d)"
+    backup.duration("--full-every DURATION", summary)
 
 
 def _destination(text: str) -> Path | S3Location:
@@ -552,34 +417,14 @@ examples:
 
 
 def _add_certs(commands: Commands) -> None:
-    certs = add_command(commands, "certs", "create TLS certificates", CERTS, run=".certs:run_certs")
-    certs.add_argument(
-        "directory",
-        nargs="?",
-        type=named_path,
-        default="certs",
-        metavar="DIR",
-        help="output directory (default: certs)",
-    )
-    certs.add_argument(
-        "--host",
-        action="append",
-        default=[],
-        metavar="NAME,…",
-        help="host names and IP addresses that clients and peers use to reach the nodes; "
+    certs = commands.local("certs", "create TLS certificates", CERTS, ".certs:run_certs")
+    summary = "output directory (default: certs)"
+    certs.add("[DIR]", summary, dest="directory", type=named_path, default="certs")
+    certs.repeated(
+        "--host NAME,…",
+        "host names and IP addresses that clients and peers use to reach the nodes; "
         "wildcards (*.example.com) are allowed",
     )
-    certs.add_argument(
-        "--user",
-        action="append",
-        default=[],
-        metavar="NAME",
-        help="create a client certificate for this user (repeatable)",
-    )
-    certs.add_argument(
-        "--days",
-        type=number("number of days", 1, 3650),
-        default=365,
-        metavar="N",
-        help="validity in days (default: 365)",
-    )
+    certs.repeated("--user NAME", "create a client certificate for this user (repeatable)")
+    days = number("number of days", 1, 3650)
+    certs.add("--days N", "validity in days (default: 365)", type=days, default=365)
