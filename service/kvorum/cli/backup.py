@@ -22,7 +22,6 @@ from kvorum.cli.snapshot import open_bucket
 from kvorum.client import Client
 from kvorum.client.calls import Range
 from kvorum.client.errors import ClientError
-from kvorum.client.model import Json
 from kvorum.client.sync.backup import Backup
 from kvorum.client.sync.shell import shell_of
 from kvorum.mvcc.snapshot import Head
@@ -92,9 +91,8 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
         raise usage_error("--max-lag and --full-every require --follow")
     started = datetime.now(UTC).replace(microsecond=0)
     names, recipients = Names(arguments.prefix), recipients_of(arguments.encrypt_to)
-    target = open_target(
-        arguments.destination, names.unfinished(started), reads_back=arguments.read_back
-    )
+    unfinished = names.unfinished(started)
+    target = open_target(arguments.destination, unfinished, reads_back=arguments.read_back)
 
     def name_of(head: Head) -> str:
         return names.finished(started, head.revision) + (SUFFIX if recipients else "")
@@ -104,13 +102,8 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
         earlier = frozenset(() if arguments.keep is None else target.names(names.beginning))
         with opening_backup(console, recent_backup(client, arguments.timeout)) as backup:
             name, content = store_download(backup, target, name_of, recipients, console)
-        report = Report(
-            name=name,
-            location=target.shown(name),
-            time=started.isoformat(),
-            **asdict(content),
-            read_back=arguments.read_back,
-        )
+        location, time = target.shown(name), started.isoformat()
+        report = Report(name, location, time, **asdict(content), read_back=arguments.read_back)
         if target.doubt:
             report.warn(target.doubt)
         try:
@@ -127,12 +120,8 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
         f"{report.location}: {size_text(report.size_bytes)}, {report.keys} keys at revision "
         f"{report.revision} of cluster {report.cluster_id}; verified, stored, {proof}"
     )
-    console.print_result(
-        arguments.output,
-        json=json_block(report),
-        raw=report.location,
-        text="\n".join([kept, *(f"removed {name}" for name in report.removed)]),
-    )
+    text = "\n".join([kept, *(f"removed {name}" for name in report.removed)])
+    console.print_result(arguments.output, json=json_block(report), raw=report.location, text=text)
     return Exit.DONE
 
 
@@ -157,13 +146,9 @@ def record_backup(client: Client, started: datetime, name: str, content: Content
 
     The backup metrics read this key. Writes after the start time may be missing from the backup.
     """
-    record: Json = {
-        "time": int(started.timestamp()),
-        "revision": content.revision,
-        "bytes": content.size_bytes,
-        "name": name,
-    }
-    client.put(RECORD_KEY, record)
+    revision, size = content.revision, content.size_bytes
+    time = int(started.timestamp())
+    client.put(RECORD_KEY, {"time": time, "revision": revision, "bytes": size, "name": name})
 
 
 def _remove_surplus(

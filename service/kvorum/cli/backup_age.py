@@ -32,10 +32,9 @@ def recipients_of(texts: Iterable[str]) -> Keys:
     recipients = []
     for text in map(str.strip, texts):
         age = _pyrage()
+        kind = age.ssh if text.startswith("ssh-") else age.x25519
         try:
-            recipients.append(
-                (age.ssh if text[:4] == "ssh-" else age.x25519).Recipient.from_str(text)
-            )
+            recipients.append(kind.Recipient.from_str(text))
         except age.RecipientError as error:
             raise usage_error(
                 "--encrypt-to takes a public key, such as the age1… that age-keygen prints, or "

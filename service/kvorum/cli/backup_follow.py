@@ -259,10 +259,8 @@ class Follower:
             queue = self._queue
             if len(queue) > 1 and not batch and queue[-1][0].series == file.series:
                 previous, batch = queue.pop()  # Only its end moves.
-                file, self._queued_bytes = (
-                    _joined([previous, file]),
-                    self._queued_bytes - len(batch),
-                )
+                file = _joined([previous, file])
+                self._queued_bytes -= len(batch)
             queue.append((file, batch))
             self._queued_bytes += len(batch)
         if file.series != self._series:

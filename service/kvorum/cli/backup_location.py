@@ -49,8 +49,8 @@ class Names(Struct, frozen=True):
         """Return the backups to delete so that ``keep`` remain, oldest first.
 
         This never includes ``newest``, nor any backup up to the last drop in revision
-        (:meth:`fall`). Those may belong to another cluster, and deleting them would hide the
-        problem.
+        (:meth:`last_revision_drop`). Those may belong to another cluster, and deleting them would
+        hide the problem.
         """
         made = self._in_order(names, newest)
         ours = made[_last_drop(made) + 1 :]
@@ -213,8 +213,7 @@ class Access(Struct, frozen=True):
 def access_of(environ: Mapping[str, str]) -> Access:
     """Read the S3 settings from the environment, ignoring whitespace. Raises ValueError."""
     env = {name: value.strip() for name, value in environ.items()}
-    endpoint = env.get("S3_ENDPOINT") or f"https://{AWS}"
-    host, is_secure = _endpoint(endpoint)
+    host, is_secure = _endpoint(env.get("S3_ENDPOINT") or f"https://{AWS}")
     region = env.get("AWS_REGION") or env.get("AWS_DEFAULT_REGION") or ""
     if not region and host != AWS:
         region = "us-east-1"  # the convention for stores without regions

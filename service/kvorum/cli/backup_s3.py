@@ -43,10 +43,10 @@ class S3Target:
         upload = _Upload(stream, counts_etag=not self._reads_back)
         try:
             etag = self._put(name, upload)
-            if self._reads_back:
+            if upload.etag is None:
                 verify_bytes(self.shown(name), stream.content, self._bucket.read(name), on_progress)
             else:
-                self._verify_metadata(name, stream.content, etag, upload.etag)
+                self._verify_metadata(name, stream.content, etag, upload.etag.text)
         except BaseException as reason:
             if upload.may_be_stored:
                 self._discard(name, reason)
@@ -115,28 +115,23 @@ class _Upload:
 
     def __init__(self, stream: Upload | VerifyingStream, *, counts_etag: bool) -> None:
         self._stream = stream
-        self._etag = _Etag() if counts_etag else None
+        self.etag = _Etag() if counts_etag else None
         self._interrupted: Interrupted | None = None
         self.may_be_stored = False
         """Whether the object may exist, which is possible only after the last byte was read."""
-
-    @property
-    def etag(self) -> str:
-        return "" if self._etag is None else self._etag.text
 
     def read(self, size_bytes: int, /) -> bytes:
         if self._interrupted is not None:
             raise _Stop
         part = self._stream.read(size_bytes)
-        if self._etag is not None:
-            self._etag.add(part)
+        if self.etag is not None:
+            self.etag.add(part)
         self.may_be_stored = not part
         return part
 
     def interrupt(self, number: int, _frame: FrameType | None) -> None:
         """Handle a signal by making the upload's next read fail. Raise at once on a second one."""
-        if self._interrupted is not None:
-            raise self._interrupted
+        self.check()
         self._interrupted = Interrupted(number)
 
     def check(self) -> None:
@@ -161,16 +156,12 @@ class _Etag:
         view = memoryview(part)
         while view:
             if not self._part_left_bytes:
-                self._end_part()
+                self._parts.append(self._digest.digest())
+                self._digest, self._part_left_bytes = hashlib.md5(usedforsecurity=False), PART_BYTES
             fitting = view[: self._part_left_bytes]
             self._digest.update(fitting)
             self._part_left_bytes -= len(fitting)
             view = view[len(fitting) :]
-
-    def _end_part(self) -> None:
-        self._parts.append(self._digest.digest())
-        self._digest = hashlib.md5(usedforsecurity=False)
-        self._part_left_bytes = PART_BYTES
 
     @property
     def text(self) -> str:

@@ -3,6 +3,7 @@
 import hashlib
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -71,16 +72,13 @@ class VerifyingStream:
 
     The stream ends only if every block, their order and the hash of the whole state are correct, so
     no scratch copy is needed. ``head`` is available immediately, and ``content`` at the end.
+    ``name`` appears in error messages, and ``size_bytes`` is the size that the node announced.
     Raises SnapshotDamaged and any error from ``parts``.
     """
 
     def __init__(
         self, name: str, parts: Iterator[bytes], size_bytes: int, on_progress: Progress
     ) -> None:
-        """Create a stream over the downloaded backup ``parts``, and read its first block.
-
-        ``name`` appears in error messages, and ``size_bytes`` is the size that the node announced.
-        """
         self._on_progress = on_progress
         self._passed = bytearray()  # downloaded, but not yet returned by read()
         self._download = Download(self._keep(parts), size_bytes)
@@ -135,18 +133,15 @@ class Target(Protocol):
 
     def check_usable(self, names: Names, *, needs_names: bool) -> None:
         """Check that the target is usable before anything is downloaded."""
-        ...
 
     def keep(self, stream: Upload | VerifyingStream, name: str, on_progress: Progress) -> None:
         """Store a file under ``name`` once it is complete, durable and verified.
 
         On failure, nothing is left under that name. ``on_progress`` receives the bytes read back.
         """
-        ...
 
     def names(self, prefix: str) -> list[str]:
         """List the files whose names start with ``prefix``."""
-        ...
 
     def read(self, name: str) -> Iterator[bytes]: ...
 
@@ -154,7 +149,6 @@ class Target(Protocol):
 
     def shown(self, name: str) -> str:
         """Return the path or URL of a backup, for display."""
-        ...
 
 
 def store_download(
@@ -200,61 +194,57 @@ def verify_bytes(
         )
 
 
+@dataclass
 class Directory:
     """A backup target in a directory. Only the owner can read the files, which hold all data."""
 
+    fs: FileSystem
+    path: Path
+    unfinished: str = ""  # the name of a file while it is written; random by default
     doubt = ""
-
-    def __init__(self, fs: FileSystem, path: Path, unfinished: str = "") -> None:
-        """Create a target in ``path``. Files are written as ``unfinished``, or a random name."""
-        self._fs = fs
-        self._path = path
-        self._unfinished = unfinished
 
     def check_usable(self, names: Names, *, needs_names: bool) -> None:
         """Check that the directory exists, and delete temporary files left by killed backups."""
         del needs_names  # a directory can always be listed
         with self._translate_errors("listed"):
             try:
-                found = self._fs.names(self._path)
+                found = self.fs.names(self.path)
             except (FileNotFoundError, NotADirectoryError):
-                raise no_directory(self._path) from None
+                raise no_directory(self.path) from None
         with self._translate_errors("changed"):
             for name in names.abandoned(found, datetime.now(UTC)):
-                self._fs.remove(self._path / name)
+                self.fs.remove(self.path / name)
 
     def keep(self, stream: Upload | VerifyingStream, name: str, on_progress: Progress) -> None:
         """Write a temporary file, read it back, and rename it."""
-        unfinished = self._path / (self._unfinished or unfinished_name(name))
+        unfinished = self.path / (self.unfinished or unfinished_name(name))
         with self._translate_errors("written"):
-            if self._fs.exists(unfinished):
-                raise CommandFailed(
-                    Exit.CONFLICT, f"{unfinished} exists: is another backup running?"
-                )
+            if self.fs.exists(unfinished):
+                text = f"{unfinished} exists: is another backup running?"
+                raise CommandFailed(Exit.CONFLICT, text)
             parts = iter(partial(stream.read, _CHUNK_BYTES), b"")
-            with written(self._fs, self._path / name, parts, unfinished=unfinished):
-                verify_bytes(
-                    self.shown(name), stream.content, self.read(unfinished.name), on_progress
-                )
+            with written(self.fs, self.path / name, parts, unfinished=unfinished):
+                stored = self.read(unfinished.name)
+                verify_bytes(self.shown(name), stream.content, stored, on_progress)
 
     def names(self, prefix: str) -> list[str]:
         with self._translate_errors("listed"):
-            return [name for name in self._fs.names(self._path) if name.startswith(prefix)]
+            return [name for name in self.fs.names(self.path) if name.startswith(prefix)]
 
     def read(self, name: str) -> Iterator[bytes]:
         with (
             self._translate_errors("read"),
-            closing(self._fs.open_to_read(self._path / name)) as file,
+            closing(self.fs.open_to_read(self.path / name)) as file,
         ):
             yield from chunks_of(file)
 
     def remove(self, name: str) -> None:
         with self._translate_errors("changed"):
-            self._fs.remove(self._path / name)
-            self._fs.sync_directory(self._path)
+            self.fs.remove(self.path / name)
+            self.fs.sync_directory(self.path)
 
     def shown(self, name: str) -> str:
-        return str(self._path / name)
+        return str(self.path / name)
 
     @contextmanager
     def _translate_errors(self, done: str) -> Iterator[None]:
@@ -262,6 +252,6 @@ class Directory:
             yield
         except OSError as error:
             if done == "written":
-                raise cannot_write(self._path, error) from error
-            where = error.filename or self._path
+                raise cannot_write(self.path, error) from error
+            where = error.filename or self.path
             raise failed(f"{where} cannot be {done}: {error.strerror}") from error

@@ -47,13 +47,9 @@ _PLAIN = re.compile(r"[A-Za-z0-9_./:@%+,-]+")
 
 def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
     """Serialize keys to lines. Raise CommandFailed for a key that the format cannot represent."""
-    match form:
-        case "json":
-            return _object(items)
-        case "env":
-            return map(_assignment, items)
-        case _:
-            return map(_entry, items)
+    if form == "json":
+        return _object(items)
+    return map(_assignment if form == "env" else _entry, items)
 
 
 def _entry(item: KeyValue) -> str:
@@ -76,9 +72,8 @@ def _object(items: Iterable[KeyValue]) -> Iterator[str]:
 
 def _assignment(item: KeyValue) -> str:
     if not _NAME.fullmatch(item.key):
-        raise _unrepresentable(
-            item, "env", "it is not a valid variable name (--strip removes the prefix)"
-        )
+        why = "it is not a valid variable name (--strip removes the prefix)"
+        raise _unrepresentable(item, "env", why)
     if not item.is_json:
         raise _unrepresentable(item, "env", f"its value is binary ({item.content_type})")
     text = item.raw.decode()
@@ -196,10 +191,8 @@ class _Selection:
 
 def _is_lock_key(item: KeyValue) -> bool:
     """Return whether a key belongs to a lock or election, in kvorum's or etcd's key layout."""
-    is_etcds = bool(_ETCDS_LEASE.fullmatch(item.lease)) and item.key.endswith(
-        f"/{item.lease.lstrip('0')}"
-    )
-    return is_etcds or item.key.startswith(LOCK_PREFIXES)
+    of_etcd = _ETCDS_LEASE.fullmatch(item.lease) and item.key.endswith(f"/{item.lease.lstrip('0')}")
+    return bool(of_etcd) or item.key.startswith(LOCK_PREFIXES)
 
 
 def _write_file(path: Path, lines: Iterable[str]) -> None:
@@ -234,12 +227,8 @@ def _conclude(selection: _Selection, revision: int, arguments: Namespace, consol
     """Print how many keys were exported and skipped, to stderr if the keys went to stdout."""
     say = console.warn if arguments.file in STANDARD_OUTPUTS else console.say
     if arguments.output == "json":
-        payload = {
-            "exported": selection.exported,
-            "leftOut": selection.left_out.count,
-            "revision": revision,
-        }
-        say(json_block(payload))
+        counts = {"exported": selection.exported, "leftOut": selection.left_out.count}
+        say(json_block({**counts, "revision": revision}))
         return
     keys = counted(selection.exported, "key")
     where = "" if arguments.file in STANDARD_OUTPUTS else f" to {printable(arguments.file)}"

@@ -33,15 +33,9 @@ from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
 
 # --- snapshot restore ------------------------------------------------------------------------
 
-_UID_BYTES = 8
-_CHANCE_BITS = 32
 _SAME_RESTORE_US = 3600 * 1_000_000
 """The age above which a restore ID is probably being reused by mistake."""
-_OPTIONS = {
-    "SELF_ID": "self_id",
-    "SELF_ADDRESS": "self_address",
-    "OTHER_NODES": "other_nodes",
-}
+_OPTIONS = ("SELF_ID", "SELF_ADDRESS", "OTHER_NODES")
 _USERS = """\
 Restored {}. Passwords and tokens that were revoked since the backup are valid again.
 Once the cluster is running, you can revoke all tokens with `kvorum token revoke --all`."""
@@ -52,9 +46,7 @@ def run_restore(arguments: Namespace, console: Console) -> int:
     now_us = time.time_ns() // 1000
     try:
         settings = node_settings(arguments.env_file, _environ(arguments, os.environ))
-        restore_id: RestoreId = arguments.restore_id or new_restore_id(
-            now_us, secrets.randbits(_CHANCE_BITS)
-        )
+        restore_id: RestoreId = arguments.restore_id or new_restore_id(now_us, secrets.randbits(32))
     except (ConfigurationError, ValueError) as error:
         raise usage_error(str(error)) from error
     age_us = now_us - restore_id.time_us
@@ -88,17 +80,16 @@ def run_restore(arguments: Namespace, console: Console) -> int:
             "kvorum: authentication is not enforced, as it was not when the backup was taken. "
             "All clients have full access until you run `kvorum auth enable`"
         )
-    console.say(
-        json_block({**_fields(restored, settings), **(point.fields if point else {})})
-        if arguments.output == "json"
-        else _summary(restored, settings, _command(point, arguments, restore_id))
-    )
+    if arguments.output == "json":
+        console.say(json_block({**_fields(restored, settings), **(point.fields if point else {})}))
+    else:
+        console.say(_summary(restored, settings, _command(point, arguments, restore_id)))
     return Exit.DONE
 
 
 def _environ(arguments: Namespace, environ: Mapping[str, str]) -> dict[str, str]:
     """Return the environment with the settings given as options applied."""
-    options = {name: getattr(arguments, option) for name, option in _OPTIONS.items()}
+    options = {name: getattr(arguments, name.lower()) for name in _OPTIONS}
     given = {name: value for name, value in options.items() if value is not None}
     if arguments.data_dir is not None:
         given["DATA_DIR"] = str(arguments.data_dir.absolute())
@@ -136,7 +127,7 @@ def _restored(
                 node_id=settings.self_id,
                 address=settings.self_address,
                 members=settings.members,
-                uid=secrets.token_hex(_UID_BYTES),
+                uid=secrets.token_hex(8),
                 bump_revision=arguments.bump_revision,
                 restore_id=restore_id,
                 with_users=not arguments.without_users,
@@ -199,8 +190,7 @@ def _summary(restored: Restored, settings: Settings, command: str) -> str:
     ]
     if restored.user_count:
         lines.append(_USERS.format(counted(restored.user_count, "user")))
-    others = [member for member in restored.members if member != restored.member_id]
-    if others:
+    if others := [member for member in restored.members if member != restored.member_id]:
         lines += [
             f"Before you start any node, restore {', '.join(others)} too, with their own settings:",
             f"  {command} --env-file …",
@@ -311,12 +301,10 @@ def _confirms(name: str, console: Console) -> bool:
 
 
 def _described(name: str, report: RecoveryReport) -> str:
-    base = ""
-    if report.snapshot is not None:
-        base = f"the snapshot up to entry {report.snapshot.index}, and "
+    snapshot = report.snapshot
+    base = "" if snapshot is None else f"the snapshot up to entry {snapshot.index}, and "
     return (
-        f"{name} is the only voter of the new cluster {report.cluster_id}, as "
-        f"{report.member_id}.\n"
+        f"{name} is the only voter of the new cluster {report.cluster_id}, as {report.member_id}.\n"
         f"Kept: {base}the log up to entry {report.last.index} of term {report.last.term}. "
         f"Entries that may not have been committed before, but are now: {report.unconfirmed}."
     )

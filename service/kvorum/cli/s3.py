@@ -9,7 +9,7 @@ import os
 import re
 import ssl
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from ssl import SSLError
 from typing import BinaryIO, Protocol, cast
 from xml.etree.ElementTree import ParseError
@@ -19,17 +19,8 @@ from minio import Minio
 from minio.credentials.credentials import Credentials
 from minio.credentials.providers import IamAwsProvider, Provider, StaticProvider
 from minio.error import InvalidResponseError, MinioException, S3Error, ServerError
-from urllib3 import PoolManager, Timeout
-from urllib3.exceptions import (
-    ConnectTimeoutError,
-    HTTPError,
-    MaxRetryError,
-    NameResolutionError,
-    NewConnectionError,
-    ReadTimeoutError,
-    ResponseError,
-)
-from urllib3.exceptions import SSLError as PoolSSLError
+from urllib3 import PoolManager, Timeout, exceptions
+from urllib3.exceptions import HTTPError
 from urllib3.util import Retry
 from urllib3.util.ssl_ import create_urllib3_context
 
@@ -92,10 +83,10 @@ _TEXTS = {
     "XMinioStorageFull": "the store is full",
 }
 _BROKEN: tuple[tuple[type[Exception], str], ...] = (
-    (NameResolutionError, "the host name in S3_ENDPOINT cannot be resolved"),
-    (ConnectTimeoutError, "the connection timed out"),
-    (NewConnectionError, "the connection failed"),
-    (ReadTimeoutError, "the response timed out"),
+    (exceptions.NameResolutionError, "the host name in S3_ENDPOINT cannot be resolved"),
+    (exceptions.ConnectTimeoutError, "the connection timed out"),
+    (exceptions.NewConnectionError, "the connection failed"),
+    (exceptions.ReadTimeoutError, "the response timed out"),
 )
 _MESSAGE_MAX = 200
 
@@ -106,20 +97,6 @@ class ObjectStoreError(CommandFailed):
     def __init__(self, text: str, code: str = "") -> None:
         super().__init__(Exit.FAILED, text)
         self.store_code = code
-
-
-@contextmanager
-def translate_errors(where: str, action: str, permission: str) -> Iterator[None]:
-    """Convert minio errors to :class:`ObjectStoreError`. ``action`` needs ``permission``."""
-    try:
-        yield
-    except S3Error as error:
-        code = error.code or ""
-        raise ObjectStoreError(
-            f"cannot {action} {where}: {_s3_reason(error, permission)}", code
-        ) from None
-    except (MinioException, HTTPError, NoCredentials) as error:
-        raise ObjectStoreError(f"cannot {action} {where}: {_reason(error)}") from None
 
 
 def _s3_reason(error: S3Error, permission: str) -> str:
@@ -138,21 +115,20 @@ def _reason(error: MinioException | HTTPError | NoCredentials) -> str:
         return "the server there is not an object store (S3_ENDPOINT)"
     if isinstance(error, ServerError):
         return f"the store failed with status {error.status_code}"
-    if isinstance(error, MaxRetryError):
-        return _broken(error.reason) + (", after several retries")
+    if isinstance(error, exceptions.MaxRetryError):
+        return f"{_broken(error.reason)}, after several retries"
     return _broken(error)
 
 
 def _broken(error: Exception | None) -> str:
-    if isinstance(error, NewConnectionError) and isinstance(error.__cause__, OSError):
+    if isinstance(error, exceptions.NewConnectionError) and isinstance(error.__cause__, OSError):
         return error.__cause__.strerror or "the connection failed"
-    if isinstance(error, (PoolSSLError, SSLError)):
+    if isinstance(error, (exceptions.SSLError, SSLError)):
         return f"TLS failed: {str(error)[:_MESSAGE_MAX]}"
-    if isinstance(error, ResponseError):
+    if isinstance(error, exceptions.ResponseError):
         return str(error)
-    return next(
-        (text for kind, text in _BROKEN if isinstance(error, kind)), "the connection was lost"
-    )
+    known = (text for kind, text in _BROKEN if isinstance(error, kind))
+    return next(known, "the connection was lost")
 
 
 # --- The client ------------------------------------------------------------------------------
@@ -172,7 +148,6 @@ class Reading(Protocol):
 
     def read(self, size_bytes: int, /) -> bytes:
         """Read ``size_bytes`` bytes, or fewer at the end. An exception aborts the upload."""
-        ...
 
 
 class Bucket:
@@ -233,10 +208,17 @@ class Bucket:
         """Return the s3:// URL of an object, for display."""
         return f"{self._location}/{name}".removesuffix("/")
 
-    def _translate_errors(
-        self, action: str, name: str, permission: str
-    ) -> AbstractContextManager[None]:
-        return translate_errors(f"{self.shown(name)} at {self._endpoint}", action, permission)
+    @contextmanager
+    def _translate_errors(self, action: str, name: str, permission: str) -> Iterator[None]:
+        """Convert minio errors to :class:`ObjectStoreError`. ``action`` needs ``permission``."""
+        what = f"cannot {action} {self.shown(name)} at {self._endpoint}"
+        try:
+            yield
+        except S3Error as error:
+            reason = _s3_reason(error, permission)
+            raise ObjectStoreError(f"{what}: {reason}", error.code or "") from None
+        except (MinioException, HTTPError, NoCredentials) as error:
+            raise ObjectStoreError(f"{what}: {_reason(error)}") from None
 
 
 def _client(access: Access) -> Minio:
@@ -250,17 +232,10 @@ def _client(access: Access) -> Minio:
         retries=_RETRIES,
         maxsize=8,  # connections for the threads of a continuous backup or its restore
     )
-    return Minio(
-        access.host,
-        secure=access.is_secure,
-        region=access.region or None,
-        http_client=http,
-        credentials=_provider(access, http),
-    )
-
-
-def _provider(access: Access, http: PoolManager) -> Provider:
-    keys = access.keys
-    if keys is None:
-        return RoleCredentials(access.sts_endpoint, http)
-    return StaticProvider(keys.access_key, keys.secret_key, keys.session_token or None)
+    provider: Provider
+    if keys := access.keys:
+        provider = StaticProvider(keys.access_key, keys.secret_key, keys.session_token or None)
+    else:
+        provider = RoleCredentials(access.sts_endpoint, http)
+    secure, region = access.is_secure, access.region or None
+    return Minio(access.host, secure=secure, region=region, http_client=http, credentials=provider)

@@ -26,7 +26,7 @@ from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.backup import Backup as SavedBackup
 from kvorum.client.sync.shell import shell_of
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.mvcc.snapshot import Head, decode_head
+from kvorum.mvcc.snapshot import decode_head
 from kvorum.sizes import size_text
 from kvorum.storage.fs import FileSystem, Opener, OsFileSystem
 from kvorum.storage.snapshot_file import SnapshotScan
@@ -55,11 +55,17 @@ class Saved(Struct, frozen=True, rename="camel"):
 
 @with_client
 def run_save(client: Client, arguments: Namespace, console: Console) -> int:
-    given, recipients = _path(arguments.file), recipients_of(arguments.encrypt_to)
+    given = Path(arguments.file)
+    if arguments.file.endswith("/") and not given.is_dir():
+        raise no_directory(given)
+    recipients = recipients_of(arguments.encrypt_to)
     _check_destination(given, force=arguments.force)
     with graceful_termination(), _download(client, arguments.timeout, console) as backup:
         proposed = (backup.head.name or "kvorum.snapshot") + (SUFFIX if recipients else "")
-        path = _target(given, proposed, force=arguments.force)
+        path = given
+        if given.is_dir():
+            path = given / (Path(proposed).name or "kvorum.snapshot")
+            _check_destination(path, force=arguments.force)
         try:
             file = resolve_links(path)
             if recipients:  # It cannot be verified afterwards, so it is loaded on its way.
@@ -102,45 +108,36 @@ def _download(client: Client, timeout_s: float | None, console: Console) -> Iter
         yield backup
 
 
-def _path(name: str) -> Path:
-    """Convert the destination to a path. A trailing slash requires an existing directory."""
-    path = Path(name)
-    if name.endswith("/") and not path.is_dir():
-        raise no_directory(path)
-    return path
-
-
 def _avoid_unresponsive(client: Client, probe_s: float) -> None:
     """Probe all endpoints, and make the client avoid those that do not respond.
 
     A backup can take minutes to start, so a frozen node would otherwise block for that long.
     """
+    shell = shell_of(client)
 
     def is_silent(endpoint: str) -> bool:
         try:
-            shell_of(client).run(
-                calls.node_status(), probe_s, router=single_endpoint_router(endpoint)
-            )
+            shell.run(calls.node_status(), probe_s, router=single_endpoint_router(endpoint))
         except DeadlineExceeded as error:
             return not error.reasons.get(endpoint, "").startswith("503 ")
         except ClientError:
             pass  # an error response also shows that the node is alive
         return False
 
-    usual, endpoints = shell_of(client).limits, shell_of(client).router.endpoints
-    shell_of(client).limits = structs.replace(usual, one_round=True)
-    probes = zip(endpoints, shell_of(client).each(is_silent, endpoints), strict=True)
-    shell_of(client).limits = usual
+    usual, endpoints = shell.limits, shell.router.endpoints
+    shell.limits = structs.replace(usual, one_round=True)
+    probes = zip(endpoints, shell.each(is_silent, endpoints), strict=True)
+    shell.limits = usual
     silent = [endpoint for endpoint, is_so in probes if is_so]
     if len(silent) == len(endpoints):
         try:
-            shell_of(client).run(calls.node_status())  # retry in case they are only slow
+            shell.run(calls.node_status())  # retry in case they are only slow
         except DeadlineExceeded as error:
             if not any(reason.startswith("503 ") for reason in error.reasons.values()):
                 raise
         return
     for endpoint in silent:
-        shell_of(client).router.failed(endpoint, shell_of(client).clock(), BACKUP_START_TIMEOUT_S)
+        shell.router.failed(endpoint, shell.clock(), BACKUP_START_TIMEOUT_S)
 
 
 def _check_destination(path: Path, *, force: bool) -> None:
@@ -155,48 +152,23 @@ def _check_destination(path: Path, *, force: bool) -> None:
         raise failed(f"{path.parent} is not a directory")
 
 
-def _target(path: Path, proposed: str, *, force: bool) -> Path:
-    if not path.is_dir():
-        return path
-    within = path / (Path(proposed).name or "kvorum.snapshot")
-    _check_destination(within, force=force)
-    return within
-
-
 def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progress) -> Saved:
     """Write, sync and verify a backup, then rename it. Raises OSError or SnapshotDamaged."""
-    with written(fs, path, reporting(parts, on_progress)) as unfinished:
-        return _verified(fs, unfinished, path)
-
-
-def _verified(fs: FileSystem, unfinished: Path, path: Path) -> Saved:
-    """Verify the checksum of every block, as a node does, and return the backup's summary."""
-    scan = SnapshotScan(fs, unfinished, None)
-    try:
-        head = _state_head(scan)
-        while scan.next_block() is not None:
+    with (
+        written(fs, path, reporting(parts, on_progress)) as unfinished,
+        closing(SnapshotScan(fs, unfinished, None)) as scan,
+    ):
+        first = scan.next_block()
+        if first is None:
+            raise SnapshotDamaged(f"{scan.path}: it contains no state")
+        try:
+            head = decode_head(first)
+        except ValueError as error:
+            raise SnapshotDamaged(f"{scan.path}: {error}") from error
+        while scan.next_block() is not None:  # verifies each block's checksum, as a node does
             pass
-    finally:
-        scan.close()
-    return Saved(
-        str(path),
-        scan.size_bytes,
-        scan.head.cluster_id,
-        scan.head.last.index,
-        head.revision,
-        head.key_count,
-        head.lease_count,
-    )
-
-
-def _state_head(scan: SnapshotScan) -> Head:
-    first = scan.next_block()
-    if first is None:
-        raise SnapshotDamaged(f"{scan.path}: it contains no state")
-    try:
-        return decode_head(first)
-    except ValueError as error:
-        raise SnapshotDamaged(f"{scan.path}: {error}") from error
+    counts = head.revision, head.key_count, head.lease_count
+    return Saved(str(path), scan.size_bytes, scan.head.cluster_id, scan.head.last.index, *counts)
 
 
 # --- Reading a backup from a file or from S3 -------------------------------------------------
@@ -288,8 +260,9 @@ def show_status(arguments: Namespace, console: Console) -> int:
     if arguments.output == "json":
         console.say(json_block(fields))
     else:
-        for line in columns([(_label(name), _text(name, fields[name])) for name in fields]):
-            console.say(line)
+        console.say(
+            "\n".join(columns((_label(name), _text(name, fields[name])) for name in fields))
+        )
         console.say("verified: every block was read and loaded")
     return Exit.DONE
 
