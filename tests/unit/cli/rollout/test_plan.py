@@ -18,6 +18,7 @@ from kvorum.cli.rollout_plan import (
     next_before,
     next_replica_step,
     pod_of,
+    remarks,
     short_name,
 )
 from kvorum.client.model import Member
@@ -301,7 +302,7 @@ def test_read_replicas_are_not_strangers_to_the_voters() -> None:
     reader = a_learner(9, id="read-0:8001", address="read-0:8001")
     stranger = a_learner(8, id="vm:8001", address="vm:8001")
     view = replace(a_view(3, *voters(0, 1, 2), reader, stranger), beside=readers)
-    assert [seat.name for seat in view.foreign] == ["vm:8001"]
+    assert [note.split()[0] for note in remarks(view, removes=True)] == ["vm:8001"]
 
 
 # --- Ordinals --------------------------------------------------------------------------------
