@@ -97,5 +97,4 @@ def _check_unique(operations: Sequence[Operation]) -> None:
 
 
 def _changed_store(operation: Operation) -> bool:
-    """Return whether the operation changed the store."""
     return operation.kind is not Kind.GET and operation.result is Answer.OK

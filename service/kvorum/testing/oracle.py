@@ -153,14 +153,8 @@ def check_state(oracle: Oracle, machine: StateMachine, node: str) -> None:
         raise WrongAnswer(f"{node} is at revision {machine.revision}, not {oracle.revision}")
     page = machine.range(prefix_range(b""), limit=1 << 20, bytes_max=1 << 40)
     found = {
-        key: Kept(
-            record.value,
-            record.create_revision,
-            record.mod_revision,
-            record.version,
-            record.lease,
-        )
-        for key, record in page.items
+        key: Kept(at.value, at.create_revision, at.mod_revision, at.version, at.lease)
+        for key, at in page.items
     }
     for key in sorted({*found, *store.keys}):
         if found.get(key) != store.keys.get(key) or machine.get(key) != dict(page.items).get(key):

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import closing
 from pathlib import Path
 from random import Random
 
@@ -53,14 +54,11 @@ class Saver(Actor):
 
 
 async def _read(service: KvService) -> bytes:
-    backup = await service.open_backup()
-    try:
-        raw = b""
+    raw = b""
+    with closing(await service.open_backup()) as backup:
         while piece := await backup.read(len(raw), _PIECE_BYTES):
             raw += piece
-        return raw
-    finally:
-        backup.close()
+    return raw
 
 
 def check_saved(oracle: Oracle, saved: Sequence[Saved]) -> None:

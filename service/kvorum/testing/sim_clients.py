@@ -13,7 +13,7 @@ from typing import Protocol, TypeVar
 
 from msgspec import Struct
 
-from kvorum.errors import KvorumError, OutcomeUnknown, Rejected
+from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Outcome
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
@@ -49,7 +49,6 @@ class Process(Protocol):
 
     def when_gone(self, tell: Callable[[], None]) -> None:
         """Call ``tell`` when the process exits."""
-        ...
 
 
 class Machine(Protocol):
@@ -114,16 +113,16 @@ class Line:
         except KvorumError as error:
             self._later(_fail, response, error)
             return
-        result.add_done_callback(lambda done: self._pass_on(done, response))
 
-    def _pass_on(self, done: "Future[T]", response: "Future[T]") -> None:
-        if done.cancelled():
-            return
-        error = done.exception()
-        if error is None:
-            self._later(_succeed, response, done.result())
-        else:
-            self._later(_fail, response, error)
+        def pass_on(done: "Future[T]") -> None:
+            if done.cancelled():
+                return
+            if (error := done.exception()) is None:
+                self._later(_succeed, response, done.result())
+            else:
+                self._later(_fail, response, error)
+
+        result.add_done_callback(pass_on)
 
     def _later(self, do: Callable[..., None], *args: object) -> None:
         self._loop.call_later(self._delay_s(), do, *args, context=self._context)
@@ -164,6 +163,13 @@ class Actor:
     async def _call(self, ask: Ask[T]) -> T:
         """Send a request to a random machine with :meth:`Line.call`."""
         return await self._line.call(self._random.choice(self._machines), ask)
+
+    async def _try(self, ask: Ask[T]) -> T | None:
+        """Send a request to a random machine. Return None on an error or an unknown outcome."""
+        try:
+            return await self._call(ask)
+        except (Rejected, OutcomeUnknown, InvalidRequest):
+            return None
 
     def _new_id(self) -> str:
         self._count += 1
@@ -226,10 +232,8 @@ class Client(Actor):
         found = Answer.MISSING if value is None else value
         if value is not None:
             self._last_seen[key] = value
-        end = self._loop.time()
-        self._history.add_read(
-            Operation(self.name, key, Kind.GET, (), found, start, end, result.revision)
-        )
+        end, revision = self._loop.time(), result.revision
+        self._history.add_read(Operation(self.name, key, Kind.GET, (), found, start, end, revision))
         self._trace_call(machine, "get", key, found, result.revision)
 
     def _some_leader(self) -> Machine | None:
@@ -263,11 +267,8 @@ class Client(Actor):
         start = self._loop.time()
         outcome, unsure = await self._send_with_retries(ask, kind, key, args)
         if outcome is not None:
-            end = self._loop.time()
-            response = ANSWERS[outcome.status]
-            operation = Operation(
-                self.name, key, kind, args, response, start, end, outcome.revision
-            )
+            response, end, revision = ANSWERS[outcome.status], self._loop.time(), outcome.revision
+            operation = Operation(self.name, key, kind, args, response, start, end, revision)
             self._history.add_write(request_id, operation)
             if response is Answer.OK and args:
                 self._last_seen[key] = args[-1]

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from contextvars import copy_context
+from functools import partial
 from random import Random
 
 from msgspec import Struct
@@ -133,14 +134,8 @@ class SimulatedCluster:
 
     @property
     def _all_clients(self) -> list[Actor]:
-        return [
-            *self.clients,
-            *self.coordinators,
-            *self.contenders,
-            *self.users,
-            self.saver,
-            *self.newcomers,
-        ]
+        writers: list[Actor] = [*self.clients, *self.coordinators, *self.contenders, *self.users]
+        return [*writers, self.saver, *self.newcomers]
 
     def start_clients(self) -> None:
         runs = [client.run() for client in self._all_clients]
@@ -166,24 +161,17 @@ class SimulatedCluster:
         if task.cancelled() or machine.process is not process:
             return
         error = _leaf(task.exception() or RuntimeError(f"{machine.name} just stopped"))
+        # What follows must run outside of the simulated process.
+        soon = partial(asyncio.get_running_loop().call_soon, context=self._context)
         if isinstance(error, PowerCut):
-            self._soon(self._lose_power, machine, process)
+            soon(self._lose_power, machine, process)
             return
         may_refuse = machine.is_damaged and isinstance(error, StartError | SnapshotDamaged)
         if not may_refuse and machine.disk.failures == process.disk_failures:
             self._failure = self._failure or error
             return
         self.trace.tell(machine.name, "stops:" if machine.node else "refuses to start:", error)
-        self._soon(self._clear, machine, process)
-
-    def _soon(
-        self,
-        do: Callable[[SimulatedMachine, NodeProcess], None],
-        machine: SimulatedMachine,
-        process: NodeProcess,
-    ) -> None:
-        """Schedule ``do(machine, process)`` to run next, outside of the simulated process."""
-        asyncio.get_running_loop().call_soon(do, machine, process, context=self._context)
+        soon(self._clear, machine, process)
 
     def _lose_power(self, machine: SimulatedMachine, process: NodeProcess) -> None:
         if machine.process is process:
@@ -236,12 +224,8 @@ class SimulatedCluster:
     @property
     def membership(self) -> Membership:
         """The latest membership on any running node, whether or not it is committed."""
-        cores = [node.core for node in self.running]
-        latest = max(
-            cores,
-            key=lambda core: (core.state.term, core.state.memberships.latest_index),
-            default=None,
-        )
+        states = [node.core.state for node in self.running]
+        latest = max(states, key=lambda at: (at.term, at.memberships.latest_index), default=None)
         return EMPTY_MEMBERSHIP if latest is None else latest.membership
 
     @property

@@ -10,13 +10,12 @@ from collections.abc import Awaitable, Callable, Sequence
 from random import Random
 from typing import Final, TypeVar
 
-from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
 from kvorum.mvcc.commands import Compare, Field, PutOp, Relation
 from kvorum.mvcc.types import Status
 from kvorum.node.locks import LockService, QueueEntry
 from kvorum.node.service import KvService
 from kvorum.testing.linearizability import Answer, Kind, Operation
-from kvorum.testing.sim_clients import Actor, Ask, Line, Machine
+from kvorum.testing.sim_clients import Actor, Line, Machine
 from kvorum.testing.told import Claimed, Guarded, Told, Write
 from kvorum.testing.trace import Trace
 
@@ -28,7 +27,10 @@ _ATTEMPTS: Final = 6
 
 
 class Contender(Actor):
-    """A client that competes for a lock or election and renews its lease in the background."""
+    """A client that competes for the lock ``wants``, and renews its lease in the background.
+
+    If ``leads`` is set, it campaigns in the election of that name instead.
+    """
 
     def __init__(
         self,
@@ -42,16 +44,13 @@ class Contender(Actor):
         random: Random,
         trace: Trace,
     ) -> None:
-        """Create a simulated client that competes for the lock named ``wants``.
-
-        If ``leads`` is set, it campaigns in the election of that name instead.
-        """
         super().__init__(name, machines, line, random)
         self.operations: list[Operation] = []
         """Used only to check the real-time order of revisions."""
         self._responses = told
         self._wants = wants
         self._leads = leads
+        self._stem = stem_of(wants, leads=leads)
         self._trace = trace
 
     async def run(self) -> None:
@@ -127,7 +126,7 @@ class Contender(Actor):
         return claim
 
     async def _write_guarded(self, claim: QueueEntry) -> None:
-        request_id, stem = self._new_id(), self._stem()
+        request_id, stem = self._new_id(), self._stem
         own, token = stem + claim.lease.encode(), claim.token
         stands = Compare(own, Field.CREATE_REVISION, Relation.EQUAL, token)
         if self._leads and self._random.random() < 0.5:
@@ -154,7 +153,7 @@ class Contender(Actor):
         if claim is None:
             return None
         self._responses.claimed.append(
-            Claimed(self._stem(), claim.lease, claim.token, claim.position, claim.revision)
+            Claimed(self._stem, claim.lease, claim.token, claim.position, claim.revision)
         )
         end, revision = self._loop.time(), claim.revision
         operation = Operation(self.name, "", Kind.GET, (), Answer.MISSING, start, end, revision)
@@ -170,16 +169,6 @@ class Contender(Actor):
             return asyncio.ensure_future(ask(service.elections if self._leads else service.locks))
 
         return await self._try(begin)
-
-    async def _try(self, ask: Ask[T]) -> T | None:
-        """Send a request to one node. Return None on an error or an unknown outcome."""
-        try:
-            return await self._call(ask)
-        except (Rejected, OutcomeUnknown, InvalidRequest):
-            return None
-
-    def _stem(self) -> bytes:
-        return stem_of(self._wants, leads=self._leads)
 
 
 def stem_of(wants: str, *, leads: bool) -> bytes:

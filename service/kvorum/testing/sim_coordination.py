@@ -5,15 +5,16 @@ key by key.
 """
 
 import asyncio
-from asyncio import Future
+from asyncio import ensure_future
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from random import Random
 from typing import Final, TypeVar
 
 from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
 from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation, WriteOp
 from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status, prefix_range
-from kvorum.node.service import KvService
+from kvorum.node.locks import LockService
 from kvorum.node.txn_results import Get, TxnOp, TxnResult
 from kvorum.testing.linearizability import Answer, Kind, Operation
 from kvorum.testing.sim_clients import Actor, Ask, ClientOptions, Line, Machine
@@ -58,15 +59,9 @@ class Coordinator(Actor):
     async def run(self) -> None:
         """Make random calls until ``stopping`` is set, then finish the current one."""
         acts: tuple[Callable[[], Awaitable[None]], ...] = (
-            self._transact,
-            self._transact,
-            self._read_range,
-            self._read_range,
-            self._put_with_a_lease,
-            self._put_with_a_lease,
-            self._tend_lease,
-            self._lock,
-            self._compact,
+            *(self._transact, self._transact, self._read_range, self._read_range),
+            *(self._put_with_a_lease, self._put_with_a_lease),
+            *(self._tend_lease, self._lock, self._compact),
         )
         while not self.stopping:
             await asyncio.sleep(self._random.expovariate(1 / self._options.pause_s))
@@ -86,7 +81,7 @@ class Coordinator(Actor):
             then, orelse = [*then, Get(EVERYTHING, 100)], [Get(EVERYTHING, 100), *orelse]
         result = await self._write(
             request_id,
-            lambda service: asyncio.ensure_future(service.txn(request_id, compares, then, orelse)),
+            lambda service: ensure_future(service.txn(request_id, compares, then, orelse)),
             lambda result: result.outcome,
         )
         if result is not None:
@@ -148,20 +143,12 @@ class Coordinator(Actor):
     async def _page(
         self, span: KeyRange, limit: int, revision: int, *, reverse: bool, stale: bool
     ) -> RangePage | None:
-        try:
-            read = await self._call(
-                lambda service: service.range(
-                    self._new_id(),
-                    span,
-                    revision=revision,
-                    limit=limit,
-                    reverse=reverse,
-                    stale=stale,
-                ),
+        read = await self._try(  # It also fails if the revision is compacted or not yet applied.
+            lambda service: service.range(
+                self._new_id(), span, revision=revision, limit=limit, reverse=reverse, stale=stale
             )
-        except (Rejected, OutcomeUnknown, InvalidRequest):
-            return None  # InvalidRequest: compacted, or a stale node lacks the revision.
-        return read.page
+        )
+        return None if read is None else read.page
 
     async def _compact(self) -> None:
         if self._revision < 20 or self._random.random() < 0.5:
@@ -203,10 +190,8 @@ class Coordinator(Actor):
 
     async def _renew(self, lease: str) -> None:
         request_id = self._new_id()
-        try:
+        with suppress(Rejected, OutcomeUnknown):  # A missed renewal is harmless.
             await self._call(lambda service: service.keep_alive(request_id, lease))
-        except (Rejected, OutcomeUnknown):
-            return  # A missed renewal is harmless.
 
     async def _lock(self) -> None:
         """Try to acquire a lock, hold it for a while, and usually release it."""
@@ -216,13 +201,12 @@ class Coordinator(Actor):
         machine, request_id = self._random.choice(self._machines), self._new_id()
         queue, wait_s = self._random.random() < 0.8, self._random.random() * 1.5
 
-        def acquire(service: KvService) -> "Future[Claimed]":
-            return asyncio.ensure_future(
-                _acquire(service, name, lease, request_id, wait_s, queue=queue)
-            )
+        async def acquire(locks: LockService) -> Claimed:
+            at = await locks.acquire(name, lease, wait_s=wait_s, queue=queue, request_id=request_id)
+            return Claimed(locks.key_prefix(name), lease, at.token, at.position, at.revision)
 
         try:
-            claimed = await self._line.call(machine, acquire)
+            claimed = await self._line.call(machine, lambda kv: ensure_future(acquire(kv.locks)))
         except (Rejected, OutcomeUnknown, InvalidRequest):
             return
         self._responses.claimed.append(claimed)
@@ -230,23 +214,13 @@ class Coordinator(Actor):
             return
         await asyncio.sleep(self._random.random() * 2)
         if self._random.random() < 0.7:
-            await self._release(name, lease)
-
-    async def _release(self, name: str, lease: str) -> None:
-        try:
-            await self._call(
-                lambda service: asyncio.ensure_future(service.locks.release(name, lease))
-            )
-        except (Rejected, OutcomeUnknown):
-            return  # The lease will expire.
+            with suppress(Rejected, OutcomeUnknown):  # Then the lease will expire.
+                await self._call(lambda service: ensure_future(service.locks.release(name, lease)))
 
     # --- Helpers ---
 
     async def _write(
-        self,
-        request_id: str,
-        ask: Ask[T],
-        outcome_of: Callable[[T], Outcome],
+        self, request_id: str, ask: Ask[T], outcome_of: Callable[[T], Outcome]
     ) -> T | None:
         """Send a write with retries and record its outcome. Return None if there is no result."""
         unsure, start = False, self._loop.time()
@@ -274,14 +248,6 @@ class Coordinator(Actor):
         self._revision = max(self._revision, revision)
         end = self._loop.time()
         self.operations.append(Operation(self.name, "", kind, (), made, start, end, revision))
-
-
-async def _acquire(
-    service: KvService, name: str, lease: str, request_id: str, wait_s: float, *, queue: bool
-) -> Claimed:
-    locks = service.locks
-    claim = await locks.acquire(name, lease, wait_s=wait_s, queue=queue, request_id=request_id)
-    return Claimed(locks.key_prefix(name), lease, claim.token, claim.position, claim.revision)
 
 
 def _same(outcome: Outcome) -> Outcome:

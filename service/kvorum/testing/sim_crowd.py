@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
+from functools import partial
 from random import Random
 
 from kvorum.mvcc.types import prefix_range, single_key
@@ -20,7 +21,10 @@ from kvorum.testing.visits import Visits
 
 
 class Crowd:
-    """A factory for simulated clients. Most of them record their responses in ``told``."""
+    """A factory for simulated clients. Most of them record their responses in ``told``.
+
+    Each of the first ``homes`` machines gets a dedicated watcher.
+    """
 
     def __init__(
         self,
@@ -30,10 +34,6 @@ class Crowd:
         random: Random,
         trace: Trace,
     ) -> None:
-        """Create a factory for the simulated clients that send requests to ``machines``.
-
-        Each of the first ``homes`` machines gets a dedicated watcher.
-        """
         self.told = Told()
         self.visits = Visits(USER)
         self._machines = machines
@@ -44,46 +44,24 @@ class Crowd:
         self._line = Line(asyncio.get_running_loop(), random, options)
 
     def clients(self, history: History) -> list[Client]:
+        shared = self._machines, self._line, self._options, history
         return [
-            Client(
-                f"c{number}",
-                self._machines,
-                self._line,
-                self._options,
-                history,
-                random=self._random,
-                trace=self._trace,
-            )
+            Client(f"c{number}", *shared, random=self._random, trace=self._trace)
             for number in range(1, self._options.clients + 1)
         ]
 
     def coordinators(self) -> list[Coordinator]:
+        shared = self._machines, self._line, self._options, self.told
         return [
-            Coordinator(
-                f"d{number}",
-                self._machines,
-                self._line,
-                self._options,
-                self.told,
-                random=self._random,
-                trace=self._trace,
-            )
+            Coordinator(f"d{number}", *shared, random=self._random, trace=self._trace)
             for number in range(1, self._options.coordinators + 1)
         ]
 
     def contenders(self) -> list[Contender]:
         """Create the simulated clients that compete for a lock or, every third one, an election."""
+        make = partial(Contender, wants="prize", random=self._random, trace=self._trace)
         return [
-            Contender(
-                f"e{number}",
-                self._machines,
-                self._line,
-                self.told,
-                wants="prize",
-                leads=number % 3 == 0,
-                random=self._random,
-                trace=self._trace,
-            )
+            make(f"e{number}", self._machines, self._line, self.told, leads=number % 3 == 0)
             for number in range(1, self._options.contenders + 1)
         ]
 
@@ -91,22 +69,11 @@ class Crowd:
         """Create simulated clients that share a user, and an admin who revokes its access."""
         if not self._options.guests:
             return []
-        warden = Warden(
-            self._machines, self._line, self.visits, random=self._random, trace=self._trace
-        )
-        guests = [
-            Guest(
-                f"g{number}",
-                self._machines,
-                self._line,
-                warden,
-                visits=self.visits,
-                told=self.told,
-                random=self._random,
-            )
-            for number in range(1, self._options.guests + 1)
-        ]
-        return [warden, *guests]
+        machines, line = self._machines, self._line
+        warden = Warden(machines, line, self.visits, random=self._random, trace=self._trace)
+        make = partial(Guest, visits=self.visits, told=self.told, random=self._random)
+        numbers = range(1, self._options.guests + 1)
+        return [warden, *(make(f"g{number}", machines, line, warden) for number in numbers)]
 
     def newcomers(self) -> list[Newcomer]:
         return [
@@ -127,15 +94,8 @@ class Crowd:
             (Selector(single_key(b"k0"), deletes=False), self._machines[0]),
             (Selector(prefix_range(b"_locks/"), puts=False), None),
         ]
+        make = partial(Watcher, machines=self._machines, random=self._random, trace=self._trace)
         return [
-            Watcher(
-                f"w{number}",
-                selector,
-                self._machines,
-                home=home,
-                session_s=8.0 if home is None else 60.0,
-                random=self._random,
-                trace=self._trace,
-            )
+            make(f"w{number}", selector, home=home, session_s=8.0 if home is None else 60.0)
             for number, (selector, home) in enumerate(wanted, 1)
         ]

@@ -67,8 +67,7 @@ class Faults:
     def heal(self) -> None:
         """Undo all active faults in the order in which they were injected."""
         while self._ends:
-            number = next(iter(self._ends))
-            self._ends.pop(number)()
+            self._ends.pop(next(iter(self._ends)))()
 
     # --- Targets ---
 

@@ -1,6 +1,6 @@
 """Network faults: partitions of various shapes, lossy links and congestion."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 
 from msgspec.structs import replace
 
@@ -16,8 +16,8 @@ class NetworkFaults:
 
     def kinds(self) -> Mapping[str, Action]:
         return {
-            "partition": self._partition,
-            "one-way partition": self._one_way,
+            "partition": lambda: self._partition("partition", self._network.divide),
+            "one-way partition": lambda: self._partition("one-way partition", self._network.cut),
             "isolate": lambda: self._cut_off(self._faults.machine().name),
             "isolate the leader": self._isolate_leader,
             "ring": self._ring,
@@ -30,21 +30,11 @@ class NetworkFaults:
         self._trace.tell("network", "heals")
         self._network.heal()
 
-    def _halves(self) -> tuple[list[str], list[str]]:
+    def _partition(self, kind: str, separate: Callable[[list[str], list[str]], None]) -> None:
         names = self._faults.names()
         cut = self._random.randint(1, max(1, len(names) - 1))
-        return names[:cut], names[cut:]
-
-    def _partition(self) -> None:
-        some, others = self._halves()
-        self._trace.fault("partition", "network", some, others)
-        self._network.divide(some, others)
-        self._faults.later(self._heal)
-
-    def _one_way(self) -> None:
-        some, others = self._halves()
-        self._trace.fault("one-way partition", "network", some, others)
-        self._network.cut(some, others)
+        self._trace.fault(kind, "network", names[:cut], names[cut:])
+        separate(names[:cut], names[cut:])
         self._faults.later(self._heal)
 
     def _isolate_leader(self) -> None:

@@ -7,12 +7,12 @@ definitely rejected must not leave an entry in the lock's queue.
 import asyncio
 from asyncio import Future
 from collections.abc import Sequence
+from contextlib import suppress
 from random import Random
 
 from kvorum.errors import KvorumError, OutcomeUnknown
 from kvorum.node.locks import QueueEntry, lease_id_for
 from kvorum.node.service import KvService
-from kvorum.node.types import ReadResult
 from kvorum.testing.sim_clients import Actor, Line, Machine
 from kvorum.testing.told import Absent, Claimed, Told
 
@@ -71,22 +71,14 @@ class Newcomer(Actor):
 
         ``key`` is the lock key of a request that was rejected.
         """
-
-        def ask(service: KvService) -> "Future[ReadResult]":
-            return service.get("", key)
-
-        try:
-            read = await self._call(ask)
-        except KvorumError:
-            return
-        self._responses.absent.append(Absent(key, read.revision))
+        with suppress(KvorumError):
+            read = await self._call(lambda service: service.get("", key))
+            self._responses.absent.append(Absent(key, read.revision))
 
     async def _leave(self, claim: QueueEntry) -> None:
         await asyncio.sleep(self._random.random())
         if self._random.random() < 0.5:
             return  # Imitate a crash.
         request_id = f"{self.name}-{self._count}-end"
-        try:
+        with suppress(KvorumError):
             await self._call(lambda service: service.revoke_lease(request_id, claim.lease))
-        except KvorumError:
-            return

@@ -63,12 +63,8 @@ class NodeProcess:
     """One run of a node's process, from start to exit."""
 
     def __init__(self, gate: Gate, disk_failures: int) -> None:
-        """Create the record of a simulated node process, whose callbacks run through ``gate``.
-
-        ``disk_failures`` is the number of errors that the machine's disk had before this start.
-        """
         self.gate = gate
-        self.disk_failures = disk_failures
+        self.disk_failures = disk_failures  # The errors that the disk had before this start.
         self.task: Task[None] | None = None
         self._on_exit: list[Callable[[], None]] = []
 
@@ -116,10 +112,6 @@ class SimulatedMachine:
         trace: Trace,
         restart: "Callable[[SimulatedMachine], None]",
     ) -> None:
-        """Create a powered-off simulated machine with its own disk and clock.
-
-        ``restart`` is called to start its node under a new member ID.
-        """
         loop = asyncio.get_running_loop()
         assert isinstance(loop, VirtualTimeLoop), "a simulation requires a VirtualTimeLoop"
         self.name = tenant.name
@@ -132,7 +124,7 @@ class SimulatedMachine:
         self.is_damaged = False  # Whether its files were corrupted.
         self.is_vacant = False  # Whether no node is meant to run here.
         self._loop = loop
-        self._restart = restart
+        self._restart = restart  # Starts the node under a new member ID.
         self._context = copy_context()
         self._options = options
         self._network = network
@@ -184,13 +176,8 @@ class SimulatedMachine:
 
         def assigned(assignment: Assignment) -> None:
             """Schedule a restart of the node under the member ID that the cluster assigned."""
-            self._loop.call_later(
-                self._random.uniform(0, _STOPPING_S_MAX),
-                self._restart_with_new_id,
-                process,
-                assignment,
-                context=self._context,
-            )
+            delay_s, restart = self._random.uniform(0, _STOPPING_S_MAX), self._restart_with_new_id
+            self._loop.call_later(delay_s, restart, process, assignment, context=self._context)
 
         return SimulatedTransport(options, self._network, process.gate, self.clock, assigned)
 

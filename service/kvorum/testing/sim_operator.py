@@ -5,7 +5,7 @@ members and decommissions removed ones.
 """
 
 import asyncio
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from random import Random
 
 from kvorum.errors import KvorumError
@@ -79,17 +79,14 @@ class Operator:
             return
         self._cluster.trace.tell("operator", str(change))
         node = self._random.choice(nodes)
-        self._do(node, lambda: node.service.change_members(change))
+        node.gate.call_soon(_begin, lambda: node.service.change_members(change))
 
     def transfer(self, target: NodeId | None) -> None:
         nodes = self._cluster.running
         if nodes:
             self._cluster.trace.fault("transfer", "operator", target)
             node = self._random.choice(nodes)
-            self._do(node, lambda: node.service.transfer_leadership(target))
-
-    def _do(self, node: RunningNode, ask: Callable[[], object]) -> None:
-        node.gate.call_soon(_begin, ask)
+            node.gate.call_soon(_begin, lambda: node.service.transfer_leadership(target))
 
     def may_lose_disk(self, machine: SimulatedMachine) -> bool:
         """Return whether a majority of voters keeps its log if this machine loses its disk.
@@ -131,12 +128,9 @@ def _has_sound_log(machine: SimulatedMachine) -> bool:
     return node is not None and not machine.is_damaged and node.core.state.log.last_index > 0
 
 
-def _begin(ask: Callable[[], object]) -> None:
+def _begin(ask: Callable[[], Awaitable[object]]) -> None:
     """Run the membership request ``ask`` as a background task, ignoring expected errors."""
-    coroutine = ask()
-    assert asyncio.iscoroutine(coroutine), "changes are coroutines"
-    task = asyncio.ensure_future(coroutine)
-    task.add_done_callback(_ignore_expected_error)
+    asyncio.ensure_future(ask()).add_done_callback(_ignore_expected_error)
 
 
 def _ignore_expected_error(task: "asyncio.Future[object]") -> None:

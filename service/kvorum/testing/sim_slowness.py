@@ -133,9 +133,7 @@ async def _require_service(cluster: SimulatedCluster, when: str) -> None:
     deadline_s = loop.time() + within_s
 
     async def require_served(node: RunningNode) -> None:
-        while True:
-            if await _serves(node, node.service.new_request_id()):
-                return
+        while not await _serves(node, node.service.new_request_id()):
             cluster.check()
             require(loop.time() < deadline_s, f"{node.id} serves {when} within {within_s} s")
             await asyncio.sleep(TICK_S)

@@ -17,7 +17,7 @@ from kvorum.raft.types import Index, NodeId
 from kvorum.testing.sim_network import SimulatedNetwork
 from kvorum.testing.virtual_time import Gate
 from kvorum.transport.handshake import Handshake
-from kvorum.transport.hello import Hello, HelloReply, Rejection
+from kvorum.transport.hello import Hello, HelloReply
 from kvorum.transport.options import TransportOptions
 
 _SWEEP_S = 0.2
@@ -64,7 +64,10 @@ class Link:
 
 
 class SimulatedTransport:
-    """An implementation of ``node.ports.Peers`` on the simulated network."""
+    """An implementation of ``node.ports.Peers`` on the simulated network.
+
+    It is inactive until :meth:`attach`, and calls ``assigned`` if the node must take a new ID.
+    """
 
     def __init__(
         self,
@@ -74,10 +77,6 @@ class SimulatedTransport:
         clock: Clock,
         assigned: Callable[[Assignment], None],
     ) -> None:
-        """Create a node's simulated peer transport, inactive until :meth:`attach` is called.
-
-        ``assigned`` is called when the node must restart under a new member ID.
-        """
         self.member_id = options.member_id
         self.address = options.self_address
         self.gate = gate
@@ -153,12 +152,10 @@ class SimulatedTransport:
                 link.close()
             self._dial(link)
 
-    def _guests(self) -> list[NodeId]:
-        callers = [caller.hello.member for caller in self._callers.values() if caller.is_open]
-        return [member for member in callers if not self._known.knows(member)]
-
     def _keep_links(self) -> None:
-        wanted = dict.fromkeys((*self._known.peers, *self._guests()))
+        callers = [caller.hello.member for caller in self._callers.values() if caller.is_open]
+        guests = [member for member in callers if not self._known.knows(member)]
+        wanted = dict.fromkeys((*self._known.peers, *guests))
         for peer in [peer for peer in self._links if peer not in wanted]:
             self._links.pop(peer).close()
         for peer in wanted:
@@ -183,7 +180,9 @@ class SimulatedTransport:
 
     def answer(self, hello: Hello, caller: "SimulatedTransport", link: Link, attempt: int) -> None:
         """Handle a handshake from another node."""
-        rejection = self._check(hello)
+        there = self._callers.get(hello.sender_address)
+        streaming_as = there.hello.node_id if there is not None and there.is_open else None
+        rejection = self._handshake.check_caller(hello, streaming_as=streaming_as)
         reply = self._handshake.reply(rejection)
         connection = None
         if rejection is None:
@@ -192,11 +191,6 @@ class SimulatedTransport:
             self._handshake.take_id(hello, rejection)
         done = partial(caller.conclude, link, attempt, reply, connection)
         self._network.dial(self.address, caller.address, lambda _: caller.gate.call_soon(done))
-
-    def _check(self, hello: Hello) -> Rejection | None:
-        there = self._callers.get(hello.sender_address)
-        streaming_as = there.hello.node_id if there is not None and there.is_open else None
-        return self._handshake.check_caller(hello, streaming_as=streaming_as)
 
     def _accept(self, hello: Hello, caller: "SimulatedTransport") -> Connection:
         self._names.learn(hello.member, hello.node_id)

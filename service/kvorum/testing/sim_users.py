@@ -3,6 +3,7 @@
 import asyncio
 from asyncio import Future
 from collections.abc import Callable, Coroutine, Sequence
+from contextlib import closing, suppress
 from functools import partial
 from random import Random
 from typing import Final, TypeVar
@@ -106,10 +107,8 @@ class Warden(_Caller):
         give: Callable[[], Coroutine[object, object, int]] = partial(self._apply_change, _ALLOWED)
         way = self._random.randrange(3)
         if way == 1:
-            take, give = (
-                RevokeRole(USER, _ROLE),
-                partial(self._apply_change, GrantRole(USER, _ROLE)),
-            )
+            take = RevokeRole(USER, _ROLE)
+            give = partial(self._apply_change, GrantRole(USER, _ROLE))
         elif way == 2:
             take, give = RevokeAllTokens(USER), self._give_token
         if not await self._apply_change(take):
@@ -216,12 +215,8 @@ async def _watch(
     """Watch briefly, or until access is revoked. Return the revisions and keys received."""
     watch = (await auth.service_for(caller)).watch(_KEYS)
     result: list[tuple[int, bytes]] = []
-    try:
+    with closing(watch), suppress(WatchEnded):
         for _ in range(_POLLS):
             for change in await watch.next(_POLL_S):
                 result += [(change.revision, event.key) for event in change.events]
-    except WatchEnded:
-        pass
-    finally:
-        watch.close()
     return result

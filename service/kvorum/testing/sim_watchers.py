@@ -25,7 +25,10 @@ _DELAY_S = (0.0001, 0.002)
 
 
 class Watcher:
-    """A client that watches from revision 1 until the simulation ends."""
+    """A client that watches ``wanted`` from revision 1 until the simulation ends.
+
+    It prefers the ``home`` machine, and reconnects after ``session_s`` seconds on average.
+    """
 
     def __init__(
         self,
@@ -38,10 +41,6 @@ class Watcher:
         random: Random,
         trace: Trace,
     ) -> None:
-        """Create a simulated client that watches ``wanted``, preferably on the ``home`` machine.
-
-        It reconnects after ``session_s`` seconds on average.
-        """
         self.name = name
         self.wanted = wanted
         self.seen: list[Seen] = []

@@ -11,12 +11,12 @@ import signal
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import count, islice
-from typing import TextIO
 
 from kvorum.testing.simulation import Failed, Report, run_seed
+from kvorum.testing.trace import WriteLine
 
 __all__ = ["Failed", "Report", "main", "run_seed", "run_seeds"]
 
@@ -36,9 +36,9 @@ def run_seeds(
             yield from pool.imap_unordered(partial(_try, seconds=seconds), some)
 
 
-def _try(seed: int, *, seconds: float) -> Report | str:
+def _try(seed: int, *, seconds: float, write: WriteLine | None = None) -> Report | str:
     try:
-        return run_seed(seed, seconds=seconds)
+        return run_seed(seed, seconds=seconds, write=write)
     except Failed as failure:
         return str(failure)
 
@@ -67,35 +67,28 @@ class Progress:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    out = sys.stdout
+    write = partial(print, flush=True)
     options = _parse(arguments)
     if options.seed is not None:
-        return _replay(options.seed, options.seconds, lambda line: _write(out, line))
+        result = _try(options.seed, seconds=options.seconds, write=write)
+        write(result)
+        return 1 if isinstance(result, str) else 0
     first = secrets.randbits(32) if options.first is None else options.first
     seeds = count(first) if options.seeds is None else islice(count(first), options.seeds)
-    _write(out, f"seeds from {first} on")
+    write(f"seeds from {first} on")
     progress, printed_s = Progress(), time.monotonic()
     try:
         for report in run_seeds(seeds, seconds=options.seconds, jobs=options.jobs):
             if isinstance(report, str):
-                _write(out, f"{progress}\n{report}\nmake sim SEED=… replays it")
+                write(f"{progress}\n{report}\nmake sim SEED=… replays it")
                 return 1
             progress.add(report)
             if time.monotonic() - printed_s >= _LINE_EVERY_S:
                 printed_s = time.monotonic()
-                _write(out, str(progress))
+                write(progress)
     except KeyboardInterrupt:
-        _write(out, "stopped")
-    _write(out, str(progress))
-    return 0
-
-
-def _replay(seed: int, seconds: float, write: Callable[[str], None]) -> int:
-    try:
-        write(str(run_seed(seed, seconds=seconds, write=write)))
-    except Failed as failure:
-        write(str(failure))
-        return 1
+        write("stopped")
+    write(progress)
     return 0
 
 
@@ -109,11 +102,6 @@ def _parse(arguments: Sequence[str] | None) -> argparse.Namespace:
         "--jobs", type=int, default=os.cpu_count(), help="number of worker processes"
     )
     return parser.parse_args(arguments)
-
-
-def _write(out: TextIO, line: str) -> None:
-    out.write(line + "\n")
-    out.flush()
 
 
 if __name__ == "__main__":

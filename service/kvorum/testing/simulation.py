@@ -238,13 +238,9 @@ def _options(random: Random) -> ClusterOptions:
     elif random.random() < 0.2:
         node = replace(node, quota_bytes=random.choice((2000, 3500, 5000)))
     node = replace(node, log_memory_bytes=random.choice((0, 3000, 16 << 20)))
+    homes = random.choice((0, nodes))
     return ClusterOptions(
-        nodes=nodes,
-        spares=spares,
-        network=network,
-        clients=clients,
-        node=node,
-        homes=random.choice((0, nodes)),
+        nodes=nodes, spares=spares, network=network, clients=clients, node=node, homes=homes
     )
 
 

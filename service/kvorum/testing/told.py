@@ -6,7 +6,7 @@ Together, the two checks establish strict serializability.
 """
 
 from collections.abc import Sequence
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 
 from msgspec import Struct
 
@@ -18,6 +18,7 @@ from kvorum.testing.plain_store import in_range
 
 Item = tuple[bytes, bytes, int]
 """A key, its value and its modification revision."""
+_REVISION = attrgetter("revision")
 
 
 class Write(Struct, frozen=True):
@@ -90,11 +91,11 @@ def check_told(oracle: Oracle, told: Told) -> None:
     for request_id in told.refused:
         if request_id in oracle.results:
             raise WrongAnswer(f"{request_id} was rejected, but executed")
-    for read in sorted(told.reads, key=_revision):
+    for read in sorted(told.reads, key=_REVISION):
         _check_read(oracle, read)
-    for claimed in sorted(told.claimed, key=_revision):
+    for claimed in sorted(told.claimed, key=_REVISION):
         _check_claimed(oracle, claimed)
-    for guarded in sorted(told.guarded, key=_revision):
+    for guarded in sorted(told.guarded, key=_REVISION):
         _check_guarded(oracle, guarded)
     _check_tokens(told)
     _check_absent(oracle, told.absent)
@@ -141,7 +142,7 @@ def _check_tokens(told: Told) -> None:
     acts: list[Claimed | Guarded] = [each for each in told.claimed if each.position == 0]
     acts += told.guarded
     before: dict[bytes, Claimed | Guarded] = {}
-    for one in sorted(acts, key=_revision):
+    for one in sorted(acts, key=_REVISION):
         other = before.get(one.prefix)
         if other is not None and one.token < other.token:
             raise WrongAnswer(f"{one} comes after {other}")
@@ -149,10 +150,7 @@ def _check_tokens(told: Told) -> None:
 
 
 def check_seen(
-    oracle: Oracle,
-    wanted: Selector,
-    seen: Sequence[Seen],
-    gaps: Sequence[tuple[int, int]],
+    oracle: Oracle, wanted: Selector, seen: Sequence[Seen], gaps: Sequence[tuple[int, int]]
 ) -> None:
     """Check that a watcher received every matching event from revision 1, in order.
 
@@ -176,7 +174,3 @@ def check_seen(
     raise WrongAnswer(
         f"a watcher of {span} saw {found[at : at + 2]} where the log says {expected[at : at + 2]}"
     )
-
-
-def _revision(told: RangeRead | Claimed | Guarded) -> int:
-    return told.revision

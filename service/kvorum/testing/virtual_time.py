@@ -133,10 +133,7 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
         return self._now_s
 
     def call_soon(
-        self,
-        callback: Callable[[Unpack[Ts]], object],
-        *args: *Ts,
-        context: Context | None = None,
+        self, callback: Callable[[Unpack[Ts]], object], *args: *Ts, context: Context | None = None
     ) -> asyncio.Handle:
         call = _Call(self._now_s, callback, args, copy_context() if context is None else context)
         self._due.append(call)

@@ -1,6 +1,5 @@
 """Records of a user's requests and revocations, and the check that revocations take effect."""
 
-from collections.abc import Sequence
 from math import inf
 
 from msgspec import Struct
@@ -39,16 +38,11 @@ class Visits:
 def check_visits(oracle: Oracle, visits: Visits) -> None:
     """Raise :class:`WrongAnswer` if any node served the user while access was revoked."""
     for visit in visits.successes:
-        if ban := _ban_of(visit, visits.bans):
-            raise WrongAnswer(f"{visits.user} was banned during {ban}, but {visit} succeeded")
+        for ban in visits.bans:
+            if ban.begin_s <= visit.start_s and visit.end_s <= ban.end_s:
+                raise WrongAnswer(f"{visits.user} was banned during {ban}, but {visit} succeeded")
     for revision, key in visits.watched:
         if not oracle.users.may(visits.user, Access.READ, key, oracle.made_by[revision]):
             raise WrongAnswer(
                 f"{visits.user} received revision {revision}, but could not read {key!r} then"
             )
-
-
-def _ban_of(visit: Visit, bans: Sequence[Ban]) -> Ban | None:
-    """Return the period of revoked access that spans the whole request ``visit``, if any."""
-    lasting = (ban for ban in bans if ban.begin_s <= visit.start_s and visit.end_s <= ban.end_s)
-    return next(lasting, None)
