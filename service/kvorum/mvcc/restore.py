@@ -48,15 +48,7 @@ class StoreRestore:
     same as in the event before.
     """
 
-    __slots__ = (
-        "_first_may_be_empty",
-        "_last",
-        "_leases",
-        "_newest",
-        "_open",
-        "_recent",
-        "_store",
-    )
+    __slots__ = ("_first_may_be_empty", "_last", "_leases", "_newest", "_open", "_recent", "_store")
 
     def __init__(self, store: Store, leases: Leases, *, first_may_be_empty: bool = False) -> None:
         """Create a loader that fills the empty ``store`` and attaches its keys to ``leases``.
@@ -179,16 +171,8 @@ class Restore:
     """
 
     __slots__ = (
-        "_alarms",
-        "_etcd_addresses",
-        "_head",
-        "_leases",
-        "_level",
-        "_newest_id",
-        "_newest_index",
-        "_outcomes",
-        "_store",
-        "_users",
+        *("_alarms", "_etcd_addresses", "_head", "_leases", "_level", "_newest_id"),
+        *("_newest_index", "_outcomes", "_store", "_users"),
     )
 
     def __init__(self) -> None:
@@ -272,13 +256,21 @@ class Restore:
             case EventBlock(event_rows):
                 self._store.add_events(event_rows)
             case UsersBlock():
-                self._add_users(block)
+                self._require_level(USERS_LEVEL, "users")
+                self._users.counters = block.counters
+                self._users.load(block.users, block.roles, block.tokens)
             case AlarmBlock():
-                self._add_alarms(block)
+                self._require_level(ALARMS_LEVEL, "alarms")
+                self._alarms = block.members
             case AddressBlock():
-                self._add_addresses(block)
+                self._require_level(CLIENT_ADDRESSES_LEVEL, "client addresses")
+                self._etcd_addresses = block.etcd_addresses
             case _:
                 assert_never(block)
+
+    def _require_level(self, level: int, what: str) -> None:
+        if self._level < level:
+            raise ValueError(f"there are {what} at format level {self._level}")
 
     def _add_leases(self, rows: Sequence[tuple[str, int, int]]) -> None:
         for lease in rows:
@@ -286,22 +278,6 @@ class Restore:
                 raise ValueError("leases are not in order")
             self._newest_id = lease[0]
             self._leases.load(lease)
-
-    def _add_users(self, block: UsersBlock) -> None:
-        if self._level < USERS_LEVEL:
-            raise ValueError(f"there are users at format level {self._level}")
-        self._users.counters = block.counters
-        self._users.load(block.users, block.roles, block.tokens)
-
-    def _add_alarms(self, block: AlarmBlock) -> None:
-        if self._level < ALARMS_LEVEL:
-            raise ValueError(f"there are alarms at format level {self._level}")
-        self._alarms = block.members
-
-    def _add_addresses(self, block: AddressBlock) -> None:
-        if self._level < CLIENT_ADDRESSES_LEVEL:
-            raise ValueError(f"there are client addresses at format level {self._level}")
-        self._etcd_addresses = block.etcd_addresses
 
     def _add_outcome(self, row: OutcomeRow) -> None:
         request_id, status, message, revision, time_ms, changed, index = row
