@@ -6,6 +6,7 @@ import stat
 from argparse import Namespace
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from itertools import chain
 from pathlib import Path
 
 import msgspec
@@ -15,6 +16,7 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.cli.file_formats import UNSUPPORTED, Skipped, format_of
 from kvorum.cli.importing import INTERNAL_PREFIXES, LOCK_PREFIXES
+from kvorum.cli.keys import own_ranges
 from kvorum.cli.new_file import cannot_write, gathered, resolve_links, written
 from kvorum.cli.output import (
     FailureReporter,
@@ -33,6 +35,7 @@ from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.values import STANDARD_INPUT
 from kvorum.client import Client
+from kvorum.client.errors import PermissionDenied
 from kvorum.client.model import KeyValue
 from kvorum.storage.fs import OsFileSystem
 
@@ -157,8 +160,22 @@ def _keys(
 
         return keys_of(arguments, console)
     prefix, revision = arguments.prefix, arguments.revision or 0
-    total = client.count(prefix=prefix, revision=revision)
     timeout_s = PAGE_S if arguments.timeout is None else arguments.timeout
+    try:
+        total = client.count(prefix=prefix, revision=revision)
+    except PermissionDenied as denied:
+        if prefix or arguments.output == "json":  # JSON output has no warning for a partial export.
+            raise
+        own = own_ranges(client, denied, arguments, console)
+        first = client.range(start=own[0][1], end=own[0][2], limit=1, keys_only=True)
+        list(first)  # Its revision is known after it was read.
+        revision = revision or first.revision or 0
+        total = sum(client.count(start=start, end=end, revision=revision) for _, start, end in own)
+        parts = (
+            client.range(start=start, end=end, revision=revision, timeout_s=timeout_s)
+            for _, start, end in own
+        )
+        return revision, total, chain.from_iterable(parts)
     return revision, total, client.range(prefix=prefix, revision=revision, timeout_s=timeout_s)
 
 

@@ -6,7 +6,7 @@ from argparse import Namespace
 from collections.abc import Iterator
 from functools import partial
 from heapq import merge
-from itertools import chain, islice
+from itertools import chain, groupby, islice
 from operator import itemgetter
 
 import msgspec
@@ -38,7 +38,7 @@ from kvorum.client.errors import (
     PermissionDenied,
     ValueMismatch,
 )
-from kvorum.client.model import Event, KeyValue, Me, Written
+from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import WireKeyValue, decoded
 from kvorum.client.sync.shell import shell_of
 
@@ -265,7 +265,7 @@ def show_level(client: Client, arguments: Namespace, console: Console) -> int:
     chosen = (arguments.start, arguments.end, arguments.revision)
     if chosen != (None, None, None) or arguments.reverse:
         raise usage_error("--folders can be combined only with PREFIX, --limit and --stale")
-    for name, fields in islice(_names(client, arguments), arguments.limit):
+    for name, fields in islice(_visible_names(client, arguments, console), arguments.limit):
         if arguments.output == "json":
             console.say(json_line(fields))
         else:
@@ -281,6 +281,25 @@ def say_key(key: str, arguments: Namespace, console: Console) -> None:
     """
     is_plain = key.splitlines() == [key] and not console.stdout.isatty()
     console.say(key if is_plain or arguments.output == "raw" else printable(key))
+
+
+def _visible_names(client: Client, arguments: Namespace, console: Console) -> Iterator[Named]:
+    """List one level. If that is denied, build it from the keys that the caller may read."""
+    prefix, names = arguments.prefix or "", _names(client, arguments)
+    try:
+        yield from islice(names, 1)
+    except PermissionDenied as denied:
+        items = chain.from_iterable(
+            client.range(start=start, end=end, keys_only=True, stale=arguments.stale)
+            for _, start, end in own_ranges(client, denied, arguments, console, prefix=prefix)
+        )
+        for folder, group in groupby(items, lambda one: one.key[: one.key.find("/", len(prefix)) + 1]):
+            if folder:
+                yield folder, {"prefix": folder, "keys": sum(1 for _ in group)}
+            else:
+                yield from ((item.key, as_fields(item)) for item in group)
+    else:
+        yield from names
 
 
 def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
@@ -303,7 +322,7 @@ def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
 #
 # Keys are printed page by page, so memory use does not depend on their number.
 
-_Range = tuple[str | None, str | None, str | None]
+KeySpan = tuple[str | None, str | None, str | None]
 """A prefix, or a start and an end."""
 _AFTER_ALL = chr(sys.maxunicode)
 _CHUNK = 500
@@ -381,33 +400,48 @@ def run_ls(client: Client, arguments: Namespace, console: Console) -> int:
     chosen = (arguments.prefix, arguments.start, arguments.end)
     try:
         return _list(client, [chosen], arguments, console)
-    except PermissionDenied:
-        if chosen != (None, None, None) or not (own := _readable(client.users.me())):
+    except PermissionDenied as denied:
+        if chosen != (None, None, None):
             raise
-    if arguments.output != "json":
-        console.warn("kvorum: listing only the keys that you may read; see `kvorum whoami`")
-    return _list(client, own, arguments, console)
+        return _list(client, own_ranges(client, denied, arguments, console), arguments, console)
 
 
-def _readable(me: Me) -> list[_Range]:
-    """Return the ranges that a user may read, sorted and without overlaps."""
+def own_ranges(
+    client: Client,
+    denied: PermissionDenied,
+    arguments: Namespace,
+    console: Console,
+    *,
+    prefix: str = "",
+) -> list[KeySpan]:
+    """Return the ranges below a prefix that the caller may read, sorted and without overlaps.
+
+    Warn that the result is partial, or raise ``denied`` if there is no such range.
+    """
     spans = []
-    for one in me.permissions:
-        start, end = one.key or one.prefix or one.start or "", one.end or _AFTER_ALL
-        if one.key is not None or one.prefix:
-            end = start + "\0" if one.key else start[:-1] + chr(ord(start[-1]) + 1)
+    for one in client.users.me().permissions:
+        start = one.key or one.prefix or one.start or ""
+        end = start + "\0" if one.key else one.end or _end_of(one.prefix or "")
         if one.access != "write":
-            spans.append((start, end))
-    found: list[_Range] = []
-    reached = ""
+            spans.append((start, min(end, _end_of(prefix))))
+    found: list[KeySpan] = []
+    reached = prefix
     for start, end in sorted(spans):
-        if end > reached:
+        if end > max(start, reached):
             found.append((None, max(start, reached), None if end == _AFTER_ALL else end))
             reached = end
+    if not found:
+        raise denied
+    if arguments.output != "json":
+        console.warn("kvorum: showing only what you may read; see `kvorum whoami`")
     return found
 
 
-def _list(client: Client, ranges: list[_Range], arguments: Namespace, console: Console) -> int:
+def _end_of(prefix: str) -> str:
+    return prefix[:-1] + chr(ord(prefix[-1]) + 1) if prefix else _AFTER_ALL
+
+
+def _list(client: Client, ranges: list[KeySpan], arguments: Namespace, console: Console) -> int:
     revision, stale = arguments.revision or 0, arguments.stale
     if arguments.count:
         found = sum(

@@ -7,7 +7,9 @@ import signal
 import subprocess
 import threading
 from argparse import Namespace
+from collections.abc import Iterator
 from contextlib import suppress
+from itertools import islice
 from typing import NoReturn
 
 from msgspec import Raw
@@ -15,11 +17,12 @@ from msgspec import Raw
 from kvorum.cli import signals
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, usage_error
+from kvorum.cli.keys import own_ranges
 from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, json_line, printable
 from kvorum.cli.session import with_client
 from kvorum.cli.values import from_word
 from kvorum.client import Client
-from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound
+from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, PermissionDenied
 from kvorum.client.leasing import Keeper, is_transient, lease_clock
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
@@ -188,7 +191,7 @@ def run_revoke(client: Client, arguments: Namespace, console: Console) -> int:
 
 @with_client
 def run_list(client: Client, arguments: Namespace, console: Console) -> int:
-    leases = client.leases.list()
+    leases = _visible_leases(client, arguments, console)
     match arguments.output:
         case "json":
             for lease in leases:
@@ -199,6 +202,24 @@ def run_list(client: Client, arguments: Namespace, console: Console) -> int:
         case _:
             console.say("\n".join(columns([_HEADINGS, *map(_row, leases)])))
     return Exit.DONE
+
+
+def _visible_leases(client: Client, arguments: Namespace, console: Console) -> Iterator[LeaseInfo]:
+    """List all leases. If that is denied, list those of the keys that the caller may read."""
+    leases = iter(client.leases.list())
+    try:
+        yield from islice(leases, 1)
+    except PermissionDenied as denied:
+        ids = {
+            item.lease
+            for _, start, end in own_ranges(client, denied, arguments, console)
+            for item in client.range(start=start, end=end, keys_only=True)
+        }
+        for lease_id in sorted(ids - {""}):
+            with suppress(LeaseNotFound):  # It expired after its key was read.
+                yield client.leases.show(lease_id)
+    else:
+        yield from leases
 
 
 @with_client

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.parsers.cluster import AUTH
+from kvorum.client import Client, PermissionDenied
 from tests.support.certificates import Authority
 from tests.support.command_line import CommandLine, ended, line_of
 from tests.support.nodes import NodeProcess
@@ -124,6 +125,26 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
         assert shop(*words, "-o", "raw").out == "shop\n"
     eventually("the use is listed", lambda: shop("token", "list").out.endswith("s ago\n"))
     assert len(shop("token", "list", "-o", "raw").lines) == 1
+
+    assert shop("ls", "--folders").lines == ["shop/", "the motd"]
+    assert shop("ls", "--folders", "sh", "-o", "json").json == {"prefix": "shop/", "keys": 1}
+    shop("ls", "--folders", "x/", code=1)
+    exported = shop("export", "--format", "json")
+    assert exported.json == {"shop/a": 1, "the motd": 1}
+    assert "only what you may read" in exported.err
+    shop("export", "--prefix", "s", code=1)
+    for user, key in ((root, "root/web"), (shop, "shop/web")):
+        user("lease", "grant", "1h", "--id", key[:4])
+        user("put", key, "1", "--lease", key[:4])
+    assert shop("lease", "list", "-o", "raw").lines == ["shop"]
+    assert root("lease", "list", "-o", "raw").lines == ["root", "shop"]
+
+    with Client(node.url, token=Path(token).read_text().strip()) as client:
+        with pytest.raises(PermissionDenied) as denied, client.semaphore("exports", limit=2):
+            pass
+        root(*shlex.split(str(denied.value).partition("root can run: kvorum ")[2]))
+        with client.semaphore("exports", limit=2) as permit:
+            assert permit.is_held
 
     for words in (("put", "the motd", "2"), ("ls", "x/"), ("ls", "--start", "y"), ("compact", "2")):
         root(*shlex.split(shop(*words, code=1).err.partition("root can run: kvorum ")[2]))

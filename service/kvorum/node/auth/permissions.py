@@ -283,7 +283,9 @@ class UserPermissions(Permissions):
         # A grant replaces the role's permission on the same keys, so it must include that one.
         is_both = self._grants.to(_WRITE if access is _READ else _READ).covers(keys)
         is_both |= keys.start.startswith((b"_locks/", b"_elections/"))  # waiters need both
-        grant = f"role grant {role} {'both' if is_both else verb} {_selector(keys)}"
+        name, kind, _ = keys.start.partition(b":semaphore/")  # Each waiter's key is random.
+        needed = prefix_range(name + kind) if kind and name.startswith(b"_locks/") else keys
+        grant = f"role grant {role} {'both' if is_both else verb} {_selector(needed)}"
         self._deny(message, Action(verb, keys=keys), grant=grant)
 
     def _deny_always(
