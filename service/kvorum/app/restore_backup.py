@@ -26,7 +26,7 @@ from typing import IO, BinaryIO
 from msgspec import Struct
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.etcd.snapshot import INDEX, META_BYTES, database_bytes, is_etcd_snapshot, read_snapshot
+from kvorum.etcd.snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
@@ -206,6 +206,13 @@ def _errors_with(path: Path) -> Iterator[None]:
 
 
 _GZIP, _ZIP = b"\x1f\x8b", b"PK\3\4"
+_START_BYTES = 512
+"""Enough to recognize every format, including tar."""
+_OTHER_FORMATS = {
+    rb"\xfd7zXZ|\x28\xb5\x2f\xfd|BZh": "compressed with xz, zstd or bzip2; decompress it first",
+    rb"(?!KVORUM).{257}ustar": "a tar archive; extract the snapshot first",
+    rb"KVORUMC": "a segment of a continuous backup; pass its directory instead",
+}
 _CHUNK_BYTES = 1 << 20
 _UNPACKED_BYTES = 2 << 30
 _RATIO_MAX = 200
@@ -235,19 +242,19 @@ def load_backup(
 
     with ExitStack() as stack:
         reader = stack.enter_context(closing(fs.open_to_read(path)))
-        size_bytes, start = reader.size_bytes(), reader.read(0, META_BYTES)
+        size_bytes, start = reader.size_bytes(), reader.read(0, _START_BYTES)
         is_packed = start.startswith((_GZIP, _ZIP))
         if not is_packed and not is_etcd_snapshot(start):
-            return _load_kvorum(fs, path, progress)
+            return _load_kvorum(fs, path, start, progress)
         is_local = isinstance(reader, OsReader)
         opened = path.open("rb") if is_local else _spooled(chunks_of(reader), scratch)
         file = stack.enter_context(opened)
         if not is_packed:
             return load_etcd(file, progress)
         content = Download(stack.enter_context(closing(_unpacked(file, path))), size_bytes)
-        start = content.read(0, META_BYTES)
+        start = content.read(0, _START_BYTES)
         if not is_etcd_snapshot(start):
-            return _load_kvorum(content, path, lambda *_: progress(file.tell(), size_bytes))
+            return _load_kvorum(content, path, start, lambda *_: progress(file.tell(), size_bytes))
         # Decompressing is the first half of the progress, and loading the second.
         chunks = _limited(chunks_of(content), path, database_bytes(start), size_bytes)
         chunks = reporting(chunks, lambda _: progress(file.tell(), 2 * size_bytes))
@@ -255,7 +262,10 @@ def load_backup(
         return load_etcd(unpacked, lambda done, total: progress(total + done, 2 * total))
 
 
-def _load_kvorum(fs: Opener, path: Path, progress: Progress) -> Backup:
+def _load_kvorum(fs: Opener, path: Path, start: bytes, progress: Progress) -> Backup:
+    for signature, advice in _OTHER_FORMATS.items():
+        if re.match(signature, start, re.DOTALL):
+            raise SnapshotDamaged(f"{path}: it is {advice}")
     with closing(BackupLoader(fs, path)) as loading:
         while loading.step() is not None:
             progress(loading.offset, loading.size_bytes)
@@ -287,6 +297,8 @@ def _unpacked(file: BinaryIO, path: Path) -> Generator[bytes]:
 
 
 def _only_member(file: BinaryIO) -> IO[bytes]:
+    if not zipfile.is_zipfile(file):
+        raise ValueError("it is truncated, or its directory is damaged")
     archive = zipfile.ZipFile(file)
     members = [
         member

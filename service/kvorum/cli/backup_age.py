@@ -35,10 +35,10 @@ def recipients_of(texts: Iterable[str]) -> Keys:
         kind = age.ssh if text.startswith("ssh-") else age.x25519
         try:
             recipients.append(kind.Recipient.from_str(text))
-        except age.RecipientError as error:
+        except age.RecipientError:
             raise usage_error(
-                "--encrypt-to takes a public key, such as the age1… that age-keygen prints, or "
-                f"ssh-ed25519 …: {error}"
+                "--encrypt-to takes a public key, age1… or 'ssh-ed25519 …', not a file name or a "
+                "private key. `age-keygen -y FILE` prints the public key of an age key file"
             ) from None
     return recipients
 
@@ -60,7 +60,8 @@ def identities_of(paths: Iterable[Path]) -> Keys:
         except OSError as error:
             raise failed(f"{path} cannot be read: {error.strerror}") from error
         except age.IdentityError as error:
-            raise usage_error(f"{path} is not a private key for age: {error}") from None
+            why = "it is a public key" if content.startswith((b"age1", b"ssh-")) else error
+            raise usage_error(f"{path} is not a private key for age: {why}") from None
         if not found:
             raise usage_error(f"{path} contains no private key")
         identities += found

@@ -293,7 +293,9 @@ def _visible_names(client: Client, arguments: Namespace, console: Console) -> It
             client.range(start=start, end=end, keys_only=True, stale=arguments.stale)
             for _, start, end in own_ranges(client, denied, arguments, console, prefix=prefix)
         )
-        for folder, group in groupby(items, lambda one: one.key[: one.key.find("/", len(prefix)) + 1]):
+        for folder, group in groupby(
+            items, lambda one: one.key[: one.key.find("/", len(prefix)) + 1]
+        ):
             if folder:
                 yield folder, {"prefix": folder, "keys": sum(1 for _ in group)}
             else:

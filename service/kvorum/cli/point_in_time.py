@@ -72,7 +72,13 @@ class Archive:
         else:
             wanted, found = "the newest state", sorted(self.chains, key=lambda one: one.end_ms)
         if not found:
-            ranges = "\n  ".join(_table(self.chains) + _missing(self.chains))
+            lines = _table(self.chains) + (missing := _missing(self.chains))
+            if not missing and all(
+                (revision or 0) > one.end.revision or (time_ms or 0) > one.end_ms
+                for one in self.chains
+            ):
+                lines.append("For the newest state, omit --until and --until-revision.")
+            ranges = "\n  ".join(lines)
             raise failed(f"{wanted} cannot be restored from {self._where}, which has:", hint=ranges)
         chain, is_newest = found[-1], revision is None and time_ms is None
         for other in found:
@@ -176,6 +182,8 @@ def load(
     revision, time_ms = arguments.until_revision, arguments.until
     if not _is_archive(arguments):
         if (revision, time_ms) != (None, None) or arguments.chain or arguments.latest_users:
+            if isinstance(arguments.source, Path) and not arguments.source.exists():
+                raise failed(f"{arguments.source} does not exist")
             raise usage_error(
                 f"{arguments.source} is not a directory or S3 path of `kvorum backup --follow`, "
                 "which --until, --until-revision, --chain and --latest-users require"

@@ -370,9 +370,8 @@ def check_empty(fs: FileSystem, path: Path) -> None:
     if not occupants or (isinstance(identity, Identity) and identity.restoring):
         return
     raise DataDirectoryError(
-        f"{path} is not empty, it holds {occupants[0]}: a backup is only restored into an empty "
-        "directory. Move it away (do not merge it: it belongs to the former cluster), or choose "
-        "another one."
+        f"{path} is not empty: it contains {occupants[0]}. Stop any node that uses it and move it "
+        "aside, or restore into another directory with --data-dir."
     )
 
 

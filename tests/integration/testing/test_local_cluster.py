@@ -77,6 +77,15 @@ def test_failover_and_restart_without_linux_calls(
     assert not (tmp_path / "of the application").exists()
 
 
+def test_the_unittest_example_ignores_the_configured_cluster(tmp_path: Path) -> None:
+    page = (Path(__file__).parents[3] / "docs/how-to/test-an-application.md").read_text()
+    example = page.partition("In unittest:\n\n```python\n")[2].partition("```")[0]
+    (tmp_path / "test_example.py").write_text(example)
+    environ = {**os.environ, "KVORUM_ENDPOINT": "not a URL", "KVORUM_TOKEN_FILE": "missing"}
+    command = [sys.executable, "-m", "unittest", "test_example.VisitsTest"]
+    subprocess.run(command, cwd=tmp_path, env=environ, check=True)
+
+
 def test_an_invalid_setting_is_reported() -> None:
     with (
         pytest.raises(RuntimeError, match="QUOTA_BYTES"),

@@ -296,7 +296,7 @@ class TestRestore:
         (tmp_path / "one" / "thesis.tex").touch()
         run = kvorum(f"snapshot restore {backup} --data-dir {tmp_path}/one")
         assert (run.code, run.out) == (1, "")
-        assert "is not empty, it holds thesis.tex" in run.err
+        assert "is not empty: it contains thesis.tex" in run.err
 
     def test_an_occupied_directory_is_reported_before_the_backup_is_read(
         self, tmp_path: Path

@@ -1,6 +1,8 @@
 """`kvorum snapshot status|restore` with compressed files, etcd's files and etcdctl's files."""
 
 import gzip
+import lzma
+import tarfile
 import zipfile
 from collections.abc import Callable
 from contextlib import suppress
@@ -16,6 +18,7 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.storage.fs import OsFileSystem
 from tests.support.bolt import database, hashed, meta_page, put
 from tests.unit.app.test_restore_backup import a_machine, ignore
+from tests.unit.cli.backup.test_chains import STORED
 from tests.unit.cli.test_snapshot import kvorum, write_backup
 from tests.unit.etcd.test_snapshot import RECORDED
 from tests.unit.storage.logs import flipped
@@ -120,6 +123,7 @@ def test_a_copied_database_is_restored_with_the_option(tmp_path: Path) -> None:
     run = kvorum(f"snapshot restore {tmp_path}/backup --skip-hash-check {node}")
     assert run.code == 0
     assert "--skip-hash-check --restore-id" in run.out, "the other nodes need it too"
+    assert kvorum(f"export --from {tmp_path}/backup --skip-hash-check --prefix rewritten").code == 0
 
 
 def test_damaged_and_unsuitable_archives(ours: bytes, tmp_path: Path) -> None:
@@ -130,6 +134,14 @@ def test_damaged_and_unsuitable_archives(ours: bytes, tmp_path: Path) -> None:
     assert "its directory is damaged" in rejection(flipped(zipped(ours), -4), tmp_path)
     assert "contains 2 files" in rejection(zipped(ours, ours), tmp_path)
     assert "only the deflate" in rejection(zipped(ours, method=zipfile.ZIP_BZIP2), tmp_path)
+
+
+def test_other_formats_are_named(tmp_path: Path) -> None:
+    assert "it is truncated" in rejection(zipped(RECORDED)[:3000], tmp_path)
+    assert "decompress it first" in rejection(lzma.compress(RECORDED), tmp_path)
+    tar = tarfile.TarInfo("etcd.db").tobuf() + RECORDED
+    assert "a tar archive" in rejection(gzip.compress(tar), tmp_path)
+    assert "pass its directory" in rejection(STORED, tmp_path)
 
 
 def test_decompression_bombs(tmp_path: Path) -> None:

@@ -97,7 +97,7 @@ async def test_a_crash_leaves_nothing_that_starts_and_it_can_be_repeated(keep: b
 
 async def test_data_are_never_written_over() -> None:
     fs = await with_entries(until=3)
-    with pytest.raises(DataDirectoryError, match=r"/data is not empty, it holds identity\.json"):
+    with pytest.raises(DataDirectoryError, match=r"/data is not empty: it contains identity\.json"):
         restored(fs)
     assert [one.index for one in (await opened(fs)).recovered.entries] == [1, 2, 3]
 
@@ -106,7 +106,7 @@ def test_nor_is_anything_else() -> None:
     fs = MemoryFileSystem()
     fs.make_directory(DATA)
     fs.create(DATA / "thesis.tex").close()
-    with pytest.raises(DataDirectoryError, match=r"it holds thesis\.tex"):
+    with pytest.raises(DataDirectoryError, match=r"it contains thesis\.tex"):
         restored(fs)
     assert fs.names(DATA) == ["thesis.tex"]
 

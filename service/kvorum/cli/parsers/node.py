@@ -191,14 +191,8 @@ def _add_snapshot_commands(commands: Commands) -> None:
     summary = "read and replay all of a continuous backup (default); otherwise only list it"
     status.add("--verify", summary, action=BooleanOptionalAction, default=True)
     add_point_options(status, has_until=False)
-    _add_hash_option(status)
     add_output(status)
     _add_restore(ones)
-
-
-def _add_hash_option(parser: Arguments) -> None:
-    summary = "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db"
-    parser.flag("--skip-hash-check", summary)
 
 
 def _target(text: str) -> str:
@@ -235,7 +229,6 @@ def _add_restore(ones: Commands) -> None:
         "take users, roles and tokens from the end of a continuous backup, not from --until",
     )
     users.flag("--without-users", "omit users, roles and tokens, which disables authentication")
-    _add_hash_option(restore)
     add_output(restore)
 
 
@@ -244,7 +237,7 @@ def backup_source(text: str) -> Path | S3Location:
 
 
 def add_point_options(parser: Arguments, *, has_until: bool = True) -> None:
-    """Add the options for reading an encrypted or continuous backup."""
+    """Add the options for reading a backup."""
     if has_until:
         until = parser.one_of()
         until.add(
@@ -258,14 +251,18 @@ def add_point_options(parser: Arguments, *, has_until: bool = True) -> None:
     parser.add("--chain NAME", "use only the full backups whose file names start with NAME")
     summary = "decrypt with the age or SSH private key in FILE (repeatable)"
     parser.repeated("--identity FILE", summary, type=named_path)
+    summary = "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db"
+    parser.flag("--skip-hash-check", summary)
 
 
 _AGO_PART = re.compile(r"(\d+(?:\.\d+)?) ?([smhd])(?:ec(?:ond)?s?|in(?:ute)?s?|(?:ou)?rs?|ays?)? ?")
-_CLOCK_TIME = re.compile(r"(?:(today|yesterday) )?(\d\d?)(:.*)")
+_CLOCK_TIME = re.compile(
+    r"(?:today |(yesterday) |(\d{4}-\d\d-\d\d) )?(\d\d?)(:[\d:.]+|(?= ?[ap]m)) ?([ap]m)? ?([+-].*)?"
+)
 
 
 def time_ms(text: str) -> int:
-    """Parse ISO 8601, ``1h 30m ago`` or ``[yesterday] 14:30`` to a Unix time in milliseconds."""
+    """Parse ISO 8601, ``1h 30m ago`` or ``[yesterday] 2:30pm`` to a Unix time in milliseconds."""
     words, now = " ".join(text.lower().split()), datetime.now(UTC)
     amounts = words.removesuffix("ago")
     words = re.sub(r" ?(utc|z)$", "+00:00", words)
@@ -274,9 +271,13 @@ def time_ms(text: str) -> int:
             parts = _AGO_PART.findall(amounts)
             time = now - timedelta(seconds=sum(duration_s(count + unit) for count, unit in parts))
         elif found := _CLOCK_TIME.fullmatch(words):
-            clock = datetime.fromisoformat(f"2000-01-01 {found[2]:0>2}{found[3]}").timetz()
-            day = now.astimezone(clock.tzinfo).date() - timedelta(found[1] == "yesterday")
-            time = datetime.combine(day, clock)
+            yesterday, day, hour, rest, half, zone = found.groups("")
+            if half and int(hour) <= 12:
+                hour = str(int(hour) % 12 + 12 * (half == "pm"))
+            time = datetime.fromisoformat(f"{day or '2000-01-01'} {hour:0>2}{rest}{zone}")
+            if not day:
+                today = now.astimezone(time.tzinfo).date()
+                time = datetime.combine(today - timedelta(bool(yesterday)), time.timetz())
         else:
             time = datetime.fromisoformat("" if words.isdigit() else words.upper())
         return (time.astimezone(UTC) - datetime.fromtimestamp(0, UTC)) // timedelta(milliseconds=1)

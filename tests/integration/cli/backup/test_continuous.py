@@ -327,6 +327,9 @@ def test_a_time_selects_the_last_write_before_it(recorded: Recording) -> None:
         ran = offline("export", "--from", str(recorded.place), "--until", until, code=1)
         assert "cannot be restored" in ran.err
         assert "REVISIONS" in ran.err
+        assert ("omit --until" in ran.err) == (until == "2100-01-01")
+    ran = offline("export", "--from", f"{recorded.place}-typo", "--until", "1m ago", code=1)
+    assert "does not exist" in ran.err
 
 
 def test_a_restore_never_opens_a_secured_cluster(recorded: Recording, tmp_path: Path) -> None:

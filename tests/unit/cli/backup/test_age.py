@@ -56,9 +56,9 @@ def test_closing_the_stream_ends_its_thread() -> None:
 
 
 def test_swapped_keys_are_rejected_without_printing_the_secret(tmp_path: Path) -> None:
-    with pytest.raises(CommandFailed, match="takes a public key") as caught:
+    with pytest.raises(CommandFailed, match=r"takes a public key.* not a file name") as caught:
         recipients_of([str(KEY)])
     assert str(KEY)[20:].lower() not in str(caught.value).lower()
     (tmp_path / "key").write_text(str(KEY.to_public()))
-    with pytest.raises(CommandFailed, match="is not a private key"):
+    with pytest.raises(CommandFailed, match="is not a private key for age: it is a public key"):
         identities_of([tmp_path / "key"])

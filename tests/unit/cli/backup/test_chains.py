@@ -148,6 +148,9 @@ def five_hours_west(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         "2026-11-23 14:30 UTC",
         "2026-11-23T16:30+02:00",
         "2026-11-23 09:30",
+        "2026-11-23 9:30",
+        "2026-11-23 2:30 PM UTC",
+        "2026-11-23 12:30am -1400",
     ],
 )
 def test_absolute_times(text: str) -> None:
@@ -165,6 +168,7 @@ def test_relative_times(text: str, seconds: int) -> None:
 
 @pytest.mark.usefixtures("five_hours_west")
 def test_times_of_day() -> None:
+    assert time_text(time_ms("2pm")).endswith("T19:00:00.000Z")
     assert time_text(time_ms("9:30")).endswith("T14:30:00.000Z")
     assert time_text(time_ms("today 09:30:05 utc")).endswith("T09:30:05.000Z")
     assert 0 < time.time() - time_ms("yesterday 23:59") / 1000 < 86_461
