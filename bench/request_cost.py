@@ -4,8 +4,8 @@
 
 Each load runs twice: under ``cProfile`` for the event loops' calls of Python functions and of
 built-ins and for their driver steps, and without it for the peer messages, read and write system
-calls, wake-ups and times. The work of an idle cluster is subtracted, so the counts hardly depend on
-the speed or the load of the machine. The times do. ``--top`` lists the most frequent calls.
+calls, wake-ups and times. Ticks are not profiled and the work of an idle cluster is subtracted, so
+the counts hardly depend on the machine's load. The times do. ``--top`` lists the most common calls.
 """
 
 import argparse
