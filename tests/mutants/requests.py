@@ -282,14 +282,7 @@ REQUESTS = (
         "index-split-from-data",
         "an installed snapshot moves the applied index, but not the data",
         ("simulator",),
-        (
-            Edit(
-                StateMachine,
-                "adopt",
-                "self._take_over(other._contents())",
-                "self.applied_index = other.applied_index",
-            ),
-        ),
+        (Edit(StateMachine, "adopt", "for name in _CONTENTS:", "for name in _CONTENTS[:1]:"),),
     ),
     Mutant(
         "applied-before-committed",

@@ -17,6 +17,7 @@ from kvorum.etcd.convert import content_type_of, fill_pair, lease_id, lease_numb
 from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.etcd.txn import check_key
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import KeyRange, Outcome, prefix_range, single_key
@@ -52,24 +53,17 @@ class Candidate(NamedTuple):
     """The revision of this request's write. Later than ``create_revision`` if the key existed."""
 
 
-class Held(NamedTuple):
-    """A lock holder or election leader, and the store revision at which it was seen to be first."""
-
-    candidate: Candidate
-    revision: int
+Held = tuple[Candidate, int]
+"""A lock holder or election leader, and the store revision at which it was seen to be first."""
 
 
 class Candidates:
     """The queue operations of locks and elections, performed for one caller."""
 
     def __init__(self, node: KvService, leases: LeaseIndex, queues: WaitQueues) -> None:
-        """Create the lock and election operations for the caller whose service is ``node``.
-
-        ``queues`` is shared by all callers.
-        """
         self._node = node
         self._leases = leases
-        self._queues = queues
+        self._queues = queues  # shared by all callers
         self._held: dict[bytes, int] = {}  # granted keys and their mod revisions
 
     async def hold(self, name: bytes, lease: int, value: bytes) -> Held:
@@ -83,10 +77,8 @@ class Candidates:
         """
         prefix = prefix_range(name + b"/")
         self._node.checked((Access.READ, prefix), (Access.WRITE, prefix))
-        if lease:
-            kept = await self._already_held(b"%s/%x" % (name, lease), lease, value)
-            if kept is not None:
-                return kept
+        if lease and (kept := await self._already_held(b"%s/%x" % (name, lease), lease, value)):
+            return kept
         started_s = asyncio.get_running_loop().time()
         number = lease or await self._new_lease()
         renewal = None if lease else LeaseRenewal(self._node, lease_id(number), _TTL_MS, started_s)
@@ -109,7 +101,7 @@ class Candidates:
                         if renewal is not None:
                             await renewal.hand_over()
                         self._remember(candidate)
-                        return Held(candidate, queue.revision)
+                        return candidate, queue.revision
                     revision = queue.revision  # the queue changes at any await
                     pause_s = _POLL_S if renewal is None else await renewal.renew_if_due()
                     await wait_for_delete(self._node, predecessor, revision, pause_s)
@@ -138,7 +130,7 @@ class Candidates:
             if outcome.status is WriteStatus.OTHERWISE:
                 return None
             self._held[key] = outcome.revision
-        return Held(candidate, revision)
+        return candidate, revision
 
     def _remember(self, candidate: Candidate) -> None:
         if len(self._held) >= _HELD_MAX:
@@ -176,7 +168,7 @@ class Candidates:
         The outcome's status is OTHERWISE if the revision does not match.
         """
         number = lease or await self._new_lease()
-        compare = Compare(key, Field.CREATE_REVISION, Relation.EQUAL, create_revision)
+        compare = _created_at(key, create_revision)
         put = await self._put(key, number, value)
         outcome = check(await self._node.write(self._node.new_request_id(), (compare,), (put,)))
         if outcome.status is WriteStatus.OTHERWISE and not lease:
@@ -185,7 +177,7 @@ class Candidates:
 
     async def delete_if(self, key: bytes, create_revision: int) -> Outcome:
         """Delete the key if it has this create revision. This needs only write permission."""
-        compare = Compare(key, Field.CREATE_REVISION, Relation.EQUAL, create_revision)
+        compare = _created_at(key, create_revision)
         node = self._node.checked((Access.WRITE, single_key(key)))
         return check(await node.write(node.new_request_id(), (compare,), (DeleteOp(key),)))
 
@@ -222,12 +214,8 @@ class Candidates:
                 return
             if place.record.mod_revision != candidate.revision:
                 return
-            ahead = Compare(
-                first[0], Field.CREATE_REVISION, Relation.EQUAL, first[1].create_revision
-            )
+            ahead = _created_at(first[0], first[1].create_revision)
             await node.write(node.new_request_id(), (unchanged, ahead), (DeleteOp(key),))
-
-    # --- observing the leader --------------------------------------------------------------
 
     async def first(self, name: bytes) -> Item | None:
         """Return the oldest key of a lock or election (its holder or leader), or None."""
@@ -238,6 +226,10 @@ class Candidates:
         await self._node.catch_up()
         keys, watch = prefix_range(name + b"/"), partial(self._node.watch, needs_leader=False)
         return LeaderWatch(*await self._queues.follow(self._node, keys, watch), lambda first: first)
+
+
+def _created_at(key: bytes, revision: int) -> Compare:
+    return Compare(key, Field.CREATE_REVISION, Relation.EQUAL, revision)
 
 
 def queues_of(own: KvService) -> WaitQueues:
@@ -253,9 +245,8 @@ def with_unknown_status(handlers: Handlers) -> Handlers:
 
     UNAVAILABLE is kept, so that clients fail over.
     """
-    return handlers._replace(
-        stream={path: _with_unknown_status(one) for path, one in handlers.stream.items()}
-    )
+    wrapped = {path: _with_unknown_status(one) for path, one in handlers.stream.items()}
+    return handlers._replace(stream=wrapped)
 
 
 def _with_unknown_status(handler: StreamHandler) -> StreamHandler:
@@ -270,22 +261,36 @@ def _with_unknown_status(handler: StreamHandler) -> StreamHandler:
     return handle
 
 
-class Locks:
-    """The ``v3lockpb.Lock`` service for one caller."""
+_NO_LEADER: Final = "election: no leader"
+_NOT_LEADER: Final = "election: not leader"
+_NO_KEY: Final = '"leader" field must be provided'
 
-    def __init__(self, node: KvService, headers: Headers, candidates: Candidates) -> None:
+
+class Concurrency:
+    """The ``Lock`` and ``Election`` services for one caller."""
+
+    def __init__(
+        self, node: KvService, headers: Headers, leases: LeaseIndex, queues: WaitQueues
+    ) -> None:
         self._node = node
         self._headers = headers
-        self._candidates = candidates
+        self._candidates = Candidates(node, leases, queues)
 
     def handlers(self) -> Handlers:
-        return service(
-            "v3lockpb.Lock",
-            stream={
-                "Lock": async_unary(pb.LockRequest, self._lock),
-                "Unlock": async_unary(pb.UnlockRequest, self._unlock),
-            },
-        )
+        locks = {
+            "Lock": async_unary(pb.LockRequest, self._lock),
+            "Unlock": async_unary(pb.UnlockRequest, self._unlock),
+        }
+        elections = {
+            "Campaign": async_unary(pb.CampaignRequest, self._campaign),
+            "Proclaim": async_unary(pb.ProclaimRequest, self._proclaim),
+            "Resign": async_unary(pb.ResignRequest, self._resign),
+            "Leader": async_unary(pb.LeaderRequest, self._leader),
+            "Observe": stream(pb.LeaderRequest, self._observe),
+        }
+        lock = service("v3lockpb.Lock", stream=locks)
+        election = service("v3electionpb.Election", stream=elections)
+        return lock._replace(stream={**lock.stream, **election.stream})
 
     async def _lock(self, request: pb.LockRequest) -> pb.LockResponse:
         """Wait until the lock is acquired. If the client cancels, its key leaves the queue."""
@@ -293,35 +298,9 @@ class Locks:
         return pb.LockResponse(header=self._headers.at(revision), key=candidate.key)
 
     async def _unlock(self, request: pb.UnlockRequest) -> pb.HeaderResponse:
-        if not request.key:
-            raise EtcdError.KEY_EMPTY.error()
+        check_key(request.key)
         outcome = await self._node.delete(self._node.new_request_id(), request.key)
         return pb.HeaderResponse(header=self._headers.at(outcome.revision))
-
-
-_NO_LEADER: Final = "election: no leader"
-_NOT_LEADER: Final = "election: not leader"
-_NO_KEY: Final = '"leader" field must be provided'
-
-
-class Elections:
-    """The ``v3electionpb.Election`` service for one caller."""
-
-    def __init__(self, headers: Headers, candidates: Candidates) -> None:
-        self._headers = headers
-        self._candidates = candidates
-
-    def handlers(self) -> Handlers:
-        return service(
-            "v3electionpb.Election",
-            stream={
-                "Campaign": async_unary(pb.CampaignRequest, self._campaign),
-                "Proclaim": async_unary(pb.ProclaimRequest, self._proclaim),
-                "Resign": async_unary(pb.ResignRequest, self._resign),
-                "Leader": async_unary(pb.LeaderRequest, self._leader),
-                "Observe": stream(pb.LeaderRequest, self._observe),
-            },
-        )
 
     async def _campaign(self, request: pb.CampaignRequest) -> pb.CampaignResponse:
         """Wait until the caller is elected. If the client cancels, its key leaves the queue."""
@@ -382,6 +361,5 @@ class Elections:
 def _key_of(request: pb.ProclaimRequest | pb.ResignRequest) -> pb.LeaderKey:
     if not request.HasField("leader"):
         raise CallFailed(Status.UNKNOWN, _NO_KEY)
-    if not request.leader.key:
-        raise EtcdError.KEY_EMPTY.error()
+    check_key(request.leader.key)
     return request.leader

@@ -2,16 +2,16 @@
 
 A plain get, put or delete of one key, and kube-apiserver's conditional put, take short paths. Other
 reads wait for a read index, and are then served from local state in time slices. Other writes
-become one ``EtcdTxn`` command, which :class:`GuardedTxns` emulates during a rolling upgrade.
+become one ``EtcdTxn`` command, which :func:`_emulate` emulates during a rolling upgrade.
 """
 
 import asyncio
 from asyncio import Future
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator, MutableMapping
 from contextlib import suppress
 from functools import partial
 from io import BytesIO
-from typing import Final, NamedTuple, TypeVar, cast
+from typing import Final, NamedTuple
 from weakref import WeakValueDictionary
 
 from msgspec.structs import replace
@@ -23,24 +23,21 @@ from kvorum.etcd.errors import EtcdError, check, failure_of
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.ranges import CountCache, LocalState, Ranges, check_range, is_simple_get
-from kvorum.etcd.slicing import Reservation, Scheduler, Steps, Then, delegated
+from kvorum.etcd.slicing import Reservation, Scheduler, Steps, Then, finish
 from kvorum.etcd.txn import (
-    Accesses,
+    Request,
     RequestLimits,
     TxnResponseBuilder,
+    accesses,
     applied,
-    check_delete,
+    check_key,
     check_put,
     conditional_put,
-    delete_accesses,
     is_native,
     is_serializable,
     lease_numbers_in,
-    put_accesses,
     put_op,
-    range_accesses,
     translate,
-    txn_accesses,
 )
 from kvorum.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.mvcc.auth import OPERATOR
@@ -70,8 +67,6 @@ from kvorum.node.types import (
     wait_until_caught_up,
 )
 
-_T = TypeVar("_T")
-
 # --- Local evaluation -----------------------------------------------------------------------------
 
 
@@ -95,52 +90,39 @@ def _evaluate(node: KvService, txn: EtcdTxn) -> Generator[None, None, tuple[Deci
 
 ATTEMPTS: Final = 64
 """How often a guarded transaction may retry before it fails with "too many requests"."""
+_Turns = MutableMapping[bytes, asyncio.Lock]
 
 
-class GuardedTxns:
-    """Emulates ``EtcdTxn`` in a cluster that is below format level 8.
+async def _emulate(node: KvService, txn: EtcdTxn, turns: _Turns) -> Outcome:
+    """Execute a transaction that may write in a cluster that is below format level 8.
 
-    A transaction that a ``Txn`` cannot express is evaluated locally. Its writes are submitted with
-    guards: comparisons that the keys it depends on have not changed. If a guard fails, nothing was
-    applied, and it is evaluated again. Retries take turns per key, or they would defeat each other.
+    One that a ``Txn`` cannot express is evaluated locally. Its writes are submitted with guards:
+    comparisons that the keys it depends on have not changed. If a guard fails, nothing was applied,
+    and it is evaluated again. Retries take turns per key, or they would defeat each other.
     """
-
-    def __init__(self) -> None:
-        self._turns = WeakValueDictionary[bytes, asyncio.Lock]()
-
-    async def run(self, node: KvService, txn: EtcdTxn) -> Outcome:
-        """Execute a transaction that may write, and return the outcome that it would have."""
-        ops = (*txn.then, *txn.orelse)
-        if all(map(is_native, txn.compares)) and all(isinstance(op, WriteOp) for op in ops):
-            then, orelse = _disjoint(txn.then), _disjoint(txn.orelse)
-            return await node.write(txn.request_id, txn.compares, then, orelse)
-        await node.catch_up()
-        if (outcome := await self._attempt(node, txn)) is not None:
-            return outcome
-        async with self._turns.setdefault(next(parts_of(txn)).key, asyncio.Lock()):
-            for _ in range(ATTEMPTS):
-                if (outcome := await self._attempt(node, txn)) is not None:
-                    return outcome
-        raise EtcdError.TOO_MANY_REQUESTS.error()
-
-    async def _attempt(self, node: KvService, txn: EtcdTxn) -> Outcome | None:
-        decision, outcome = await _in_slices(_evaluate(node, txn))
-        if outcome.status not in (Status.SUCCESS, Status.OTHERWISE) or not decision.writes:
-            return outcome
-        guards = tuple(dict.fromkeys(_guards(node, decision)))
-        written = check(await node.write(node.new_request_id(), guards, _disjoint(decision.writes)))
-        if not written.success:
-            return None
-        return replace(outcome, revision=written.revision, changed=written.changed)
+    ops = (*txn.then, *txn.orelse)
+    if all(map(is_native, txn.compares)) and all(isinstance(op, WriteOp) for op in ops):
+        then, orelse = _disjoint(txn.then), _disjoint(txn.orelse)
+        return await node.write(txn.request_id, txn.compares, then, orelse)
+    await node.catch_up()
+    if (outcome := await _attempt(node, txn)) is not None:
+        return outcome
+    async with turns.setdefault(next(parts_of(txn)).key, asyncio.Lock()):
+        for _ in range(ATTEMPTS):
+            if (outcome := await _attempt(node, txn)) is not None:
+                return outcome
+    raise EtcdError.TOO_MANY_REQUESTS.error()
 
 
-async def _in_slices(steps: Generator[None, None, _T]) -> _T:
-    while True:
-        try:
-            next(steps)
-        except StopIteration as end:
-            return cast("_T", end.value)
-        await asyncio.sleep(0)
+async def _attempt(node: KvService, txn: EtcdTxn) -> Outcome | None:
+    decision, outcome = await finish(_evaluate(node, txn))
+    if outcome.status not in (Status.SUCCESS, Status.OTHERWISE) or not decision.writes:
+        return outcome
+    guards = tuple(dict.fromkeys(_guards(node, decision)))
+    written = check(await node.write(node.new_request_id(), guards, _disjoint(decision.writes)))
+    if not written.success:
+        return None
+    return replace(outcome, revision=written.revision, changed=written.changed)
 
 
 def _guards(node: KvService, decision: Decision) -> Iterator[Compare]:
@@ -174,7 +156,7 @@ class SharedState(NamedTuple):
     responses: CachedResponses
     own: LocalState  # without permission checks
     scheduler: Scheduler
-    guarded: GuardedTxns
+    turns: _Turns
     leases: LeaseIndex
     counts: CountCache
     limits: RequestLimits
@@ -185,16 +167,24 @@ class SharedState(NamedTuple):
     ) -> "SharedState":
         """Create the shared state. ``own`` is the node's unrestricted service."""
         state, responses = LocalState(own, leases), CachedResponses(headers)
-        return cls(
-            headers, responses, state, Scheduler(), GuardedTxns(), leases, CountCache(), limits
-        )
+        turns: _Turns = WeakValueDictionary()
+        return cls(headers, responses, state, Scheduler(), turns, leases, CountCache(), limits)
 
 
 # --- Request execution ----------------------------------------------------------------------------
 
 _READ_ATTEMPTS: Final = 3
-"""How often to try a read of the current revision, which compaction can overtake."""
 _KEY_NOT_FOUND: Final = Status.KEY_NOT_FOUND  # a global is faster to look up than an enum member
+
+
+def _with_retries(build: Callable[[], Steps]) -> Steps:
+    """Build a response from the current revision, again if compaction overtakes it."""
+    for _ in range(_READ_ATTEMPTS):
+        try:
+            return (yield from build())
+        except Compacted:
+            yield None
+    raise EtcdError.TIMED_OUT.error()
 
 
 class KeyRequests:
@@ -206,49 +196,34 @@ class KeyRequests:
 
     def __init__(self, node: KvService, shared: SharedState) -> None:
         self._node = node
-        self._headers, self._scheduler, self._leases = (
-            shared.headers,
-            shared.scheduler,
-            shared.leases,
-        )
+        self._headers = shared.headers
+        self._scheduler = shared.scheduler
+        self._leases = shared.leases
         self._responses = shared.responses
         self._state = LocalState(node, shared.leases)
         self._ranges = Ranges(self._state, shared.counts)
-        self._counts, self._guarded = shared.counts, shared.guarded
+        self._counts, self._turns = shared.counts, shared.turns
 
     def read(self, request: pb.RangeRequest) -> Steps:
         """Build the response to any ``Range`` request from local state."""
         keys = key_range(request.key, request.range_end)
-        if request.revision > 0:
-            self._state.check(request.revision)
-            parts = ((keys, request.revision),)
-            return (
-                yield from self._ranges.build_response(
-                    request, parts, self._headers.now(), Reservation()
-                )
-            )
-        for _ in range(_READ_ATTEMPTS):
-            revision = self._state.revision
-            header = self._headers.at(revision)  # a watch from this revision misses nothing
-            try:
-                return (
-                    yield from self._ranges.build_response(
-                        request, ((keys, revision),), header, Reservation()
-                    )
-                )
-            except Compacted:
-                yield None
-        raise EtcdError.TIMED_OUT.error()
+
+        def build() -> Steps:
+            revision = self._state.revision  # A watch from the header's revision misses nothing.
+            parts = ((keys, request.revision if request.revision > 0 else revision),)
+            header = self._headers.at(revision)
+            return self._ranges.build_response(request, parts, header, Reservation())
+
+        if request.revision <= 0:
+            return (yield from _with_retries(build))
+        self._state.check(request.revision)
+        return (yield from build())
 
     def put(self, call: UnaryCall, request: pb.PutRequest) -> None:
         op, request_id = put_op(request, self._leases), self._node.new_request_id()
-        transform = (
-            partial(self._put_response_with_previous, request)
-            if request.prev_kv
-            else self._put_response
-        )
+        respond = partial(self._put_previous, op.key) if request.prev_kv else self._put_response
         put = Put(request_id, op.key, op.value, lease=op.lease, content_type=op.content_type)
-        self._node.submit(put, Reply(call, transform))
+        self._node.submit(put, Reply(call, respond))
 
     def update(self, call: UnaryCall, request: pb.PutRequest) -> None:
         """Run a ``Put`` that keeps the key's current value or lease, as a transaction."""
@@ -265,11 +240,10 @@ class KeyRequests:
     def _put_response(self, outcome: Outcome) -> bytes:
         return self._responses.put(check(outcome).revision)
 
-    def _put_response_with_previous(self, request: pb.PutRequest, outcome: Outcome) -> bytes:
+    def _put_previous(self, key: bytes, outcome: Outcome) -> bytes:
         response = pb.PutResponse(header=self._headers.at(check(outcome).revision))
-        previous = self._previous(outcome, request.key)
-        if previous is not None:
-            fill_pair(response.prev_kv, request.key, previous)
+        if (previous := self._previous(outcome, key)) is not None:
+            fill_pair(response.prev_kv, key, previous)
         return response.SerializeToString()
 
     def delete(self, call: UnaryCall, request: pb.DeleteRangeRequest) -> None:
@@ -321,13 +295,8 @@ class KeyRequests:
 
     def read_txn(self, request: pb.TxnRequest, txn: EtcdTxn) -> Steps:
         """Build the response to a transaction without writes from local state."""
-        for _ in range(_READ_ATTEMPTS):
-            try:
-                _, outcome = yield from _evaluate(self._node, txn)
-                return (yield from self._txn_response(request, check(outcome)))
-            except Compacted:
-                yield None
-        raise EtcdError.TIMED_OUT.error()
+        _, outcome = yield from _evaluate(self._node, txn)
+        return (yield from self._txn_response(request, check(outcome)))
 
     def write_txn(self, call: UnaryCall, request: pb.TxnRequest, txn: EtcdTxn) -> None:
         """Submit a transaction that may write."""
@@ -340,7 +309,7 @@ class KeyRequests:
         if self._node.format_level >= ETCD_TXN_LEVEL:
             self._node.submit(txn, then)
             return
-        task = asyncio.ensure_future(self._guarded.run(self._node, txn))
+        task = asyncio.ensure_future(_emulate(self._node, txn, self._turns))
 
         def cancel() -> None:
             task.cancel()
@@ -388,11 +357,9 @@ class KeyValues:
     def __init__(self, node: KvService, shared: SharedState) -> None:
         self._node = node
         self._shared = shared
-        self._headers, self._scheduler, self._leases = (
-            shared.headers,
-            shared.scheduler,
-            shared.leases,
-        )
+        self._headers = shared.headers
+        self._scheduler = shared.scheduler
+        self._leases = shared.leases
         self._requests = KeyRequests(node, shared)
 
     def handlers(self) -> Handlers:
@@ -407,14 +374,14 @@ class KeyValues:
             stream={"Compact": async_unary(pb.CompactionRequest, self._compact)},
         )
 
-    def _authorize(self, accesses: Accesses, leases: Iterable[str] = ()) -> KeyRequests:
-        """Check that the caller may access these keys and leases, or raise ``PermissionDenied``.
+    def _authorize(self, request: Request, leases: Iterable[str] = ()) -> KeyRequests:
+        """Check that the caller may access the keys and ``leases``, or raise ``PermissionDenied``.
 
         Return the object that executes the request.
         """
         if not self._node.is_bounded:
             return self._requests
-        return KeyRequests(self._node.checked(*accesses, leases=leases), self._shared)
+        return KeyRequests(self._node.checked(*accesses(request), leases=leases), self._shared)
 
     # --- reading -------------------------------------------------------------------------
 
@@ -426,8 +393,7 @@ class KeyValues:
 
         def handle(call: UnaryCall, request: bytes) -> None:
             size = len(request) - 2
-            is_key = 0 < size < _SHORT and request[0] == _KEY_FIELD and request[1] == size
-            if is_key:
+            if 0 < size < _SHORT and request[0] == _KEY_FIELD and request[1] == size:
                 try:
                     self._get(call, request[2:])
                 except KvorumError as error:
@@ -448,7 +414,7 @@ class KeyValues:
         if not request.serializable and is_simple_get(request):
             self._get(call, request.key)
             return
-        read = partial(self._authorize(range_accesses(request)).read, request)
+        read = partial(self._authorize(request).read, request)
         self._read(call, read, is_serializable=request.serializable)
 
     def _read(self, call: UnaryCall, read: Callable[[], Steps], *, is_serializable: bool) -> None:
@@ -461,8 +427,7 @@ class KeyValues:
             self._after(asyncio.ensure_future(wait_until_caught_up(self._node)), call, read)
 
     def _get_response(self, key: bytes, result: ReadResult) -> bytes:
-        record = result.record
-        if record is None:
+        if (record := result.record) is None:
             return pb.RangeResponse(header=self._headers.at(result.revision)).SerializeToString()
         return self._shared.responses.found(result.revision, key, record)
 
@@ -498,15 +463,15 @@ class KeyValues:
 
     def _submit_put(self, call: UnaryCall, request: pb.PutRequest) -> None:
         if request.ignore_value or request.ignore_lease:
-            self._authorize(put_accesses(request)).update(call, request)
+            self._authorize(request).update(call, request)
         elif request.prev_kv:
-            self._authorize(put_accesses(request)).put(call, request)
+            self._authorize(request).put(call, request)
         else:
             self._requests.put(call, request)
 
     def _delete(self, call: UnaryCall, request: pb.DeleteRangeRequest) -> None:
-        check_delete(request)
-        allowed = self._authorize(delete_accesses(request)) if request.prev_kv else self._requests
+        check_key(request.key)
+        allowed = self._authorize(request) if request.prev_kv else self._requests
         allowed.delete(call, request)
 
     # --- transactions --------------------------------------------------------------------
@@ -523,12 +488,12 @@ class KeyValues:
 
     def _submit_txn(self, call: UnaryCall, request: pb.TxnRequest) -> None:
         leases = (self._leases.id_of(number) for number in lease_numbers_in(request) if number)
-        allowed = self._authorize(txn_accesses(request), leases)
+        allowed = self._authorize(request, leases)
         txn = allowed.translate(request)
         if any(not isinstance(part, Compare) for part in parts_of(txn)):
             allowed.write_txn(call, request, txn)
         else:
-            read = partial(allowed.read_txn, request, txn)
+            read = partial(_with_retries, partial(allowed.read_txn, request, txn))
             self._read(call, read, is_serializable=is_serializable(request))
 
     # --- compaction ----------------------------------------------------------------------
@@ -552,4 +517,5 @@ class KeyValues:
 
 def _run_as_steps(proceed: Callable[[], None]) -> Steps:
     proceed()
-    return (yield from delegated())
+    yield from ()
+    return None  # ``proceed`` completes the call.

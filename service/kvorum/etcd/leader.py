@@ -15,10 +15,10 @@ import asyncio
 import logging
 from asyncio import Future, Handle, Task, Timeout
 from collections import Counter, deque
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from functools import partial
 from itertools import islice
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.etcd.api import STREAMS, CallWrapper, failure
@@ -205,9 +205,7 @@ class LeaderGate:
 
         return handle
 
-    async def _while_leader(
-        self, call: Call, serve: Callable[[], Coroutine[Any, Any, None]]
-    ) -> None:
+    async def _while_leader(self, call: Call, serve: Callable[[], Awaitable[None]]) -> None:
         """Serve a stream, and end it with "no leader" once the node has had none for a while.
 
         A normal election only delays a new stream, because that error ends a Go client's watches.

@@ -29,8 +29,6 @@ _T = TypeVar("_T")
 class _Search:
     """One scan of all leases, shared by the lookups that were waiting when it started."""
 
-    __slots__ = ("found", "is_over", "newest", "wanted")
-
     def __init__(self) -> None:
         self.wanted: set[int] = set()
         self.found: dict[int, str] = {}
@@ -143,14 +141,10 @@ class Leases:
     def __init__(
         self, node: KvService, headers: Headers, leases: LeaseIndex, *, ttl_s_min: int
     ) -> None:
-        """Create etcd's ``Lease`` service for one caller.
-
-        TTLs below ``ttl_s_min`` are raised to it, and reported as such.
-        """
         self._node = node
         self._leases = leases
         self._headers = headers
-        self._ttl_s_min = ttl_s_min
+        self._ttl_s_min = ttl_s_min  # Shorter TTLs are raised to it, and reported as such.
 
     def handlers(self) -> Handlers:
         return service(
@@ -238,10 +232,8 @@ class KeepAlives:
         self._leases = leases
 
     def handlers(self) -> Handlers:
-        return service(
-            "etcdserverpb.Lease",
-            stream={"LeaseKeepAlive": stream(pb.LeaseKeepAliveRequest, self._keep_alive)},
-        )
+        handler = stream(pb.LeaseKeepAliveRequest, self._keep_alive)
+        return service("etcdserverpb.Lease", stream={"LeaseKeepAlive": handler})
 
     async def _keep_alive(self, messages: Messages[pb.LeaseKeepAliveRequest]) -> None:
         """Renew the requested leases in batches, and respond in the order of the requests.
@@ -266,10 +258,8 @@ class KeepAlives:
                     if isinstance(ttl_s, BaseException):
                         raise ttl_s
                     is_first = False
-                    header = self._headers.now()
-                    await messages.send(
-                        pb.LeaseKeepAliveResponse(header=header, ID=number, TTL=ttl_s)
-                    )
+                    now = self._headers.now()
+                    await messages.send(pb.LeaseKeepAliveResponse(header=now, ID=number, TTL=ttl_s))
                 end = requests[-1]
                 if isinstance(end, Exception):
                     raise end
@@ -292,13 +282,9 @@ class KeepAlives:
 
 
 async def _read(
-    messages: Messages[pb.LeaseKeepAliveRequest],
-    waiting: "asyncio.Queue[int | Exception | None]",
+    messages: Messages[pb.LeaseKeepAliveRequest], waiting: "asyncio.Queue[int | Exception | None]"
 ) -> None:
-    """Put the lease ID of each ``LeaseKeepAlive`` request into the queue ``waiting``.
-
-    At the end of the stream, put None or the stream's error.
-    """
+    """Queue the lease ID of each request, and finally None or the stream's error."""
     try:
         while (request := await messages.receive()) is not None:
             await waiting.put(request.ID)

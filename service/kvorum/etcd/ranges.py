@@ -9,14 +9,14 @@ from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from heapq import merge
 from io import BytesIO
 from types import MappingProxyType
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from kvorum.etcd.api import Headers, Messages, service, stream
 from kvorum.etcd.convert import KVS, add_pair, fill_pair, key_range, size_of_pairs
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.slicing import Building, Reservation
+from kvorum.etcd.slicing import Building, Reservation, finish
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import KeyRange, Record
@@ -141,7 +141,6 @@ class CountCache:
 
 _Request = pb.RangeRequest
 _Response = pb.RangeResponse
-_Result = TypeVar("_Result")
 _Found = Building[bool]
 """Steps that add keys to a response, and return whether the limit left some out."""
 
@@ -337,7 +336,7 @@ class RangeStreams:
         parts = ((keys, revision),)
         if request.count_only or request.sort_target != _Request.KEY:
             ranges = Ranges(state, CountCache())
-            whole = await _finish(ranges.build_response(request, parts, header, Reservation()))
+            whole = await finish(ranges.build_response(request, parts, header, Reservation()))
             await messages.send(pb.RangeStreamResponse(range_response=_Response.FromString(whole)))
             return
         sent, limit = 0, _limit(request)
@@ -349,7 +348,7 @@ class RangeStreams:
                 fill_pair(chunk.kvs.add(), key, record, keys_only=request.keys_only)
             if sent == limit or not more:
                 is_complete = not more and len(items) == len(page)
-                count = sent if is_complete else await _finish(state.count(parts))
+                count = sent if is_complete else await finish(state.count(parts))
                 chunk.MergeFrom(_Response(header=header, count=count, more=count > sent))
             await messages.send(pb.RangeStreamResponse(range_response=chunk))
             if sent == limit:
@@ -364,17 +363,6 @@ def _check_streamable(request: pb.RangeRequest) -> None:
         raise CallFailed(Status.UNIMPLEMENTED, "RangeStream does not support custom sort orders")
     if _has_filters(request):
         raise CallFailed(Status.UNIMPLEMENTED, "RangeStream does not support revision filters")
-
-
-async def _finish(steps: Generator[object, None, _Result]) -> _Result:
-    """Run one step per loop iteration, and return the result."""
-    while True:
-        try:
-            next(steps)
-        except StopIteration as end:
-            result: _Result = end.value
-            return result
-        await asyncio.sleep(0)
 
 
 def _limit(request: pb.RangeRequest) -> int:

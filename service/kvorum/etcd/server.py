@@ -9,7 +9,7 @@ from kvorum.errors import KvorumError, NoLeader
 from kvorum.etcd.api import Callers, Headers, failure
 from kvorum.etcd.auth import Auth, Logins
 from kvorum.etcd.cluster import Cluster
-from kvorum.etcd.concurrency import Candidates, Elections, Locks, queues_of, with_unknown_status
+from kvorum.etcd.concurrency import Concurrency, queues_of, with_unknown_status
 from kvorum.etcd.errors import failure_of
 from kvorum.etcd.kv import KeyValues, SharedState
 from kvorum.etcd.leader import LeaderGate, WaitLimits
@@ -173,9 +173,7 @@ def services(
         return PerCallerHandlers(callers, make).handlers(auth.anonymous)
 
     def concurrency_handlers(node: KvService) -> Handlers:
-        candidates = Candidates(node, leases, queues)
-        locks, elections = Locks(node, headers, candidates), Elections(headers, candidates)
-        return _merge((locks.handlers(), elections.handlers()))
+        return Concurrency(node, headers, leases, queues).handlers()
 
     gate = LeaderGate(own, wait_limits)
     watches = Watches(callers, own, headers, gate, progress_s=progress_s)

@@ -15,7 +15,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Generator
 from contextvars import copy_context
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias, TypeVar, cast
 
 from kvorum.etcd.api import CallWaiter, failure
 from kvorum.http2.calls import ResponseMemory, Status, UnaryCall
@@ -57,10 +57,14 @@ class Reservation:
             yield size_bytes
 
 
-def delegated() -> Steps:
-    """Return a generator that builds no response, for a call that is completed elsewhere."""
-    yield from ()
-    return None
+async def finish(steps: Generator[object, None, _Result]) -> _Result:
+    """Run one step per loop iteration, and return the result."""
+    while True:
+        try:
+            next(steps)
+        except StopIteration as end:
+            return cast("_Result", end.value)
+        await asyncio.sleep(0)
 
 
 class _Work:

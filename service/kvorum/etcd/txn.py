@@ -52,7 +52,7 @@ from kvorum.mvcc.commands import (
     UpdateOp,
 )
 from kvorum.mvcc.etcd_txn import branches_of, holds
-from kvorum.mvcc.types import Event, KeyRange, Outcome, Record, single_key
+from kvorum.mvcc.types import KeyRange, Outcome, Record, single_key
 from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 from kvorum.node.txn_results import RESULTS_BYTES_MAX, revision_before
@@ -102,7 +102,7 @@ class RequestLimits:
         if left < 0:
             raise EtcdError.TOO_MUCH_NESTED.error()
         for compare in request.compare:
-            _check_key(compare.key)
+            check_key(compare.key)
         for op in (*request.success, *request.failure):
             match op.WhichOneof("request"):
                 case "request_range":
@@ -110,7 +110,7 @@ class RequestLimits:
                 case "request_put":
                     check_put(op.request_put)
                 case "request_delete_range":
-                    check_delete(op.request_delete_range)
+                    check_key(op.request_delete_range.key)
                 case "request_txn":
                     left = self._check_operations(op.request_txn, ops_max - max(lengths), left)
                 case _:
@@ -126,18 +126,14 @@ class RequestLimits:
 
 
 def check_put(request: pb.PutRequest) -> None:
-    _check_key(request.key)
+    check_key(request.key)
     if request.ignore_value and request.value:
         raise EtcdError.VALUE_PROVIDED.error()
     if request.ignore_lease and request.lease:
         raise EtcdError.LEASE_PROVIDED.error()
 
 
-def check_delete(request: pb.DeleteRangeRequest) -> None:
-    _check_key(request.key)
-
-
-def _check_key(key: bytes) -> None:
+def check_key(key: bytes) -> None:
     if not key:
         raise EtcdError.KEY_EMPTY.error()
 
@@ -258,17 +254,14 @@ def conditional_put(request: pb.TxnRequest, leases: LeaseIndex) -> tuple[Compare
         return None
     if put.lease and leases.get(put.lease) is None:
         return None
-    if failure and not _is_plain_read(failure[0].request_range):
-        return None
+    for op in failure:
+        get = op.request_range
+        if not get.key or get.sort_order or get.sort_target or not is_simple_get(get):
+            return None
     compare = _compare(compares[0])
     if not compare.key or compare.end is not None or compare.field not in _COUNTERS:
         return None
     return compare, put_op(put, leases)
-
-
-def _is_plain_read(request: pb.RangeRequest) -> bool:
-    is_sorted = request.sort_order or request.sort_target
-    return bool(request.key) and not is_sorted and is_simple_get(request)
 
 
 def lease_numbers_in(request: pb.TxnRequest) -> Iterator[int]:
@@ -425,7 +418,7 @@ class TxnResponseBuilder:
     def take_deleted(self, keys: KeyRange) -> list[Item]:
         """Return a slice of the pairs that the next operation, a delete of ``keys``, removed."""
         events, items = self._events, list[Item]()
-        while events and len(items) < SLICE_KEYS and _is_deletion_in(events[0], keys):
+        while events and len(items) < SLICE_KEYS and not events[0].record and events[0].key in keys:
             event = events.popleft()
             assert event.previous is not None, "a deleted key had a record"
             items.append((event.key, event.previous))
@@ -438,10 +431,6 @@ class TxnResponseBuilder:
             if self._is_write:
                 raise EtcdError.APPLIED_RESPONSE_TOO_LARGE.error()
             raise EtcdError.RESPONSE_TOO_LARGE.error()
-
-
-def _is_deletion_in(event: Event, keys: KeyRange) -> bool:
-    return event.record is None and event.key in keys
 
 
 def applied(response_steps: Steps) -> Steps:
@@ -458,47 +447,24 @@ def applied(response_steps: Steps) -> Steps:
 
 # --- Required permissions -------------------------------------------------------------------------
 
-_READ: Final = Access.READ  # a global is faster to look up than an enum member
-_WRITE: Final = Access.WRITE
-
-Accesses = Iterator[tuple[Access, KeyRange]]
+Request = pb.RangeRequest | pb.PutRequest | pb.DeleteRangeRequest | pb.TxnRequest
 
 
-def range_accesses(request: pb.RangeRequest) -> Accesses:
-    yield _READ, key_range(request.key, request.range_end)
+def accesses(request: Request) -> Iterator[tuple[Access, KeyRange]]:
+    """Yield the permissions that a request needs.
 
-
-def put_accesses(request: pb.PutRequest) -> Accesses:
-    """Yield the permissions that a put needs: write, and read if it has ``prev_kv``.
-
-    ``ignore_value`` reveals nothing, so it needs no read permission.
+    A write needs read permission only with ``prev_kv``; ``ignore_value`` reveals nothing. Both
+    branches of a transaction count, or the result of its comparisons would leak.
     """
-    yield _WRITE, single_key(request.key)
-    if request.prev_kv:
-        yield _READ, single_key(request.key)
-
-
-def delete_accesses(request: pb.DeleteRangeRequest) -> Accesses:
-    keys = key_range(request.key, request.range_end)
-    yield _WRITE, keys
-    if request.prev_kv:
-        yield _READ, keys
-
-
-def txn_accesses(request: pb.TxnRequest) -> Accesses:
-    """Yield the read and write permissions that a transaction needs, for both branches.
-
-    Checking only the executed branch would leak the result of the comparisons.
-    """
-    for compare in request.compare:
-        yield _READ, key_range(compare.key, compare.range_end)
-    for op in (*request.success, *request.failure):
-        match op.WhichOneof("request"):
-            case "request_range":
-                yield from range_accesses(op.request_range)
-            case "request_put":
-                yield from put_accesses(op.request_put)
-            case "request_delete_range":
-                yield from delete_accesses(op.request_delete_range)
-            case "request_txn":
-                yield from txn_accesses(op.request_txn)
+    if isinstance(request, pb.TxnRequest):
+        for compare in request.compare:
+            yield Access.READ, key_range(compare.key, compare.range_end)
+        for op in (*request.success, *request.failure):
+            yield from accesses(getattr(op, op.WhichOneof("request") or ""))
+    elif isinstance(request, pb.RangeRequest):
+        yield Access.READ, key_range(request.key, request.range_end)
+    else:
+        end = b"" if isinstance(request, pb.PutRequest) else request.range_end
+        yield Access.WRITE, key_range(request.key, end)
+        if request.prev_kv:
+            yield Access.READ, key_range(request.key, end)

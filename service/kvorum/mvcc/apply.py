@@ -47,7 +47,6 @@ from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.store import KEY_BYTES, Store, charge, charge_of, charge_of_put
 from kvorum.mvcc.types import (
-    EXPIRED_MESSAGE,
     FULL_MESSAGE,
     INCREMENTED_PREFIX,
     LEASE_RESERVED_MESSAGE,
@@ -81,7 +80,7 @@ COMPARED_KEYS_MAX: Final = 10_000
 COMPARED_BYTES_MAX: Final = 4 << 20
 """The most JSON that one transaction may parse. Comparisons that need no parsing are free."""
 
-_UNBOUNDED: Final = 1 << 62
+_UNBOUNDED: Final = 1 << 62  # bytes; ranges are limited by their number of keys instead
 # Cached, because enum member lookup is slow.
 _VALUE: Final = Field.VALUE
 _LEASE: Final = Field.LEASE
@@ -94,7 +93,14 @@ def all_hold(store: Store, compares: Iterable[Compare]) -> bool | None:
 
     Return None if evaluating them exceeds the work limits.
     """
-    return _Comparing(store).all_hold(compares)
+    comparing = _Comparing(store)
+    try:
+        for compare in compares:
+            if not comparing.holds(compare):
+                return False
+    except _WorkLimitExceeded:
+        return None
+    return True
 
 
 class _WorkLimitExceeded(Exception):
@@ -111,16 +117,7 @@ class _Comparing:
         self._keys_left = COMPARED_KEYS_MAX
         self._bytes_left = COMPARED_BYTES_MAX
 
-    def all_hold(self, compares: Iterable[Compare]) -> bool | None:
-        try:
-            for compare in compares:
-                if not self._holds(compare):
-                    return False
-        except _WorkLimitExceeded:
-            return None
-        return True
-
-    def _holds(self, compare: Compare) -> bool:
+    def holds(self, compare: Compare) -> bool:
         if compare.end is None:
             return self._holds_of(compare, self._store.get(compare.key))
         keys = KeyRange(compare.key, compare.end or None)
@@ -152,15 +149,9 @@ class _Comparing:
             self._bytes_left -= len(value) + len(operand)
             if self._bytes_left < 0:
                 raise _WorkLimitExceeded
-        match relation:
-            case Relation.EQUAL:
-                return json_equal(value, operand)
-            case Relation.NOT_EQUAL:
-                return not json_equal(value, operand)
-            case Relation.LESS:
-                return json_less(value, operand)
-            case Relation.GREATER:
-                return json_less(operand, value)
+        if not has_order:
+            return json_equal(value, operand) is (relation is Relation.EQUAL)
+        return json_less(value, operand) if relation is Relation.LESS else json_less(operand, value)
 
 
 def _attribute(field: Field, record: Record | None) -> bytes | int:
@@ -223,11 +214,8 @@ class Quota:
 
     def settle(self, size_bytes: int) -> None:
         """Clear ``is_full`` once the store has shrunk to ``RELIEF_PERCENT`` of the quota."""
-        if (
-            self.is_full
-            and self._quota_bytes
-            and size_bytes * 100 <= self._quota_bytes * RELIEF_PERCENT
-        ):
+        quota_bytes = self._quota_bytes
+        if self.is_full and quota_bytes and size_bytes * 100 <= quota_bytes * RELIEF_PERCENT:
             self.is_full = False
             self._set_limit()
 
@@ -427,8 +415,6 @@ class PlainPuts:
 
 # --- Transactions -------------------------------------------------------------------------
 
-_RANGE_BYTES_MAX: Final = 1 << 62  # A range delete is limited by key count instead.
-
 
 class Branch:
     """The planned writes of a transaction branch, validated against the state before it.
@@ -482,14 +468,12 @@ class Branch:
         for key, put in self._changes.items():
             if put is None:
                 writes.delete(revision, key)
-            elif put.lease or put.ttl_ms:
-                lease = leases.get(put.lease, now_ms) if put.lease else None
-                if put.ttl_ms and lease is None:
-                    lease = leases.grant(implicit_lease_id(revision, own), put.ttl_ms, now_ms)
-                    own += 1
-                writes.put(revision, key, put.value, lease, put.content_type)
-            else:
-                writes.put(revision, key, put.value, None, put.content_type)
+                continue
+            lease = leases.get(put.lease, now_ms) if put.lease else None
+            if put.ttl_ms and lease is None:
+                lease = leases.grant(implicit_lease_id(revision, own), put.ttl_ms, now_ms)
+                own += 1
+            writes.put(revision, key, put.value, lease, put.content_type)
         writes.tidy()
         return len(self._changes)
 
@@ -498,9 +482,8 @@ class Branch:
             keys = [op.key] if self._store.get(op.key) is not None else []
         else:
             limit = min(op.limit or DELETE_KEYS_MAX, DELETE_KEYS_MAX)
-            page = self._store.range(
-                KeyRange(op.key, op.end or None), limit=limit, bytes_max=_RANGE_BYTES_MAX
-            )
+            span = KeyRange(op.key, op.end or None)
+            page = self._store.range(span, limit=limit, bytes_max=_UNBOUNDED)
             if page.more and limit != op.limit:
                 raise BranchRejected(Status.TOO_MANY, TOO_MANY_DELETED_MESSAGE)
             keys = [key for key, _ in page.items]
@@ -511,17 +494,12 @@ class Branch:
             self._change(key, None)
 
     def _change(self, key: bytes, put: PutOp | None) -> None:
-        if key in self._changes:  # The last operation wins, and takes its own position.
-            del self._changes[key]
+        self._changes.pop(key, None)  # The last operation wins, and takes its own position.
         self._changes[key] = put
 
     def _growth_bytes(self) -> int:
-        growth = 0
-        for key, put in self._changes.items():
-            old = self._store.get(key)
-            growth -= charge_of(key, old)
-            growth += 0 if put is None else charge_of_put(put)
-        return growth
+        added = sum(charge_of_put(put) for put in self._changes.values() if put is not None)
+        return added - sum(charge_of(key, self._store.get(key)) for key in self._changes)
 
 
 # --- Commands -----------------------------------------------------------------------------
@@ -602,9 +580,8 @@ class Execution:
             replaced_bytes = sum(charge_of(put.key, store.get(put.key)) for put in puts)
             if self._quota.rejects(store.size_bytes, charged_bytes - replaced_bytes):
                 return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
-        if PUTS_MIN <= len(puts) == len(decision.writes) <= DELETE_KEYS_MAX and len(
-            {put.key for put in puts if not put.lease}
-        ) == len(puts):
+        is_many = PUTS_MIN <= len(puts) == len(decision.writes) <= DELETE_KEYS_MAX
+        if is_many and len({put.key for put in puts if not put.lease}) == len(puts):
             self._writes.put_in_one_revision(puts)
             changed = len(puts)
         else:
@@ -617,32 +594,30 @@ class Execution:
         time_ms: int,
         index: int,
     ) -> Outcome:
+        changed = 0
         match command:
             case Introduce():
-                return self._introduce(command, time_ms)
+                introduction = Introduction(command.uid, command.name)
+                if not self._members.introduce(command.member, introduction):
+                    return self._outcome(command, Status.CONFLICT, MEMBER_TAKEN_MESSAGE, time_ms)
             case Advertise():
                 self._members.advertise(command.member, command.etcd_address)
-                return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
             case SetAlarm():
-                changed = self._quota.set_alarm(command.member, is_on=command.is_on)
-                return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, int(changed))
+                changed = int(self._quota.set_alarm(command.member, is_on=command.is_on))
             case Begin():
                 if not self._store.revision:
                     self._store.add_empty_first_revision()
-                return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
             case Compact():
                 return self._compact(command, time_ms)
             case ChangeUsers():
-                return self._change_users(command, time_ms, index)
+                has_keys = len(self._store) > 0
+                try:
+                    change_users(self._users, command.change, index, time_ms, has_keys=has_keys)
+                except AuthChangeRejected as error:
+                    return self._outcome(command, Status.USERS_REFUSED, error.reason.value, time_ms)
             case _:
                 assert_never(command)
-
-    def reject_stale(self, command: Command, time_ms: int) -> Outcome:
-        """Return an EXPIRED outcome for a command that is too old to be deduplicated.
-
-        The command is not executed, because it may have been executed before.
-        """
-        return self._outcome(command, Status.EXPIRED, EXPIRED_MESSAGE, time_ms)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
 
     # --- Keys -----------------------------------------------------------------------------
 
@@ -678,18 +653,11 @@ class Execution:
         if record is None:
             return self._missing(command, time_ms)
         if record.content_type or not json_equal(record.value, command.expected):
-            status = Status.VALUE_MISMATCH
-            return self._outcome(command, status, MISMATCH_MESSAGE, time_ms)
-        if self._exceeds_quota_for(
-            command.key, charge(command.key, command.value, record.lease, "")
-        ):
-            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
-        self._store.put(command.key, command.value, record.lease)
-        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
+            return self._outcome(command, Status.VALUE_MISMATCH, MISMATCH_MESSAGE, time_ms)
+        return self._replace(command, command.value, record.lease, SUCCESS_MESSAGE, time_ms)
 
     def _increment(self, command: Increment, time_ms: int) -> Outcome:
-        key = command.key
-        record = self._store.get(key) or Record(b"0", 0, 0, 0)
+        record = self._store.get(command.key) or Record(b"0", 0, 0, 0)
         integer = None if record.content_type else _INTEGER.fullmatch(record.value)
         if integer is None:
             return self._outcome(command, Status.CONFLICT, NOT_AN_INTEGER_MESSAGE, time_ms)
@@ -697,11 +665,22 @@ class Execution:
         new = old + command.by
         if min(old, new) < COUNTER_MIN or max(old, new) > COUNTER_MAX:
             return self._outcome(command, Status.CONFLICT, OVERFLOW_MESSAGE, time_ms)
-        value = str(new).encode()
-        if self._exceeds_quota_for(key, charge(key, value, record.lease, "")):
+        message = f"{INCREMENTED_PREFIX}{new}"
+        return self._replace(command, b"%d" % new, record.lease, message, time_ms)
+
+    def _replace(
+        self,
+        command: CompareAndSet | Increment,
+        value: bytes,
+        lease: str,
+        message: str,
+        time_ms: int,
+    ) -> Outcome:
+        """Write a JSON value to a key that stays attached to ``lease``, if the quota allows it."""
+        if self._exceeds_quota_for(command.key, charge(command.key, value, lease, "")):
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
-        self._store.put(key, value, record.lease)
-        return self._outcome(command, _SUCCESS, f"{INCREMENTED_PREFIX}{new}", time_ms, 1)
+        self._store.put(command.key, value, lease)
+        return self._outcome(command, _SUCCESS, message, time_ms, 1)
 
     def _delete(self, command: Delete, time_ms: int) -> Outcome:
         old = self._store.delete(command.key)
@@ -738,7 +717,7 @@ class Execution:
         store.compact(revision)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
-    # --- Leases, members and users --------------------------------------------------------
+    # --- Leases ---------------------------------------------------------------------------
 
     def _change_lease(
         self, command: LeaseGrant | LeaseKeepAlive | LeaseRevoke, time_ms: int
@@ -767,21 +746,6 @@ class Execution:
         if leases.is_at_limit:
             return self._outcome(command, Status.FULL, LEASES_FULL_MESSAGE, time_ms)
         leases.grant(command.lease, command.ttl_ms, time_ms)
-        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
-
-    def _introduce(self, command: Introduce, time_ms: int) -> Outcome:
-        introduction = Introduction(command.uid, command.name)
-        if not self._members.introduce(command.member, introduction):
-            return self._outcome(command, Status.CONFLICT, MEMBER_TAKEN_MESSAGE, time_ms)
-        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
-
-    def _change_users(self, command: ChangeUsers, time_ms: int, index: int) -> Outcome:
-        has_keys = len(self._store) > 0
-        try:
-            change_users(self._users, command.change, index, time_ms, has_keys=has_keys)
-        except AuthChangeRejected as error:
-            message = error.reason.value
-            return self._outcome(command, Status.USERS_REFUSED, message, time_ms)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
     # --- Helpers --------------------------------------------------------------------------

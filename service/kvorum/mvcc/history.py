@@ -280,8 +280,7 @@ class History:
         """Add revision 1, with no events and log time 0."""
         assert not self.newest, "the first revision"
         self.newest = 1
-        segment = self._segments[-1]
-        segment.add_revision([], 0, 0, 0)
+        self._segments[-1].add_revision([], 0, 0, 0)
 
     def add(self, event: Event, time_ms: int, change: int) -> None:
         """Append a put or delete event to the history, at the newest revision or the next one.
@@ -532,9 +531,8 @@ class History:
         """
         first = max(0, bisect_right(self._starts, after + 1) - 1)
         segments = self._segments[first : bisect_right(self._starts, until)]
-        return chain.from_iterable(
-            map(methodcaller("events", after, until + 1), _consume(segments))
-        )
+        events_of = methodcaller("events", after, until + 1)
+        return chain.from_iterable(map(events_of, _consume(segments)))
 
 
 def _last_segment(

@@ -80,13 +80,15 @@ class Lease:
 _TTL: Final = 0x1F83D9AB  # a multiplier like those in kvorum.mvcc.hashing
 _SHARDS: Final = 64
 """Leases are sharded because resizing a dict of a million entries would stall the event loop."""
+GRANTED_MAX: Final = 1_000_000
+"""The most leases that clients may hold. Implicit leases are bounded by the quota instead."""
+TTL_MS_MAX: Final = 1 << 53
+"""TTLs are clamped to between 1 ms and this value."""
 NEWEST_MAX: Final = 1000
 """The number of most recently granted leases that can be listed in grant order."""
 
 LeaseRow = tuple[str, int, int]
 """A lease as stored in a snapshot: ID, ttl_ms and deadline_ms."""
-
-
 LeasesView = FrozenMap[str, LeaseRow]
 """A point-in-time view of the leases, which can be read once."""
 
@@ -98,10 +100,10 @@ def lease_rows(view: LeasesView) -> Iterator[LeaseRow]:
             yield row
 
 
-class LeaseTable:
-    """Leases indexed by ID and by deadline, with O(log n) updates. It does not expire them."""
+class Leases:
+    """All leases, including expired ones that await removal. ``now_ms`` is always log time."""
 
-    __slots__ = ("_by_id", "_deadlines", "_ids", "_sum", "_view", "newest")
+    __slots__ = ("_by_id", "_deadlines", "_granted", "_ids", "_sum", "_view", "newest")
 
     def __init__(self) -> None:
         self._by_id: tuple[dict[str, Lease], ...] = tuple({} for _ in range(_SHARDS))
@@ -109,6 +111,7 @@ class LeaseTable:
         self._deadlines: OrderedKeys[tuple[int, str]] = OrderedKeys()
         self._view: LeasesView | None = None
         self._sum = 0
+        self._granted = 0  # the leases that are not implicit
         self.newest: deque[Lease] = deque(maxlen=NEWEST_MAX)  # in grant order; some may be gone
 
     def __len__(self) -> int:
@@ -135,10 +138,6 @@ class LeaseTable:
     def find(self, lease_id: str) -> Lease | None:
         return self._shard(lease_id).get(lease_id)
 
-    def after(self, lease_id: str) -> Iterator[Lease]:
-        """Iterate over the leases with greater IDs, in order. They must not change meanwhile."""
-        return map(self._at, self._ids.after(lease_id))
-
     def expiring(self, after_ms: int, until_ms: int) -> Iterator[Lease]:
         """Iterate over the leases with ``after_ms < deadline_ms <= until_ms``, earliest first."""
         for deadline_ms, lease_id in self._deadlines.after((after_ms + 1, "")):
@@ -146,9 +145,58 @@ class LeaseTable:
                 return
             yield self._at(lease_id)
 
-    def count_until(self, deadline_ms: int) -> int:
-        """Count the leases whose deadline is at or before ``deadline_ms``."""
-        return self._deadlines.rank((deadline_ms + 1, ""))
+    @property
+    def is_at_limit(self) -> bool:
+        """Whether grants fail because of ``GRANTED_MAX``. Implicit leases can still be created."""
+        return self._granted >= GRANTED_MAX
+
+    def get(self, lease_id: str, now_ms: int) -> Lease | None:
+        """Return a lease, or None if it does not exist or has expired."""
+        lease = self.find(lease_id)
+        return lease if lease is not None and now_ms < lease.deadline_ms else None
+
+    def alive(self, now_ms: int) -> int:
+        """Count the leases that have not expired."""
+        return len(self) - self._deadlines.rank((now_ms + 1, ""))
+
+    def page(self, after: str, limit: int, now_ms: int) -> tuple[Lease, ...]:
+        """Return up to ``limit`` unexpired leases with IDs greater than ``after``, in order."""
+        leases = map(self._at, self._ids.after(after))
+        return tuple(islice((lease for lease in leases if now_ms < lease.deadline_ms), limit))
+
+    def grant(self, lease_id: str, ttl_ms: int, now_ms: int) -> Lease:
+        """Create a lease whose ID is not in use."""
+        ttl_ms = min(max(ttl_ms, 1), TTL_MS_MAX)
+        lease = Lease(lease_id, ttl_ms, now_ms + ttl_ms)
+        self.add(lease)
+        return lease
+
+    def load(self, row: LeaseRow) -> None:
+        """Add a lease from a snapshot, without its keys. Raises ``ValueError`` for a duplicate."""
+        if self.find(row[0]) is not None:
+            raise ValueError(f"lease {row[0]!r} appears twice")
+        self.add(Lease(*row))
+
+    def renew(self, lease: Lease, now_ms: int) -> None:
+        """Restart a lease's TTL."""
+        self.move(lease, now_ms + lease.ttl_ms)
+
+    def kill(self, lease: Lease, now_ms: int) -> None:
+        """Expire a lease now, so that ``expire_leases`` deletes its remaining keys."""
+        self.move(lease, now_ms)
+
+    def attach(self, lease_id: str, key: bytes) -> None:
+        """Attach a key to a lease. Raises ``ValueError`` if the lease does not exist."""
+        lease = self.find(lease_id)
+        if lease is None:
+            raise ValueError(f"a key is in lease {lease_id!r}, which does not exist")
+        lease.attach(key)
+
+    def detach(self, lease_id: str, key: bytes) -> Lease:
+        """Detach a key from a lease, and return the lease."""
+        lease = self._at(lease_id)
+        lease.detach(key)
+        return lease
 
     def add(self, lease: Lease) -> None:
         """Add a lease whose ID is not in use."""
@@ -158,6 +206,7 @@ class LeaseTable:
         self._ids.add(lease.id)
         self._deadlines.add((lease.deadline_ms, lease.id))
         self._sum += _digest(lease)
+        self._granted += not is_implicit(lease.id)
         self.newest.append(lease)
 
     def move(self, lease: Lease, deadline_ms: int) -> None:
@@ -181,6 +230,7 @@ class LeaseTable:
         self._ids.remove(lease.id)
         self._deadlines.remove((lease.deadline_ms, lease.id))
         self._sum -= _digest(lease)
+        self._granted -= not is_implicit(lease.id)
 
     def freeze(self) -> LeasesView:
         """Return a point-in-time view of all leases, in O(1). Only one may be open."""
@@ -219,83 +269,3 @@ def _row(lease: Lease) -> LeaseRow:
 
 def _digest(lease: Lease) -> int:
     return (crc32(lease.id.encode()) + 1) * (lease.ttl_ms * _TTL + lease.deadline_ms)
-
-
-GRANTED_MAX: Final = 1_000_000
-"""The most leases that clients may hold. Implicit leases are bounded by the quota instead."""
-TTL_MS_MAX: Final = 1 << 53
-"""TTLs are clamped to between 1 ms and this value."""
-
-
-class Leases(LeaseTable):
-    """All leases, including expired ones that await removal. ``now_ms`` is always log time."""
-
-    __slots__ = ("_granted",)
-
-    def __init__(self) -> None:
-        super().__init__()
-        self._granted = 0
-
-    @property
-    def is_at_limit(self) -> bool:
-        """Whether the number of leases has reached ``GRANTED_MAX``, so that grants fail.
-
-        Implicit leases can still be created.
-        """
-        return self._granted >= GRANTED_MAX
-
-    def get(self, lease_id: str, now_ms: int) -> Lease | None:
-        """Return a lease, or None if it does not exist or has expired."""
-        lease = self.find(lease_id)
-        return lease if lease is not None and now_ms < lease.deadline_ms else None
-
-    def alive(self, now_ms: int) -> int:
-        """Count the leases that have not expired."""
-        return len(self) - self.count_until(now_ms)
-
-    def page(self, after: str, limit: int, now_ms: int) -> tuple[Lease, ...]:
-        """Return up to ``limit`` unexpired leases with IDs greater than ``after``, in order."""
-        alive = (lease for lease in self.after(after) if now_ms < lease.deadline_ms)
-        return tuple(islice(alive, limit))
-
-    def grant(self, lease_id: str, ttl_ms: int, now_ms: int) -> Lease:
-        """Create a lease whose ID is not in use."""
-        ttl_ms = min(max(ttl_ms, 1), TTL_MS_MAX)
-        lease = Lease(lease_id, ttl_ms, now_ms + ttl_ms)
-        self.add(lease)
-        return lease
-
-    def load(self, row: LeaseRow) -> None:
-        """Add a lease from a snapshot, without its keys. Raises ``ValueError`` for a duplicate."""
-        if self.find(row[0]) is not None:
-            raise ValueError(f"lease {row[0]!r} appears twice")
-        self.add(Lease(*row))
-
-    def renew(self, lease: Lease, now_ms: int) -> None:
-        """Restart a lease's TTL."""
-        self.move(lease, now_ms + lease.ttl_ms)
-
-    def kill(self, lease: Lease, now_ms: int) -> None:
-        """Expire a lease now, so that ``expire_leases`` deletes its remaining keys."""
-        self.move(lease, now_ms)
-
-    def add(self, lease: Lease) -> None:
-        super().add(lease)
-        self._granted += not is_implicit(lease.id)
-
-    def remove(self, lease: Lease) -> None:
-        super().remove(lease)
-        self._granted -= not is_implicit(lease.id)
-
-    def attach(self, lease_id: str, key: bytes) -> None:
-        """Attach a key to a lease. Raises ``ValueError`` if the lease does not exist."""
-        lease = self.find(lease_id)
-        if lease is None:
-            raise ValueError(f"a key is in lease {lease_id!r}, which does not exist")
-        lease.attach(key)
-
-    def detach(self, lease_id: str, key: bytes) -> Lease:
-        """Detach a key from a lease, and return the lease."""
-        lease = self._at(lease_id)
-        lease.detach(key)
-        return lease

@@ -33,10 +33,11 @@ storage layer must preserve the boundaries and detect corruption.
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from itertools import chain, islice
-from typing import Annotated, Final, TypeVar
+from typing import Annotated, Final, TypeVar, cast
 
 import msgspec
 from msgspec import Meta
+from msgspec.structs import astuple
 
 from kvorum.mvcc.auth import Counters, Role, Token, User, UsersView
 from kvorum.mvcc.format_level import decode_level, encode_level
@@ -171,8 +172,10 @@ class FrozenState:
         self._leases_view = leases.freeze()
         self._store = store
         self._view = store.freeze(with_past=with_past)
+        first = _first_blocks(users, alarms, etcd_addresses)
         rest = _blocks(outcomes, lease_rows(self._leases_view), self._view)
-        self._blocks = chain(_first_blocks(level, head, users, alarms, etcd_addresses), rest)
+        encoded_head = encode_level(level) + _encode(head)
+        self._blocks = chain((encoded_head,), map(_encode, chain(first, rest)))
         self._closed = False
 
     @property
@@ -197,37 +200,30 @@ class FrozenState:
 
 
 def _first_blocks(
-    level: int,
-    head: Head,
-    users: UsersView | None,
-    alarms: Sequence[int],
-    etcd_addresses: dict[str, str],
-) -> Iterator[bytes]:
-    yield encode_level(level) + _encode(head)
+    users: UsersView | None, alarms: Sequence[int], etcd_addresses: dict[str, str]
+) -> Iterator[Block]:
     if users is not None:
-        yield from map(_encode, _users_blocks(users))
+        yield from _users_blocks(users)
     if alarms:
-        yield _encode(AlarmBlock(alarms))
+        yield AlarmBlock(alarms)
     if etcd_addresses:
-        yield _encode(AddressBlock(etcd_addresses))
+        yield AddressBlock(etcd_addresses)
 
 
 def _blocks(
-    outcomes: Iterator[tuple[Outcome, int]],
-    leases: Iterator[LeaseRow],
-    view: StoreView,
-) -> Iterator[bytes]:
-    while outcome_rows := [_outcome_row(*one) for one in islice(outcomes, BLOCK_ITEMS)]:
-        yield _encode(OutcomeBlock(outcome_rows))
+    outcomes: Iterator[tuple[Outcome, int]], leases: Iterator[LeaseRow], view: StoreView
+) -> Iterator[Block]:
+    while outcome_rows := [(*astuple(one), at) for one, at in islice(outcomes, BLOCK_ITEMS)]:
+        yield OutcomeBlock(cast("list[OutcomeRow]", outcome_rows))
     while rows := list(islice(leases, BLOCK_ITEMS)):
-        yield _encode(LeaseBlock(rows))
+        yield LeaseBlock(rows)
     present: dict[bytes, Record] = {}
     for items in _packed(_sized_records(view)):
         # Remember the records that retained events wrote, so that those events can omit them.
         present.update((k, r) for k, r in items if r.mod_revision > view.compacted_revision)
-        yield _encode(RecordBlock([key for key, _ in items], [record for _, record in items]))
+        yield RecordBlock([key for key, _ in items], [record for _, record in items])
     for events in _packed(_sized_events(view, present)):
-        yield _encode(EventBlock(events))
+        yield EventBlock(events)
 
 
 def _users_blocks(view: UsersView) -> Iterator[UsersBlock]:
@@ -243,18 +239,6 @@ def _users_blocks(view: UsersView) -> Iterator[UsersBlock]:
 
 def _size_of(role: Role) -> int:
     return sum(len(one.keys.start) + len(one.keys.end or b"") + 8 for one in role.permissions)
-
-
-def _outcome_row(outcome: Outcome, index: int) -> OutcomeRow:
-    return (
-        outcome.request_id,
-        outcome.status,
-        outcome.message,
-        outcome.revision,
-        outcome.time_ms,
-        outcome.changed,
-        index,
-    )
 
 
 def _sized_records(view: StoreView) -> Iterator[tuple[tuple[bytes, Record], int]]:

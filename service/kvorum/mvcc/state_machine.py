@@ -6,7 +6,7 @@ environment, or depends on the interpreter's limits.
 
 from collections.abc import Collection, Generator, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
-from typing import Final, NamedTuple, cast
+from typing import Final, cast
 
 from kvorum.mvcc.apply import PUTS_MIN, Execution, PlainPuts, Quota, Writes, expire_leases
 from kvorum.mvcc.auth import UsersTable, drop_logins, expire_tokens
@@ -29,7 +29,7 @@ from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.snapshot import FrozenState, Head
 from kvorum.mvcc.store import Store, StoreReads
-from kvorum.mvcc.types import Outcome, Repeated
+from kvorum.mvcc.types import EXPIRED_MESSAGE, Outcome, Repeated, Status
 
 
 class StateReads:
@@ -163,17 +163,11 @@ class StateReads:
 HISTORY_STEP_MS: Final = 10_000
 """How far history may exceed its age limit before an empty batch is due just to compact it."""
 _OFF: Final = Mode.OFF  # Cached, because enum member lookup is slow.
-
-
-class _Contents(NamedTuple):
-    applied_index: int
-    level: int
-    store: Store
-    leases: Leases
-    quota: Quota
-    outcomes: OutcomeTable
-    members: Introductions
-    users: UsersTable
+_CONTENTS: Final = (
+    *("applied_index", "_level", "_store", "_leases"),
+    *("_quota", "_outcomes", "_members", "users"),
+)
+"""The attributes that hold the replicated state. The others are derived from them."""
 
 
 class StateMachine(StateReads):
@@ -206,18 +200,15 @@ class StateMachine(StateReads):
         users: UsersTable | None = None,
     ) -> None:
         """Create an empty state machine, or one that owns the given store, leases and tables."""
-        self._take_over(
-            _Contents(
-                applied_index,
-                level,
-                Store() if store is None else store,
-                Leases() if leases is None else leases,
-                Quota(is_full=is_full, alarms=alarms),
-                OutcomeTable() if outcomes is None else outcomes,
-                Introductions() if members is None else members,
-                UsersTable() if users is None else users,
-            )
-        )
+        self.applied_index = applied_index
+        self._level = level
+        self._store = Store() if store is None else store
+        self._leases = Leases() if leases is None else leases
+        self._quota = Quota(is_full=is_full, alarms=alarms)
+        self._outcomes = OutcomeTable() if outcomes is None else outcomes
+        self._members = Introductions() if members is None else members
+        self.users = UsersTable() if users is None else users
+        self._connect()
 
     @property
     def is_applying(self) -> bool:
@@ -353,7 +344,10 @@ class StateMachine(StateReads):
         if self.users.tokens:
             expire_tokens(self.users, index, time_ms)
         self._quota.settle(self._store.size_bytes)
-        self._evict(stamp, time_ms)
+        if stamp != UNSTAMPED:  # whose zeros are not limits
+            self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
+            oldest_ms = time_ms - stamp.history_age_s_max * 1000
+            self._store.evict(stamp.history_revisions_max, oldest_ms, stamp.history_bytes_max)
         self.applied_index = index
         return results
 
@@ -388,15 +382,11 @@ class StateMachine(StateReads):
         """
         self._store.rebase(bump)
         drop_logins(self.users)
-        users = self.users if with_users else UsersTable()
-        self._take_over(
-            self._contents()._replace(
-                outcomes=self._empty_outcomes(),
-                members=Introductions(),
-                users=users,
-                quota=Quota(is_full=self._quota.is_full),
-            )
-        )
+        if not with_users:
+            self.users = UsersTable()
+        self._outcomes, self._members = self._empty_outcomes(), Introductions()
+        self._quota = Quota(is_full=self._quota.is_full)
+        self._connect()
 
     def _empty_outcomes(self) -> OutcomeTable:
         """Return an empty outcome table that treats all earlier outcomes as evicted."""
@@ -414,6 +404,7 @@ class StateMachine(StateReads):
         store, outcomes = self._store, self._outcomes if with_past else self._empty_outcomes()
         alarms = sorted(self._quota.alarms) if with_past else ()
         members = self._members if with_past else Introductions(self._members.introductions)
+        store_digest = store.digest if with_past else store.records_only_digest
         head = Head(
             applied_index=self.applied_index,
             revision=store.revision,
@@ -425,13 +416,7 @@ class StateMachine(StateReads):
             outcome_count=len(outcomes),
             lease_count=len(self._leases),
             is_full=self._quota.is_full,
-            state_hash=self._hash(
-                store.digest if with_past else store.records_only_digest,
-                outcomes,
-                members,
-                level,
-                alarms,
-            ),
+            state_hash=self._hash(store_digest, outcomes, members, level, alarms),
             members=dict(sorted(self._members.introductions.items())),
         )
         users = None if self.users.is_untouched else self.users.view()
@@ -452,9 +437,12 @@ class StateMachine(StateReads):
 
         A state that was frozen earlier is unaffected. A partly applied entry is abandoned.
         """
-        mine = self._contents()
-        self._take_over(other._contents())  # noqa: SLF001 - same class
-        other._take_over(mine)  # noqa: SLF001 - same class
+        for name in _CONTENTS:
+            mine = getattr(self, name)
+            setattr(self, name, getattr(other, name))
+            setattr(other, name, mine)
+        self._connect()
+        other._connect()  # noqa: SLF001 - same class
 
     def drain(self) -> Iterator[None]:
         """Discard the keys, history, leases and outcomes in small steps, yielding after each.
@@ -475,13 +463,13 @@ class StateMachine(StateReads):
         return [self._execute_one(command, index) for command in run]
 
     def _execute_one(self, command: Command, index: int) -> Outcome:
-        recorded, execution, time_ms = self._outcomes, self._execution, self._outcomes.now_ms
+        execution, time_ms = self._execution, self._outcomes.now_ms
         if type(command) in REPEATABLE:
             return execution.execute(command, time_ms, index)
         outcome = self._earlier_outcome(command)
         if outcome is None:
             outcome = execution.execute(command, time_ms, index)
-            recorded.add(outcome, index)
+            self._outcomes.add(outcome, index)
         return outcome
 
     def _earlier_outcome(self, command: Command) -> Outcome | None:
@@ -491,52 +479,20 @@ class StateMachine(StateReads):
         if outcome is not None:
             return Repeated.of(outcome)
         if command.after_index < recorded.forgotten_index:
-            return self._execution.reject_stale(command, recorded.now_ms)
+            revision, time_ms = self._store.revision, recorded.now_ms
+            return Outcome(command.request_id, Status.EXPIRED, EXPIRED_MESSAGE, revision, time_ms)
         return None
 
-    def _evict(self, stamp: Stamp, time_ms: int) -> None:
-        """Drop the request outcomes and history that exceed the retention limits in ``stamp``.
-
-        An unstamped batch's zeros are not limits, so nothing is dropped for it.
-        """
-        if stamp == UNSTAMPED:
-            return
-        self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
-        self._store.evict(
-            stamp.history_revisions_max,
-            time_ms - stamp.history_age_s_max * 1000,
-            stamp.history_bytes_max,
-        )
-
-    def _contents(self) -> _Contents:
-        return _Contents(
-            self.applied_index,
-            self._level,
-            self._store,
-            self._leases,
-            self._quota,
-            self._outcomes,
-            self._members,
-            self.users,
-        )
-
-    def _take_over(self, contents: _Contents) -> None:
-        index, level, store, leases, quota, outcomes, members, users = contents
-        self.applied_index = index
-        self._level = level
-        self._store = store
+    def _connect(self) -> None:
+        """Build the objects that read and write the state, after parts of it were replaced."""
+        store, leases, quota = self._store, self._leases, self._quota
         self._steps = None
         self._show(store)
-        self._leases = leases
-        self._quota = quota
-        self._outcomes = outcomes
-        self._members = members
-        self.users = users
         self._writes = Writes(store, leases)
         self._execution = Execution(
-            store, leases, quota, members=members, users=users, writes=self._writes
+            store, leases, quota, members=self._members, users=self.users, writes=self._writes
         )
-        self._puts = PlainPuts(store, quota, outcomes, self._writes)
+        self._puts = PlainPuts(store, quota, self._outcomes, self._writes)
 
     def _show(self, store: Store) -> None:
         self._visible = store

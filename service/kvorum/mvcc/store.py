@@ -108,9 +108,7 @@ class Listing:
         self._prefix = prefix
         self._end = prefix_range(prefix).end
         self._delimiter = delimiter
-        self._after_delimiter = delimiter[:-1] + bytes(
-            (delimiter[-1] + 1,)
-        )  # UTF-8 has no byte 0xff
+        self._after_delimiter = delimiter[:-1] + bytes((delimiter[-1] + 1,))  # UTF-8 has no 0xff.
         self._depth = prefix.count(delimiter)  # delimiters in a direct child
 
     @property
@@ -127,10 +125,8 @@ class Listing:
                 yield entry
                 rank += entry.keys if isinstance(entry, Folder) else len(entry)
             if isinstance(entry, Folder):  # It may continue in later chunks: skip them.
-                pieces = self._keys.pieces(self._end_of(entry), self._end)
-
-    def _end_of(self, folder: Folder) -> bytes:
-        return folder.prefix[: -len(self._delimiter)] + self._after_delimiter
+                end = entry.prefix.removesuffix(self._delimiter) + self._after_delimiter
+                pieces = self._keys.pieces(end, self._end)
 
     def _list_piece(
         self, piece: tuple[bytes, ...], rank: int
@@ -148,10 +144,8 @@ class Listing:
                 continue
             if run_start < place:
                 yield piece[run_start:place]
-            name, end = (
-                piece[place][:cut] + self._delimiter,
-                piece[place][:cut] + self._after_delimiter,
-            )
+            stem = piece[place][:cut]
+            name, end = stem + self._delimiter, stem + self._after_delimiter
             run_start = bisect_left(piece, end, place)
             keys = run_start - place if run_start < len(piece) else self._keys.count(name, end)
             yield Folder(name, keys, rank + place)
@@ -227,7 +221,7 @@ class StoreReads:
         page: list[tuple[bytes, Record]] = []
         size_bytes = passed_over = 0
         last: bytes | None = None
-        common = _common_bytes(keys) if containing else 0
+        common = len(keys.start) if containing and keys == prefix_range(keys.start) else 0
         part = _folded(containing) if ignore_case else containing
         history = self._history
         steps_max = history.steps + STEPS_MAX
@@ -425,11 +419,6 @@ def _folded(text: bytes) -> bytes:
     return text.lower() if text.isascii() else text.decode("utf-8", "replace").casefold().encode()
 
 
-def _common_bytes(keys: KeyRange) -> int:
-    """Return the length of the prefix if the range is a prefix range, otherwise 0."""
-    return len(keys.start) if keys == prefix_range(keys.start) else 0
-
-
 def _count_back(count: int, keys: KeyRange, later: Iterable[Event]) -> Iterator[int | None]:
     """Compute a range's key count at a past revision from its current ``count``.
 
@@ -464,9 +453,7 @@ def charge(key: bytes, value: bytes, lease: str, content_type: str) -> int:
 
 def charge_of(key: bytes, record: Record | None) -> int:
     """Return the bytes that a key and its record count toward the quota, or 0 for None."""
-    if record is None:
-        return 0
-    return charge(key, record.value, record.lease, record.content_type)
+    return 0 if record is None else charge(key, record.value, record.lease, record.content_type)
 
 
 def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
@@ -575,7 +562,8 @@ class Store(StoreReads):
         self.revision = first if together else self.revision + len(puts)
         shards, view, size_bytes = self._shards, self._view, self.size_bytes
         events, changes, new = [], [], []
-        for revision, put in zip(_revisions(first, len(puts), together), puts, strict=True):
+        revisions: Iterable[int] = repeat(first) if together else range(first, first + len(puts))
+        for revision, put in zip(revisions, puts, strict=False):
             key, value, content_type = put.key, put.value, put.content_type
             crc = crc32(key)
             shard = shards[crc & MASK]
@@ -780,10 +768,6 @@ class Store(StoreReads):
             yield
         yield from self._keys.drain()
         yield from self._history.drain()
-
-
-def _revisions(first: int, count: int, together: bool) -> Iterable[int]:
-    return repeat(first, count) if together else range(first, first + count)
 
 
 def _released(events: Iterable[Event]) -> list[tuple[bytes, str]]:

@@ -252,11 +252,7 @@ def implicit_lease_id(revision: int, number: int = 0) -> str:
 
     The store creates an implicit lease for each key that is put with a TTL.
     """
-    return (
-        f"{_IMPLICIT_PREFIX}{revision:x}-{number:x}"
-        if number
-        else f"{_IMPLICIT_PREFIX}{revision:x}"
-    )
+    return f"{_IMPLICIT_PREFIX}{revision:x}" + (f"-{number:x}" if number else "")
 
 
 def is_implicit(lease_id: str) -> bool:

@@ -17,7 +17,7 @@ import logging
 from asyncio import Future
 from bisect import bisect_left, insort
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager, suppress
 from hashlib import sha256
 from math import inf
 from typing import Any, Generic, NamedTuple, Protocol, TypeVar
@@ -158,7 +158,6 @@ class WaitQueue:
         items: Sequence[Item],
         is_entry: EntryFilter = is_lease_entry,
     ) -> None:
-        """Build a lock's waiter queue from the key-value ``items`` that ``is_entry`` accepts."""
         self.keys = keys
         self.revision = revision
         self._is_entry = is_entry
@@ -189,7 +188,6 @@ class WaitQueue:
         return WaitQueue(self.keys, self.revision, self.items(len(self)), self._is_entry)
 
     def apply(self, event: Event) -> None:
-        """Update the lock's waiter queue with a put or delete of one of its keys."""
         previous, record = self._records.pop(event.key, None), event.record
         if previous is not None:
             del self._order[bisect_left(self._order, _sort_key(event.key, previous))]
@@ -211,12 +209,8 @@ async def wait_for_delete(store: LockStore, key: bytes, revision: int, timeout_s
     except Overloaded:
         await asyncio.sleep(min(timeout_s, _OVERLOADED_POLL_S))
         return
-    try:
+    with closing(watch), suppress(WatchEnded):
         await watch.next(max(timeout_s, _WAIT_MIN_S))
-    except WatchEnded:
-        return
-    finally:
-        watch.close()
 
 
 # --- Reading queues ---------------------------------------------------------------------------
@@ -238,13 +232,8 @@ class WaitQueues:
     """
 
     def __init__(self, watch: Callable[..., Watch], is_entry: EntryFilter = is_lease_entry) -> None:
-        """Create the node-wide reader and cache of lock and election queues.
-
-        ``watch`` opens the watches that keep shared queues current, with the node's own
-        permissions. ``is_entry`` selects the keys under a name that count as entries.
-        """
-        self.watch = watch
-        self._is_entry = is_entry
+        self.watch = watch  # keeps shared queues current, with the node's own permissions
+        self._is_entry = is_entry  # selects the keys under a name that count as entries
         # The most recently read queue that was longer than one page.
         self._last_long = WaitQueue(KeyRange(b"", b""), 0, ())
         self._read_lock = asyncio.Lock()
@@ -312,10 +301,8 @@ class WaitQueues:
     async def read(self, store: LockStore, keys: KeyRange) -> WaitQueue:
         """Read a lock's waiter queue from the local store. Do not modify it: it may be shared."""
         for _ in range(_ATTEMPTS - 1):
-            try:
+            with suppress(Compacted):  # the revision was compacted between two pages
                 return await self._read_pages(store, keys)
-            except Compacted:
-                continue  # the revision was compacted between two pages
         return await self._read_pages(store, keys)
 
     async def _read_pages(self, store: LockStore, keys: KeyRange) -> WaitQueue:
@@ -417,16 +404,15 @@ Leader = TypeVar("Leader")
 
 
 class LeaderWatch(Generic[Leader]):
-    """A stream of an election's leaders. It has one reader, which must close it."""
+    """A stream of an election's leaders. It has one reader, which must close it.
+
+    It owns the queue and the watch, which come from ``WaitQueues.follow``. ``convert`` maps the
+    first entry, or None, to the value to report. Consecutive equal values are reported once.
+    """
 
     def __init__(
         self, queue: WaitQueue, watch: Watch, convert: Callable[[Item | None], Leader]
     ) -> None:
-        """Create a stream of an election's leader changes from its candidate queue and a watch.
-
-        It takes ownership of both, which come from ``WaitQueues.follow``. ``convert`` maps the
-        first entry, or None, to the value to report. Consecutive equal values are reported once.
-        """
         self._queue = queue
         self._watch = watch
         self._convert = convert
@@ -492,11 +478,10 @@ class LeaseRenewal:
     """Keeps a new lease alive while its client waits and does not know the lease ID yet."""
 
     def __init__(self, store: LockStore, lease: str, ttl_ms: int, renewed_s: float) -> None:
-        """Create a renewer for a lease whose TTL started at ``renewed_s`` (event loop time)."""
         self._store = store
         self._lease = lease
         self._ttl_s = ttl_ms / 1000
-        self._renewed_s = renewed_s
+        self._renewed_s = renewed_s  # when its TTL started, in event loop time
 
     async def renew_if_due(self) -> float:
         """Renew the lease after a third of its TTL, and return the seconds until the next renewal.
@@ -559,8 +544,7 @@ async def _cancel_withdrawal(store: LockStore, key: bytes, lease: str) -> None:
 
     An entry that its holder has updated since it was created is left alone.
     """
-    read = await store.range(store.new_request_id(), single_key(key), limit=1, stale=True)
-    for _, record in read.page.items:
+    for _, record in (await _page(store, single_key(key), 0, limit=1)).items:
         again = PutOp(key, record.value, lease)
         unchanged = _unchanged_since(key, record.create_revision)
         outcome = await store.write(store.new_request_id(), (unchanged,), (again,))
@@ -608,6 +592,10 @@ def retry_in_background(
 _READS_PER_YIELD = 64
 _POLL_S = 3.0
 """How often a waiter rereads its queue, to notice that its own lease has expired."""
+_GONE_AT_ONCE = (
+    "this request was already applied and the entry was released since, or the lease has just "
+    "expired; retry with a new Idempotency-Key"
+)
 
 
 class LockService:
@@ -648,11 +636,11 @@ class LockService:
         except OutcomeUnknown as error:
             raise OutcomeUnknown(str(error), request_id=request_id, is_told=False) from error
         try:
-            return await self._wait_or_fail(name, lease, outcome, wait_s=wait_s, queue=queue)
+            return await self._wait(name, lease, outcome, wait_s=wait_s, queue=queue)
         except Rejected as error:
             raise _still_queued(request_id) from error
 
-    async def _wait_or_fail(
+    async def _wait(
         self,
         name: str,
         lease: str,
@@ -662,47 +650,32 @@ class LockService:
         queue: bool,
         renewal: LeaseRenewal | None = None,
     ) -> QueueEntry:
-        """Wait for the lock after queueing for it, or raise ``Conflict`` if a try-lock failed."""
+        """Wait up to ``wait_s`` for the lock after queueing for it, and return the entry.
+
+        Raises ``Conflict`` if a try-lock failed or the entry is deleted.
+        """
         if not queue and outcome.status is Status.OTHERWISE:
             entry, _ = await self._find(name, lease)
             if entry is None:
                 raise await self._taken_error(name)
+        loop, why = asyncio.get_running_loop(), _GONE_AT_ONCE
+        deadline_s = loop.time() + wait_s
         with self._queues.waiting(self._range(name)):
-            return await self._wait(name, lease, wait_s, renewal)
-
-    async def _wait(
-        self, name: str, lease: str, wait_s: float, renewal: LeaseRenewal | None
-    ) -> QueueEntry:
-        """Wait up to ``wait_s`` for ``lease`` to hold the lock, and return its queue entry.
-
-        Raises ``Conflict`` if the entry is deleted.
-        """
-        is_first_check = True
-        deadline_s = asyncio.get_running_loop().time() + wait_s
-        while True:
-            entry, before = await self._find(name, lease)
-            left_s = deadline_s - asyncio.get_running_loop().time()
-            if entry is not None and (entry.is_held or left_s <= 0):
+            while True:
+                entry, before = await self._find(name, lease)
+                if entry is None:
+                    raise Conflict(f"the queue entry of lease {lease} for {name!r} is gone: {why}")
+                left_s = deadline_s - loop.time()
+                if entry.is_held or left_s <= 0:
+                    if renewal is not None:
+                        await renewal.hand_over()
+                    return entry
+                assert before is not None, "a waiter has a predecessor"
+                pause_s = min(left_s, _POLL_S)
                 if renewal is not None:
-                    await renewal.hand_over()
-                return entry
-            if entry is None:
-                if is_first_check:
-                    raise Conflict(
-                        f"the queue entry of lease {lease} for {name!r} is gone: this request was "
-                        "already applied and the entry was released since, or the lease has just "
-                        "expired; retry with a new Idempotency-Key"
-                    )
-                raise Conflict(
-                    f"the queue entry of lease {lease} for {name!r} is gone: it was released, or "
-                    "the lease expired or was revoked"
-                )
-            assert before is not None, "a waiter has a predecessor"
-            pause_s = min(left_s, _POLL_S)
-            if renewal is not None:
-                pause_s = min(pause_s, await renewal.renew_if_due())
-            await wait_for_delete(self._store, before, entry.revision, pause_s)
-            is_first_check = False
+                    pause_s = min(pause_s, await renewal.renew_if_due())
+                await wait_for_delete(self._store, before, entry.revision, pause_s)
+                why = "it was released, or the lease expired or was revoked"
 
     async def acquire_with_new_lease(
         self,
@@ -738,7 +711,7 @@ class LockService:
                 enqueued = await self._enqueue(enqueue_id, name, lease, value, queue=queue)
                 if not is_new:
                     await _cancel_withdrawal(self._store, self._key(name, lease), lease)
-                return await self._wait_or_fail(
+                return await self._wait(
                     name, lease, enqueued, wait_s=wait_s, queue=queue, renewal=renewal
                 )
             except Rejected as error:
@@ -840,10 +813,8 @@ class LockService:
         The caller must close the watch. Raises ``Overloaded``.
         """
         await self._store.catch_up()
-        return LeaderWatch(
-            *await self._queues.follow(self._store, self._range(name)),
-            lambda first: _leader(name, first),
-        )
+        queue, watch = await self._queues.follow(self._store, self._range(name))
+        return LeaderWatch(queue, watch, lambda first: _leader(name, first))
 
     # --- Helpers --------------------------------------------------------------------------
 

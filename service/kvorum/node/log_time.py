@@ -40,11 +40,7 @@ class LogTime:
     """This node's log time. It runs on the leader, and follows applied batches on other nodes."""
 
     def __init__(self, clock: Clock, is_ours: Callable[[], bool] = bool) -> None:
-        """Create this node's copy of the replicated clock (log time), starting at 0.
-
-        ``is_ours`` returns whether this node is the leader and has applied all entries of earlier
-        terms.
-        """
+        """``is_ours`` returns whether this node leads and has applied all earlier terms."""
         self._clock = clock
         self._is_ours = is_ours
         self.is_running = False

@@ -140,10 +140,7 @@ class TxnReads:
     async def _results_of(
         self, ops: Sequence[TxnOp], revision: int
     ) -> tuple[TxnOpResult, ...] | None:
-        """Return each transaction operation's result at ``revision``, or None if too large.
-
-        The limit is ``RESULTS_BYTES_MAX``.
-        """
+        """Return the results at ``revision``, or None if they exceed ``RESULTS_BYTES_MAX``."""
         size_bytes = work = 0
         results: list[TxnOpResult] = []
         for op in ops:
@@ -162,7 +159,9 @@ class TxnReads:
                 if size_bytes > RESULTS_BYTES_MAX:
                     return None
             results.append(result)
-            work += _work_of(result, revisions_since=self._machine.revision - revision)
+            work += len(result.items) if isinstance(result, RangePage) else 1
+            if result is not None:  # A read of the past also scans the later revisions.
+                work += self._machine.revision - revision
         return tuple(results)
 
     async def _complete_page(self, op: Get, page: RangePage, bytes_max: int) -> RangePage:
@@ -191,10 +190,7 @@ class TxnReads:
         return Deleted(min(count, limit) if limit else count)
 
     def _result_of(self, op: TxnOp, revision: int, bytes_max: int = READ_BYTES_MAX) -> TxnOpResult:
-        """Return the result of one transaction operation, by reading the store at ``revision``.
-
-        ``op`` must not be a range delete.
-        """
+        """Return the result at ``revision`` of an operation other than a range delete."""
         machine = self._machine
         if isinstance(op, Get):
             if op.is_single:  # A lookup is much faster than a range.
@@ -218,17 +214,6 @@ def branch_taken(
 
 def _size_of(page: RangePage) -> int:
     return sum(len(key) + len(record.value) for key, record in page.items)
-
-
-def _work_of(result: TxnOpResult, revisions_since: int) -> int:
-    """Estimate the work of computing a transaction operation's result, in items read.
-
-    A read of the past also scans later revisions.
-    """
-    if result is None:
-        return 1
-    items = len(result.items) if isinstance(result, RangePage) else 1
-    return items + revisions_since
 
 
 def _empty_result(op: TxnOp) -> TxnOpResult:

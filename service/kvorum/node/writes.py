@@ -45,12 +45,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import ALARMS_LEVEL
 from kvorum.mvcc.types import Outcome, Record, Repeated
-from kvorum.node.access import (
-    Futures,
-    Permissions,
-    TxnReadPermissions,
-    weight_of,
-)
+from kvorum.node.access import Futures, Permissions, TxnReadPermissions, weight_of
 from kvorum.node.audit import Auditor
 from kvorum.node.context import NodeContext
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import Counter
+from functools import partial
 from random import Random
 
 import pytest
@@ -45,6 +46,15 @@ async def write(cluster: NodeCluster, random: Random, request: WriteRequest) -> 
             await asyncio.sleep(0.05)
 
 
+def is_cleared(cluster: NodeCluster, count: int) -> bool:
+    """Return whether every running node has applied ``count`` fills and removed their keys."""
+    for node in cluster.running.values():
+        fills = node.machine.get(b"fills")
+        if fills is None or fills.version != count or node.machine.count(prefix_range(b"k/")):
+            return False
+    return True
+
+
 async def fill_and_clear(cluster: NodeCluster, random: Random) -> None:
     """Put ``KEYS`` keys at once, then remove them by a range delete, a revocation or expiry."""
     is_empty = Compare(b"k/", Field.VERSION, Relation.EQUAL, 0, b"k0")
@@ -55,11 +65,7 @@ async def fill_and_clear(cluster: NodeCluster, random: Random) -> None:
         fill = NestedOp((is_empty,), (*puts, PutOp(b"fills", b"1")), ())
         assert (await write(cluster, random, EtcdTxn(f"f{number}", (), (fill,)))).changed > KEYS
         if expires:
-            await asyncio.sleep(3)
-            while not (
-                await write(cluster, random, EtcdTxn(f"e{random.random()}", (is_empty,), ()))
-            ).success:
-                await asyncio.sleep(0.2)
+            await cluster.until(partial(is_cleared, cluster, number + 1))
             continue
         delete = EtcdTxn(f"d{number}", (), (DeleteOp(b"k/", b"k0"),))
         clear = LeaseRevoke(f"r{number}", lease) if number % 3 else delete
