@@ -62,8 +62,8 @@ STATES = (
             Edit(
                 Quota,
                 "settle",
-                "size_bytes * 100 <= self._quota_bytes * RELIEF_PERCENT",
-                "size_bytes <= self._quota_bytes",
+                "size_bytes * 100 <= quota_bytes * RELIEF_PERCENT",
+                "size_bytes <= quota_bytes",
             ),
         ),
     ),

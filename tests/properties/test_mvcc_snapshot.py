@@ -202,13 +202,13 @@ def assert_shared(machine: StateMachine) -> None:
 def test_frozen_anywhere_and_read_while_the_log_goes_on(
     log: list[Step], data: st.DataObject
 ) -> None:
-    start = data.draw(st.integers(0, len(log)), "frozen after")
+    start = data.draw(st.integers(0, len(log)), label="frozen after")
     machine = after(log[:start])
     frozen = machine.freeze()
     reading = frozen.blocks()
     got: list[bytes] = []
     for step in log[start:]:
-        for _ in range(data.draw(st.integers(0, 3), "blocks read")):
+        for _ in range(data.draw(st.integers(0, 3), label="blocks read")):
             got.extend(block for block in [next(reading, None)] if block is not None)
         apply(machine, step)
     got.extend(reading)
@@ -246,10 +246,10 @@ def test_hashes_are_equal_exactly_for_equal_states(one: list[Step], other: list[
 def test_damage_is_noticed(log: list[Step], data: st.DataObject) -> None:
     """Damage may go unnoticed only if it decodes to the same state."""
     blocks = blocks_of(after(log))
-    number = data.draw(st.integers(0, len(blocks) - 1), "block")
+    number = data.draw(st.integers(0, len(blocks) - 1), label="block")
     block = blocks[number]
-    place = data.draw(st.integers(0, len(block) - 1), "place")
-    byte = data.draw(st.integers(1, 255), "flipped bits")
+    place = data.draw(st.integers(0, len(block) - 1), label="place")
+    byte = data.draw(st.integers(1, 255), label="flipped bits")
     damaged = block[:place] + bytes((block[place] ^ byte,)) + block[place + 1 :]
     try:
         copy = restored([*blocks[:number], damaged, *blocks[number + 1 :]])
