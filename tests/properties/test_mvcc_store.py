@@ -299,9 +299,9 @@ def test_a_view_shows_the_moment_it_was_made(
     records, events = sorted(model.present.items()), model.events
     view = store.freeze()
     got: list[tuple[bytes, Record]] = []
-    with patch("kvorum.mvcc.keys.READ_ITEMS", data.draw(st.integers(1, 3), "at a time")):
+    with patch("kvorum.mvcc.keys.READ_ITEMS", data.draw(st.integers(1, 3), label="at a time")):
         for step in second:
-            for _ in range(data.draw(st.integers(0, 2), "reads")):
+            for _ in range(data.draw(st.integers(0, 2), label="reads")):
                 got += view.records.read()
             run(store, step)
         while some := view.records.read():
