@@ -50,6 +50,8 @@ def identities_of(paths: Iterable[Path]) -> Keys:
         age = _pyrage()
         try:
             content = path.read_bytes()
+            if content.startswith((b"age1", b"ssh-")):
+                raise usage_error(f"{path} is not a private key for age: it is a public key")
             if content.startswith(b"-----BEGIN"):
                 found = [age.ssh.Identity.from_buffer(content)]
             else:
@@ -60,8 +62,7 @@ def identities_of(paths: Iterable[Path]) -> Keys:
         except OSError as error:
             raise failed(f"{path} cannot be read: {error.strerror}") from error
         except age.IdentityError as error:
-            why = "it is a public key" if content.startswith((b"age1", b"ssh-")) else error
-            raise usage_error(f"{path} is not a private key for age: {why}") from None
+            raise usage_error(f"{path} is not a private key for age: {error}") from None
         if not found:
             raise usage_error(f"{path} contains no private key")
         identities += found
