@@ -32,7 +32,6 @@ def test_it_is_off_by_default_and_costs_nothing() -> None:
 @pytest.mark.parametrize(
     ("name", "value"),
     [
-        ("OTEL_EXPORTER_OTLP_TIMEOUT", "10s"),
         ("OTEL_EXPORTER_OTLP_COMPRESSION", "zstd"),
         ("OTEL_ATTRIBUTE_COUNT_LIMIT", "many"),
     ],
@@ -47,6 +46,17 @@ def test_what_only_opentelemetry_reads_keeps_no_node_from_starting(
     assert "tracing is disabled" in caplog.text
     assert value in caplog.text
     assert threading.active_count() == threads
+
+
+def test_an_invalid_export_timeout_is_logged(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    """OpenTelemetry 1.45 raises an error for it, and later versions use their default."""
+    monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "10s")
+    settings = load(OTEL_EXPORTER_OTLP_ENDPOINT="http://localhost:1")
+    if tracing := open_tracing(settings, "1.0", SpanMetrics(CollectorRegistry())):
+        tracing.close()
+    assert "10s" in caplog.text
 
 
 def test_defaults() -> None:

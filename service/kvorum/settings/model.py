@@ -9,16 +9,9 @@ from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 from typing import Annotated, Literal
 
-from pydantic import (
-    AfterValidator,
-    BaseModel,
-    BeforeValidator,
-    ConfigDict,
-    Field,
-    ValidationInfo,
-    field_validator,
-)
+from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, field_validator
 from pydantic.fields import FieldInfo
+from pydantic_settings import BaseSettings, PydanticBaseSettingsSource, SettingsConfigDict
 
 from kvorum.addresses import base_url, canonical_address, canonical_origin, host_name, peer_address
 from kvorum.settings.tracing import otlp_endpoint, resource_attributes
@@ -110,15 +103,11 @@ OtlpEndpoint = Annotated[str, AfterValidator(otlp_endpoint)]
 ResourceAttributes = Annotated[dict[str, str], BeforeValidator(resource_attributes)]
 
 
-class Settings(BaseModel):
+class Settings(BaseSettings):
     """The immutable settings of a node. Create them with ``load_settings``."""
 
-    model_config = ConfigDict(
-        frozen=True,
-        extra="forbid",
-        alias_generator=str.upper,
-        validate_default=True,
-        use_attribute_docstrings=True,
+    model_config = SettingsConfigDict(
+        frozen=True, extra="forbid", alias_generator=str.upper, use_attribute_docstrings=True
     )
 
     _notes: tuple[str, ...] = ()
@@ -326,6 +315,18 @@ class Settings(BaseModel):
         if twice:
             raise ValueError(f"{', '.join(twice)} is listed more than once")
         return tuple(address for address in value if address != info.data.get("self_address"))
+
+    @classmethod
+    def settings_customise_sources(
+        cls,
+        settings_cls: type[BaseSettings],
+        init_settings: PydanticBaseSettingsSource,
+        env_settings: PydanticBaseSettingsSource,
+        dotenv_settings: PydanticBaseSettingsSource,
+        file_secret_settings: PydanticBaseSettingsSource,
+    ) -> tuple[PydanticBaseSettingsSource, ...]:
+        """Read only the given values. ``load_settings`` merges the file and the environment."""
+        return (init_settings,)
 
     @property
     def members(self) -> tuple[str, ...]:
