@@ -30,8 +30,9 @@ def is_super_with_stars(call: ast.Call) -> bool:
 
 def is_raised_after_await(handler: ast.ExceptHandler) -> bool:
     inside = [one for part in handler.body for one in ast.walk(part)]
-    is_bare = any(isinstance(one, ast.Raise) and one.exc is None for one in inside)
-    return is_bare and any(isinstance(one, ast.Await) for one in inside)
+    raises = [one.lineno for one in inside if isinstance(one, ast.Raise) and one.exc is None]
+    awaits = [one.lineno for one in inside if isinstance(one, ast.Await)]
+    return bool(raises and awaits) and max(raises) > min(awaits)
 
 
 @pytest.mark.parametrize("module", COMPILED)
