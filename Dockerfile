@@ -43,8 +43,8 @@ RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
     && venv/bin/pip --python /opt/kvorum/bin/python install --quiet --no-deps --only-binary :all: \
         --require-hashes -r requirements-runtime.lock
 
-# COMPILED=1 makes nodes faster and adds a few minutes to the build. See docs/getting-started/install.md.
-ARG COMPILED=0
+# Compiling makes nodes faster, and takes five minutes and 2 GB of memory. COMPILED=0 skips it.
+ARG COMPILED=1
 # hadolint ignore=DL3008 # as above
 RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
     --mount=type=secret,id=ca.crt,target=/run/secrets/ca.crt \

@@ -92,7 +92,7 @@ COMPILED := build/compiled
 COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/http2 tests/unit/transport tests/properties \
   tests/simulation tests/integration/node tests/integration/etcd tests/integration/app tests/e2e
 
-wheels: setup ## build a faster, compiled wheel for PYTHON in dist/ (3 minutes; needs a C compiler)
+wheels: setup ## build a faster, compiled wheel for PYTHON in dist/ (5 minutes; needs a C compiler)
 	@rm -rf build
 	@KVORUM_COMPILE=1 $(BIN)/uv build --quiet --wheel --no-build-isolation --python $(BIN)/python --out-dir dist .
 

@@ -9,9 +9,11 @@ import subprocess
 import sys
 import tomllib
 import zipfile
+from importlib.metadata import requires
 from pathlib import Path
 
 import pytest
+from packaging.requirements import Requirement
 
 from tests.deploy.image.dockerfile import (
     copied_from_context,
@@ -87,6 +89,14 @@ def test_what_is_copied_exists_and_is_not_ignored(source: str) -> None:
     assert (ROOT / source).exists()
     assert not ignores(IGNORED, source)
     assert sent(source)
+
+
+def test_the_image_is_compiled_with_all_requirements_of_mypy() -> None:
+    assert "\nARG COMPILED=1\n" in DOCKERFILE
+    installed = re.search(r"for name in (.*); do", DOCKERFILE)[1].split()
+    requirements = [Requirement(line) for line in requires("mypy")]
+    needed = {one.name for one in requirements if not one.marker or one.marker.evaluate()}
+    assert {name.replace("_", "-") for name in needed} | {"mypy"} == set(installed)
 
 
 def test_every_module_is_sent() -> None:
