@@ -307,14 +307,13 @@ class Driver:
         self._periodic = periodic
         self._fence = context.fence
         self._observer = observer
+        self._metrics = context.metrics.raft
         self._timing = timing
         self._stamps = stamps
         self._tracing = context.tracing
         self._scheduler = scheduler
         self._batch_delay = batch_delay
-        self._ticker = Ticker(
-            context.clock, context.options.tick_s, context.options.heartbeat_ticks
-        )
+        self._ticker = Ticker(context.clock, self._options.tick_s, self._options.heartbeat_ticks)
         self._loop = asyncio.get_running_loop()
         self._inbox: list[Message] = []
         self._saving: Save | None = None
@@ -331,17 +330,14 @@ class Driver:
         self._term_and_leader: tuple[Term, NodeId | None] = (Term(0), None)
 
     def deliver(self, messages: Sequence[Message]) -> None:
-        """Queue incoming Raft messages for the next step.
-
-        Any beyond the inbox limit are dropped; Raft resends them.
-        """
+        """Queue messages for the next step. Any beyond the limit are dropped; Raft resends them."""
         if self._tracing is not None:
             self._tracing.delivered(messages)
         room = self._options.inbox_max - len(self._inbox)
         self._inbox += messages[:room]
         self._scheduler.wake()
         if len(messages) > room:
-            self._observer.inbox_full(len(messages) - room)
+            self._metrics.inbox_dropped(len(messages) - room)
 
     async def run(self) -> None:
         """Run the Raft loop until cancelled or until a step fails, then fail pending requests."""
@@ -478,7 +474,11 @@ class Driver:
                 "rejected a forwarded batch that this release cannot decode",
                 extra={"peer": proposal.sender, "why": str(error)},
             )
-            self._peers.send((_rejection_of(proposal, self._state.term),))
+            to, sender, term = proposal.sender, proposal.to, self._state.term
+            reply = ProposeResponse(
+                to=to, sender=sender, term=term, ticket=proposal.ticket, entry=None
+            )
+            self._peers.send((reply,))
             return
         data = stamped(proposal.data, self._stamps.now())
         self._core.step(msgspec.structs.replace(proposal, data=data))
@@ -641,9 +641,3 @@ class Driver:
             self._peers.set_members(state.memberships.latest_index, state.membership.members)
         if self._is_removed and not self._core.has_more():
             self._fence.raise_for("it was removed from the cluster")
-
-
-def _rejection_of(proposal: Propose, term: Term) -> ProposeResponse:
-    return ProposeResponse(
-        to=proposal.sender, sender=proposal.to, term=term, ticket=proposal.ticket, entry=None
-    )

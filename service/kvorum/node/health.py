@@ -83,11 +83,9 @@ class Availability:
         if self._fence.reason is not None:
             return Serving.FENCED
         if leadership.leader is not None and not leadership.is_leader:
-            return (
-                Serving.UNREACHABLE_LEADER
-                if leadership.is_leader_unreachable()
-                else self._as_follower()
-            )
+            if leadership.is_leader_unreachable():
+                return Serving.UNREACHABLE_LEADER
+            return self._as_follower()
         self._stale_since_s = None
         if leadership.is_leader:
             return Serving.YES
@@ -368,15 +366,12 @@ class StateComparison:
     starts.
 
     A restart does not repair a divergence that has reached a snapshot. The node therefore records
-    the mismatch on disk, and only serves again once a later check succeeds.
+    the mismatch on disk (``mark``), and only serves again once a later check succeeds.
+
+    The check interval must be the same on all nodes; 0 disables the check.
     """
 
     def __init__(self, context: NodeContext, *, mark: StateMark | None) -> None:
-        """Create the periodic check that compares this node's state hash with its peers'.
-
-        The check interval is in log time and must be the same on all nodes; 0 disables the check.
-        ``mark`` persists a mismatch across restarts.
-        """
         self._core = context.core
         self._machine = context.machine
         self._peers = context.peers
@@ -411,10 +406,7 @@ class StateComparison:
             self._period = self._machine.time_ms // self._interval_ms
 
     def heard(self, message: StateHash) -> None:
-        """Record a peer's state hash for comparison with this node's.
-
-        Only the latest ``CHECKS_KEPT_MAX`` checks are kept.
-        """
+        """Record a peer's state hash, unless it is older than all checks that are kept."""
         oldest = min(self._hashes, default=Index(0))
         if len(self._hashes) >= CHECKS_KEPT_MAX and message.index < oldest:
             return

@@ -29,7 +29,6 @@ from kvorum.node.overview import Reports, RoleHistory
 from kvorum.node.proposals import Proposals
 from kvorum.node.snapshots import SnapshotSender
 from kvorum.node.watches.hub import IsolationMonitor
-from kvorum.raft.core import Core
 from kvorum.raft.log import RaftLog
 from kvorum.raft.types import EntryKind, Role
 
@@ -43,18 +42,17 @@ class InternalWrites:
     """
 
     def __init__(self, kind: str, options: NodeOptions, proposals: Proposals) -> None:
-        """Create a proposer of the node's own commands, whose request ids start with ``kind``."""
-        self._kind = kind
+        self._kind = kind  # the prefix of its request ids
         self._incarnation = options.incarnation
         self._numbers = count(1)
         self._proposals = proposals
 
-    def write(self, command_of: Callable[[str], Command]) -> None:
-        """Propose the command that ``command_of`` builds for a new request id."""
+    def write(self, kind: Callable[..., Command], *fields: str) -> None:
+        """Propose a command of this ``kind``, with a new request id and the other ``fields``."""
         request_id = f"{self._kind}-{self._incarnation:x}-{next(self._numbers):x}"
         future: Future[Outcome] = Future()
         try:
-            self._proposals.submit(request_id, encode_command(command_of(request_id)), future)
+            self._proposals.submit(request_id, encode_command(kind(request_id, *fields)), future)
         except KvorumError as error:
             self._failed(error)
         else:
@@ -166,8 +164,9 @@ class FormatLevel:
 
         This is 0 while a member is disconnected, because it may return with any release.
         """
-        peers = self._core.membership.peers_of(self._core.state.node)
-        return min([self._options.level_max, *map(self._peers.level_max_of, peers)])
+        return min(
+            [self._options.level_max, *map(self._peers.level_max_of, self._core.state.peers)]
+        )
 
 
 def _highest_level_in(log: RaftLog) -> int:
@@ -188,6 +187,7 @@ class SelfIntroduction:
 
     def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
         self._options = context.options
+        self._core = context.core
         self._machine = context.machine
         self._writes = InternalWrites("introduce", context.options, proposals)
         self._leadership = context.leadership
@@ -196,10 +196,10 @@ class SelfIntroduction:
         self._next_attempt_s = 0.0
         self._was_introduced = False
 
-    def tick(self, *, is_member: bool) -> None:
+    def tick(self) -> None:
         """Propose this member's name, data directory id and address if the log lacks them.
 
-        This needs ``is_member``. Fence the node if its id belongs to another data directory.
+        Fence the node if its id belongs to another data directory.
         """
         options = self._options
         known = self._machine.members.get(options.member)
@@ -210,17 +210,19 @@ class SelfIntroduction:
             )
         is_introduced = known is not None and known.name == options.node_id
         if is_introduced != self._was_introduced:
-            self._was_introduced, self._next_attempt_s = (
-                is_introduced,
-                0.0,
-            )  # The next step is due now.
+            self._was_introduced = is_introduced
+            self._next_attempt_s = 0.0  # The next step is due now.
         if is_introduced and not self._must_advertise():
             return
         now_s = self._clock.monotonic_s()
+        is_member = self._core.state.node in self._core.membership.members
         if not is_member or self._leadership.leader is None or now_s < self._next_attempt_s:
             return
         self._next_attempt_s = now_s + options.request_timeout_s
-        self._writes.write(self._advertisement if is_introduced else self._introduction)
+        if is_introduced:
+            self._writes.write(Advertise, options.member, options.etcd_address)
+        else:
+            self._writes.write(Introduce, options.member, options.uid, options.node_id)
 
     def _must_advertise(self) -> bool:
         return (
@@ -229,18 +231,10 @@ class SelfIntroduction:
             and self._fence.reason is None
         )
 
-    def _introduction(self, request_id: str) -> Introduce:
-        options = self._options
-        return Introduce(request_id, options.member, options.uid, options.node_id)
-
-    def _advertisement(self, request_id: str) -> Advertise:
-        return Advertise(request_id, self._options.member, self._options.etcd_address)
-
 
 class PeriodicWork(Struct, eq=False, kw_only=True):
     """The components with periodic work, and the order in which the driver runs them."""
 
-    core: Core
     empty_batches: EmptyBatches
     stall: StallDetector
     monitor: LatencyMonitor
@@ -267,8 +261,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
         self.empty_batches.tick()
         self.changes.expire()
         self.sender.tick()
-        is_member = self.core.state.node in self.core.membership.members
-        self.introduction.tick(is_member=is_member)
+        self.introduction.tick()
         self.format_level.tick()
         self.full_store.tick()
         self.first_revision.tick()

@@ -31,6 +31,7 @@ OUTAGE_TIMEOUTS: Final = 2
 """A peer that was silent for more than this many election timeouts was down, not slow."""
 FASTER_FACTOR: Final = 4
 """A follower counts as faster than the leader's disk if it needs at most a quarter of the time."""
+_NO_DELAYS: Final = Delays()
 
 
 class Peak:
@@ -43,19 +44,17 @@ class Peak:
         self._current_s = self._previous_s = 0.0
 
     def add(self, seconds: float) -> None:
-        self._rotate()
+        self.seconds()  # Moves on to the current window.
         self._current_s = max(self._current_s, seconds)
 
     def seconds(self) -> float:
-        self._rotate()
-        return max(self._current_s, self._previous_s)
-
-    def _rotate(self) -> None:
+        """Return the largest sample of the current window and the previous one."""
         windows = (self._clock.monotonic_s() - self._start_s) // self._window_s
         if windows >= 1:
             self._previous_s = self._current_s if windows == 1 else 0.0
             self._current_s = 0.0
             self._start_s += windows * self._window_s
+        return max(self._current_s, self._previous_s)
 
 
 class Latency:
@@ -139,6 +138,7 @@ class LatencyMonitor:
         self._state = state
         self._clock = clock
         self._latency = latency
+        self._slow_s = options.election_timeout_s_min
         self._commit = _Wait(latency.requests)
         self._read_round = _Wait(latency.network)
         self._acks: dict[NodeId, _Wait] = {}  # on the leader: appends that voters have yet to store
@@ -159,7 +159,7 @@ class LatencyMonitor:
 
     def is_slow(self) -> bool:
         """Return whether the pending commit, or a recent one, exceeded the election timeout."""
-        return max(self.commit_wait_s, self.commit_s) > self._options.election_timeout_s_min
+        return max(self._commit.age_s, self._commit.peak.seconds()) > self._slow_s
 
     def sent(self, messages: Sequence[Message]) -> None:
         """Record the send time of the vote requests in ``messages``, while no leader is known."""
@@ -221,6 +221,10 @@ class LatencyMonitor:
         latency, tick_s = self._latency, self._options.tick_s
         if self._pre_vote_sent_s is not None:
             latency.pre_vote_s = self._pre_vote_wait_s(self._clock.monotonic_s())
+        slowest_s = max(latency.network.seconds(), latency.pre_vote_s, latency.sync_s)
+        if slowest_s <= latency.normal_s_max and self._state.transfer is None:
+            self._state.delays = _NO_DELAYS  # Spares a healthy cluster the calculation below.
+            return
         self._state.delays = Delays(
             silence_ticks=round(latency.extra_silence_s() / tick_s),
             election_ticks=round(latency.extra_election_s() / tick_s),
@@ -299,6 +303,7 @@ class StallDetector:
     the followers elect another one.
 
     The driver must report the start and end of each log write, and call :meth:`tick`.
+    ``set_eligible(False)`` must prevent campaigns, and ``set_eligible(True)`` allow them.
     """
 
     def __init__(
@@ -311,10 +316,6 @@ class StallDetector:
         core: Core,
         monitor: LatencyMonitor,
     ) -> None:
-        """Create the detector of a stalled disk or event loop on this node.
-
-        ``set_eligible(False)`` must prevent campaigns, and ``set_eligible(True)`` allow them.
-        """
         self._timeout_s = options.election_timeout_s_max
         self._clock = clock
         self._metrics = metrics

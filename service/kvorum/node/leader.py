@@ -95,22 +95,21 @@ class Freshness:
 
         Every entry that was committed at least this long ago has been applied on this node.
         """
-        self._check_applied(log)
+        if self._target is not None:
+            self._check_applied(log, self._target)
         return None if self._complete_s is None else self._clock.monotonic_s() - self._complete_s
 
     def _set_target(self, log: RaftLog, commit: Index, term: Term, since_s: float) -> None:
         if self._target is not None:
-            self._check_applied(log)
+            self._check_applied(log, self._target)
         if self._target is None:
             self._target = (commit, term, since_s)
             if log.applied >= commit:
-                self._check_applied(log)
+                self._check_applied(log, self._target)
 
-    def _check_applied(self, log: RaftLog) -> None:
-        if self._target is None:
-            return
-        commit, term, since_s = self._target
-        if log.applied < commit:
+    def _check_applied(self, log: RaftLog, target: tuple[Index, Term, float]) -> None:
+        commit, term, since_s = target
+        if log.applied < commit:  # It excludes an entry that is only partly applied.
             return
         # A leader's commit index may be too low until it has committed an entry of its term (§6.4).
         if log.term_at(commit) in (term, None):
@@ -126,7 +125,11 @@ The peer repeats it much more often than that while it applies.
 
 
 class KnownLeader:
-    """The current leader, and this node's contact with it. The driver keeps it up to date."""
+    """The current leader, and this node's contact with it. The driver keeps it up to date.
+
+    ``is_connected`` returns whether this node's messages can reach a member. ``boot_clock``
+    measures ages, and must keep running while the machine is suspended.
+    """
 
     def __init__(
         self,
@@ -135,11 +138,6 @@ class KnownLeader:
         is_connected: Callable[[NodeId], bool] = lambda _: True,
         boot_clock: Clock | None = None,
     ) -> None:
-        """Create the tracker of the current leader, initially with no leader known.
-
-        ``is_connected`` returns whether this node's messages can reach a member. ``boot_clock``
-        measures ages, and must keep running while the machine is suspended.
-        """
         self._self = options.member
         self._grace_s = options.leaderless_grace_s
         self._clock = clock
@@ -299,10 +297,7 @@ class Eligibility:
         self.update()
 
     def update(self) -> None:
-        """Recompute whether this node may be leader, and pass the result to the Raft core.
-
-        Call this whenever the fence changes.
-        """
+        """Set in the core whether this node may lead. Call this whenever the fence changes."""
         self._core.set_eligible(
             self._is_disk_healthy and self._is_admitted and self._fence.reason is None
         )

@@ -54,14 +54,10 @@ class ReadBatchDelay:
 
     So the next round waits, for at most ``WAIT_S``, until most of those clients are back. If fewer
     than half return, the delay is skipped for a number of rounds that doubles each time. A lone
-    client never waits.
+    client never waits. ``wake`` starts the round when the delay times out.
     """
 
     def __init__(self, call_later: CallLater, wake: Callable[[], None]) -> None:
-        """Create the delay that lets more linearizable reads share one ReadIndex round.
-
-        ``call_later`` schedules its timeout, which calls ``wake`` to start the round.
-        """
         self.wake = wake
         self._call_later = call_later
         self._needed = 0
@@ -217,9 +213,14 @@ class LinearizableReads:
                 f"{self.pending} reads are waiting on this node (PENDING_READS_MAX); "
                 "try again shortly"
             )
-        self._pending_weight += read.weight
-        if self._pending_weight > PENDING_WEIGHT_FACTOR * self._options.pending_reads_max:
-            self._check_weight(read.weight)
+        weight = self._pending_weight + read.weight
+        if self.pending and weight > PENDING_WEIGHT_FACTOR * self._options.pending_reads_max:
+            self._metrics.reads_failed("overloaded")
+            raise Overloaded(
+                f"{self.pending} reads are waiting on this node, including large ranges "
+                "(PENDING_READS_MAX); try again shortly, or request shorter pages"
+            )
+        self._pending_weight = weight
         if self._next is None:
             deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
             self._next = _Batch(deadline_s)
@@ -229,16 +230,6 @@ class LinearizableReads:
             self._wake()
         if self._traces is not None:
             self._traces.submitted(read.waiter)
-
-    def _check_weight(self, weight: int) -> None:
-        """Reject a read if its estimated cost would overload the node, unless none is pending."""
-        if self.pending:
-            self._pending_weight -= weight
-            self._metrics.reads_failed("overloaded")
-            raise Overloaded(
-                f"{self.pending} reads are waiting on this node, including large ranges "
-                "(PENDING_READS_MAX); try again shortly, or request shorter pages"
-            )
 
     def _is_next_ready(self) -> bool:
         """Return whether the next batch of reads should request its read index now."""

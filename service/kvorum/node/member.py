@@ -52,9 +52,7 @@ from kvorum.node.proposals import Proposals
 from kvorum.node.reads import RecentReads
 from kvorum.node.service import Components
 from kvorum.node.snapshots import Backups, SnapshotReceiver, SnapshotSender, SnapshotTaker
-from kvorum.node.tracing import (
-    NodeTracing,
-)
+from kvorum.node.tracing import NodeTracing
 from kvorum.node.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.raft.core import Core
 from kvorum.raft.messages import Message, Snapshot
@@ -127,14 +125,12 @@ class Member:
         # Health
         self.eligibility = Eligibility(core, self.fence)
         self.availability = Availability(context)
-        self._monitor = LatencyMonitor(options, core.state, clock, self.leadership.latency)
+        self._monitor = monitor = LatencyMonitor(
+            options, core.state, clock, self.leadership.latency
+        )
+        set_healthy = self.eligibility.set_disk_healthy
         self.stall = StallDetector(
-            options,
-            clock,
-            metrics.state,
-            self.eligibility.set_disk_healthy,
-            core=core,
-            monitor=self._monitor,
+            options, clock, metrics.state, set_healthy, core=core, monitor=monitor
         )
         self.state_check = StateComparison(context, mark=ports.state_mark)
         self.state_check.restored()
@@ -175,7 +171,9 @@ class Member:
         self.auth = Authenticator(context, self._components(), self.periodic.token_uses)
         self.service = self.auth.anonymous
         self.driver = self._driver()
-        self._connect_fence()
+        self.fence.when_raised(self._on_fence_raised)
+        self.fence.when_lowered(self._on_fence_lowered)
+        self.state_check.recall()
         newest = ports.snapshots.newest
         if newest is not None:
             self._offer(newest)
@@ -226,15 +224,6 @@ class Member:
             and state.log.term_at(Index(self.machine.applied_index)) == state.term
         )
 
-    def _connect_fence(self) -> None:
-        """Register the handlers for taking this node out of service (fencing) and back.
-
-        Fence it at once if a state divergence was recorded before a restart.
-        """
-        self.fence.when_raised(self._on_fence_raised)
-        self.fence.when_lowered(self._on_fence_lowered)
-        self.state_check.recall()
-
     def _is_connected(self, member: NodeId) -> bool:
         return self._ports.peers.level_max_of(member) > 0
 
@@ -272,7 +261,6 @@ class Member:
         roles = RoleHistory(context.core.state, context.clock)
         own_report = OwnReport(context, roles, self.stall, self.state_check, self._ports.host)
         return PeriodicWork(
-            core=context.core,
             empty_batches=EmptyBatches(context, stamps=self.stamps),
             stall=self.stall,
             monitor=self._monitor,
@@ -339,14 +327,8 @@ class Member:
         return f"{self.options.incarnation:x}-{next(self._request_ids):x}"
 
     def _driver(self) -> Driver:
-        context = self._context
-        listeners = (
-            self.state_check,
-            self._taker,
-            self.periodic.empty_batches,
-            self._revocations,
-            self.hub,
-        )
+        context, empty_batches = self._context, self.periodic.empty_batches
+        listeners = (self.state_check, self._taker, empty_batches, self._revocations, self.hub)
         return Driver(
             context,
             applier=Applier(context, self.proposals, self.log_time, listeners),
@@ -382,10 +364,7 @@ _Record = TypeVar("_Record")
 def register_member_metrics(
     member: Member, metrics: MemberMetrics, name_of: Callable[[str], str]
 ) -> None:
-    """Register ``member`` as the source of the node, store and replication metrics.
-
-    ``name_of`` maps a member id to its name.
-    """
+    """Register ``member`` as the source of the node, store and replication metrics."""
     metrics.node.sample_from(lambda: _node_sample(member, name_of))
     metrics.store.sample_from(lambda: _store_sample(member))
     metrics.replication.sample_from(lambda: replication_sample(member.core.state, name_of))

@@ -11,7 +11,7 @@ from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import AppendEntries, AppendResponse, Event, EventKind, Message
-from kvorum.raft.progress import Progress, ProgressState
+from kvorum.raft.progress import ProgressState
 from kvorum.raft.state import State
 from kvorum.raft.types import Index, NodeId, Role, Term
 from kvorum.telemetry.metrics.distribution import Distribution
@@ -139,10 +139,7 @@ class RoundTrips:
         self._peers.clear()
 
     def sent(self, append: AppendEntries, now_s: float, *, is_silent: bool = False) -> None:
-        """Record an outgoing AppendEntries in order to time its round trip.
-
-        It is not timed if the peer seems to be down (``is_silent``).
-        """
+        """Time the round trip of an AppendEntries, unless the peer seems to be down."""
         peer = self._peers.get(append.to)
         if peer is None:
             peer = self._peers[append.to] = _Peer(self._metrics.round_trips(append.to))
@@ -238,9 +235,6 @@ class NodeObserver:
             return logging.DEBUG if was_logged else logging.INFO
         return logging.INFO
 
-    def inbox_full(self, dropped: int) -> None:
-        self._metrics.inbox_dropped(dropped)
-
     def leader_changed(self, term: Term, leader: NodeId | None) -> None:
         """Record a new leader, or the loss of the leader if ``leader`` is None."""
         self._metrics.leader_changed(term, leader)
@@ -282,19 +276,11 @@ def replication_sample(state: State, name_of: Callable[[str], str]) -> Replicati
     """Return metric labels for all peers, and on the leader, each follower's lag and backlog."""
     members = dict.fromkeys((*state.peers, *state.progress))
     labels = labels_of(members, name_of)
-    last = state.log.last_index
-    return ReplicationSample(
-        labels,
-        tuple(
-            Follower(labels[peer], last - progress.match, _in_flight(progress))
-            for peer, progress in state.progress.items()
-        ),
-    )
-
-
-def _in_flight(progress: Progress) -> int:
-    probing = progress.state is ProgressState.PROBE and progress.waiting
-    return progress.inflight + probing
+    followers = []
+    for peer, progress in state.progress.items():
+        in_flight = progress.inflight + (progress.state is ProgressState.PROBE and progress.waiting)
+        followers.append(Follower(labels[peer], state.log.last_index - progress.match, in_flight))
+    return ReplicationSample(labels, tuple(followers))
 
 
 def labels_of(members: Collection[str], name_of: Callable[[str], str]) -> Mapping[str, str]:

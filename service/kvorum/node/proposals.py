@@ -243,7 +243,8 @@ class PendingWrites:
     def expire(self) -> None:
         """Fail the writes that timed out, or all of them if the leaderless grace period is over."""
         now_s = self._clock.monotonic_s()
-        self._expire_doubts(now_s)
+        if self._in_doubt:
+            self._expire_doubts(now_s)
         if not self._by_age:
             return
         is_leaderless = self._leadership.is_leaderless()
@@ -265,10 +266,11 @@ class PendingWrites:
 
     def _time_out(self, write: Write) -> None:
         self.forget(write)
+        submitted_s = write.deadline_s - self._options.request_timeout_s
         if write.in_doubt or not write.queued:
             self._metrics.proposals_failed("unknown")
             write.fail(write.unknown_outcome())
-        elif self._was_rejected_by_leader(write):
+        elif self._leadership.leader is not None and self.rejected_s >= submitted_s:
             self._metrics.proposals_failed("overloaded")
             write.fail(
                 Overloaded(
@@ -279,11 +281,6 @@ class PendingWrites:
         else:
             self._metrics.proposals_failed("no_leader")
             write.fail(NoLeader(self._leadership.no_leader_message()))
-
-    def _was_rejected_by_leader(self, write: Write) -> bool:
-        """Return whether the leader rejected a batch while this write was pending."""
-        waits_since_s = write.deadline_s - self._options.request_timeout_s
-        return self._leadership.leader is not None and self.rejected_s >= waits_since_s
 
     def close(self) -> None:
         """Fail all pending writes and reject new ones."""
@@ -361,7 +358,11 @@ class _FlowControl:
 
 
 class Proposals:
-    """Batches pending writes for the Raft core, and retries them until they are resolved."""
+    """Batches pending writes for the Raft core, and retries them until they are resolved.
+
+    It calls ``on_queued`` for each queued write, and ``on_resolved`` with the number of writes that
+    got an outcome.
+    """
 
     def __init__(
         self,
@@ -369,11 +370,6 @@ class Proposals:
         on_queued: Callable[[], None],
         on_resolved: Callable[[int], None],
     ) -> None:
-        """Create the queue that batches this node's writes into Raft proposals.
-
-        It calls ``on_queued`` for each queued write, and ``on_resolved`` with the number of writes
-        that got an outcome.
-        """
         self._on_resolved = on_resolved
         self._machine = context.machine
         self._traces = None if context.tracing is None else context.tracing.writes
@@ -476,7 +472,9 @@ class Proposals:
             self._is_backing_off, self.writes.rejected_s = True, now_s
             self._flow.bytes_max = SMALL_BATCH_BYTES
             self._requeue(batch)
-            self.queue = deque(sorted(self.queue, key=_is_large))
+            self.queue = deque(
+                sorted(self.queue, key=lambda w: len(w.command) > SMALL_COMMAND_BYTES)
+            )
         elif receipt.entry.index <= self._restored:
             self._requeue_in_doubt(batch)
         elif receipt.entry.index <= applied:
@@ -528,10 +526,7 @@ class Proposals:
             self._requeue_in_doubt(self.sent.pop(ticket))
 
     def _requeue_in_doubt(self, batch: _Batch) -> None:
-        """Requeue a batch of writes for retry, marking them as possibly applied already.
-
-        Their outcomes may even have expired.
-        """
+        """Requeue writes that may have been applied already. Their outcomes may have expired."""
         for write in batch.writes:
             write.in_doubt = True
         self._requeue(batch)
@@ -569,26 +564,21 @@ class Proposals:
     # --- Timeouts ----------------------------------------------------------------------
 
     def expire(self) -> None:
-        """Fail timed-out writes, and retry batches that the leader has not acknowledged.
-
-        Called on every tick.
-        """
+        """On each tick, fail timed-out writes and retry batches that have no receipt."""
         now_s = self._clock.monotonic_s()
         if self._is_backing_off and now_s - self.writes.rejected_s >= self._backoff_s:
             self._is_backing_off = False
         self.writes.expire()
-        self._drop_done()
+        while self.queue and self.queue[0].is_done():  # They pile up while the disk stalls.
+            self.writes.forget(self.queue.popleft())
+        if not self.sent:
+            return
         overdue_s = now_s - self._flow.timeout_s
         overdue = [ticket for ticket, batch in self.sent.items() if batch.sent_s < overdue_s]
         if overdue:
             self._flow.observe(self._flow.timeout_s)
         for ticket in reversed(overdue):
             self._requeue_in_doubt(self.sent.pop(ticket))
-
-    def _drop_done(self) -> None:
-        """Drop finished writes from the queue's front, where they pile up while the disk stalls."""
-        while self.queue and self.queue[0].is_done():
-            self.writes.forget(self.queue.popleft())
 
     def close(self) -> None:
         """Fail all pending writes and reject new ones, because the node stops or is fenced."""
@@ -597,10 +587,6 @@ class Proposals:
     def reopen(self) -> None:
         """Accept writes again after :meth:`close`."""
         self.writes.is_closed = False
-
-
-def _is_large(write: Write) -> bool:
-    return len(write.command) > SMALL_COMMAND_BYTES
 
 
 def _recheck(writes: Iterable[Write], only_tokens: bool = False) -> None:

@@ -313,24 +313,10 @@ class ReadService:
         limit: int,
         reverse: bool = False,
         stale: bool = False,
-        offset: int | None = None,
-        containing: bytes = b"",
-        value_bytes_max: int | None = None,
     ) -> "Future[KeyRead]":
-        """Read one page of a range. ``RangeQuery`` describes the arguments."""
-        return self._future(
-            RangeQuery(
-                request_id,
-                keys,
-                limit,
-                reverse,
-                offset,
-                containing,
-                value_bytes_max,
-                revision=revision,
-                stale=stale,
-            )
-        )
+        """Read one page of a range. For more options, pass a ``RangeQuery`` to :meth:`read`."""
+        query = RangeQuery(request_id, keys, limit, reverse, revision=revision, stale=stale)
+        return self._future(query)
 
     def history(
         self, request_id: str, key: bytes, *, before: int = 0, limit: int, stale: bool = False
@@ -367,11 +353,10 @@ class ReadService:
 
         See :meth:`kvorum.mvcc.store.StoreReads.level`.
         """
-        return self._future(
-            DirectoryQuery(
-                request_id, prefix, delimiter, start, limit, value_bytes_max, stale=stale
-            )
+        query = DirectoryQuery(
+            request_id, prefix, delimiter, start, limit, value_bytes_max, stale=stale
         )
+        return self._future(query)
 
     def count(
         self, request_id: str, keys: KeyRange, *, revision: int = 0, stale: bool = False

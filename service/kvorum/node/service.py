@@ -105,8 +105,6 @@ class KvService:
         self._core = context.core
         self._machine = context.machine
         self._leadership = context.leadership
-        self._changes = components.changes
-        self._handover = components.handover
         self._fence = context.fence
         self._hub = components.hub
         self._backups = components.backups
@@ -120,10 +118,7 @@ class KvService:
         self._offer(writes, reads, components.lock_queues)
 
     def _offer(self, writes: WriteService, reads: ReadService, queues: WaitQueues) -> None:
-        """Expose the methods of ``writes`` and ``reads`` as attributes of this service.
-
-        This avoids a forwarding call.
-        """
+        """Expose the methods of ``writes`` and ``reads`` as attributes, which saves a call."""
         self.submit = writes.submit
         self.put = writes.put
         self.compare_and_set = writes.compare_and_set
@@ -221,12 +216,9 @@ class KvService:
         """
         self._fence.check()
         self.check_age()
+        permissions = self._permissions
         watch = self._hub.open(
-            keys,
-            from_revision=from_revision,
-            puts=puts,
-            deletes=deletes,
-            permissions=self._permissions,
+            keys, from_revision=from_revision, puts=puts, deletes=deletes, permissions=permissions
         )
         watch.needs_leader = needs_leader
         if self._auditor is not None:
@@ -278,12 +270,8 @@ class KvService:
 
     def members(self) -> MembersView:
         """Return the membership that is in effect on this node."""
-        return members_view(
-            self._core,
-            cluster_id=self.options.cluster_id,
-            leader=self._leadership.leader,
-            name_of=self._name_of,
-        )
+        cluster_id, leader = self.options.cluster_id, self._leadership.leader
+        return members_view(self._core, cluster_id=cluster_id, leader=leader, name_of=self._name_of)
 
     async def change_members(self, change: Change) -> MembersView:
         """Change the membership, and return it when the change is complete.
@@ -293,7 +281,7 @@ class KvService:
         action = member_change(change)
         with self._audited(action):
             await self._check_operator(action)
-            await self._changes.change(change)
+            await self._components.changes.change(change)
             return self.members()
 
     def drain_member(self, member: NodeId, seconds: float) -> None:
@@ -317,7 +305,7 @@ class KvService:
         action = Action("transfer", target or "")
         with self._audited(action):
             await self._check_operator(action)
-            await self._handover.start(target)
+            await self._components.handover.start(target)
             return self.leadership()
 
     # --- Status ------------------------------------------------------------------------

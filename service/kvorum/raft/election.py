@@ -48,11 +48,7 @@ def pre_campaign(state: State) -> None:
     for peer in state.voting_peers:
         state.send(
             RequestVote(
-                to=peer,
-                sender=state.node,
-                term=Term(state.term + 1),
-                last=state.log.last,
-                pre=True,
+                to=peer, sender=state.node, term=Term(state.term + 1), last=state.log.last, pre=True
             )
         )
     _count_vote(state, state.node, granted=True)
@@ -75,11 +71,7 @@ def campaign(state: State, *, transfer: bool = False) -> None:
     for peer in state.voting_peers:
         state.send_after_sync(
             RequestVote(
-                to=peer,
-                sender=state.node,
-                term=state.term,
-                last=state.log.last,
-                transfer=transfer,
+                to=peer, sender=state.node, term=state.term, last=state.log.last, transfer=transfer
             )
         )
 

@@ -234,9 +234,7 @@ def _replace(membership: Membership, node: NodeId, index: Index) -> Membership:
     new = new_member_id(address_of(node), index)
     inherits = node in membership.voters or node in membership.heirs
     return replace(
-        left,
-        learners=(*left.learners, new),
-        heirs=(*left.heirs, new) if inherits else left.heirs,
+        left, learners=(*left.learners, new), heirs=(*left.heirs, new) if inherits else left.heirs
     )
 
 

@@ -31,32 +31,34 @@ class Snapshot(Struct, frozen=True):
 # --- Messages between members ---------------------------------------------------------
 
 
-class RequestVote(Struct, frozen=True, gc=False, kw_only=True):
+class _Envelope(Struct, frozen=True, gc=False, kw_only=True):
+    """The fields that every message has."""
+
+    to: NodeId
+    sender: NodeId
+    term: Term
+
+
+class RequestVote(_Envelope, frozen=True, kw_only=True):
     """A candidate's request for a vote (§3.4) or, if ``pre`` is set, for a pre-vote (§9.6).
 
     ``transfer`` means that the leader asked for this election, so voters must not reject it on the
     grounds that they have a live leader (§4.2.3).
     """
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     last: EntryId  # the candidate's last log entry
     pre: bool = False
     transfer: bool = False
 
 
-class VoteResponse(Struct, frozen=True, gc=False, kw_only=True):
+class VoteResponse(_Envelope, frozen=True, kw_only=True):
     """The response to RequestVote. A granted pre-vote repeats the term of the request."""
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     granted: bool
     pre: bool = False
 
 
-class AppendEntries(Struct, frozen=True, gc=False, kw_only=True):
+class AppendEntries(_Envelope, frozen=True, kw_only=True):
     """Entries from the leader to a follower, or a heartbeat if there are none (§3.5).
 
     ``prev`` is the entry that precedes ``entries``, and ``commit`` is the leader's commit index.
@@ -66,9 +68,6 @@ class AppendEntries(Struct, frozen=True, gc=False, kw_only=True):
     ``is_notice`` marks a message that only reports the commit index. It needs no acknowledgement.
     """
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     prev: EntryId
     entries: tuple[Entry, ...] = ()
     commit: Index
@@ -76,7 +75,7 @@ class AppendEntries(Struct, frozen=True, gc=False, kw_only=True):
     is_notice: bool = False
 
 
-class AppendResponse(Struct, frozen=True, gc=False, kw_only=True):
+class AppendResponse(_Envelope, frozen=True, kw_only=True):
     """A follower's response to AppendEntries, or its acknowledgement of an installed snapshot.
 
     On success, ``match`` is the highest index that is known to match the leader's log and is
@@ -87,9 +86,6 @@ class AppendResponse(Struct, frozen=True, gc=False, kw_only=True):
     if the log is too short) and the first index to try (§3.5).
     """
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     success: bool
     match: Index = Index(0)
     rejected: Index = Index(0)
@@ -97,122 +93,91 @@ class AppendResponse(Struct, frozen=True, gc=False, kw_only=True):
     round: int = 0
 
 
-class Propose(Struct, frozen=True, gc=False, kw_only=True):
+class Propose(_Envelope, frozen=True, kw_only=True):
     """A proposal that a follower forwards to the leader (§6.2).
 
     ``data`` is a batch of commands or an encoded membership change, depending on ``kind``.
     """
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     ticket: Ticket
     data: bytes
     kind: EntryKind = EntryKind.COMMANDS
 
 
-class ProposeResponse(Struct, frozen=True, gc=False, kw_only=True):
+class ProposeResponse(_Envelope, frozen=True, kw_only=True):
     """The leader's response to Propose. ``entry`` is None if nothing was appended.
 
     ``refusal`` explains why a membership change was rejected. If it is empty, a proposal that was
     not appended may be retried.
     """
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     ticket: Ticket
     entry: EntryId | None
     refusal: str = ""
 
 
-class ReadIndex(Struct, frozen=True, gc=False, kw_only=True):
+class ReadIndex(_Envelope, frozen=True, kw_only=True):
     """A follower's request for the index at which a read is linearizable (§6.4)."""
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     ticket: Ticket
 
 
-class ReadIndexResponse(Struct, frozen=True, gc=False, kw_only=True):
+class ReadIndexResponse(_Envelope, frozen=True, kw_only=True):
     """The response to ReadIndex. ``index`` is None if the sender is not the leader."""
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     ticket: Ticket
     index: Index | None
 
 
-class InstallSnapshot(Struct, frozen=True, gc=False, kw_only=True):
+class InstallSnapshot(_Envelope, frozen=True, kw_only=True):
     """A chunk of the leader's snapshot, starting at byte ``offset`` (§5.1, Figure 5.3).
 
     Only one chunk is in flight at a time. The response says at which offset to continue.
     """
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     snapshot: Snapshot
     offset: int
     data: bytes
 
 
-class InstallSnapshotResponse(Struct, frozen=True, gc=False, kw_only=True):
+class InstallSnapshotResponse(_Envelope, frozen=True, kw_only=True):
     """A follower's report that it has the first ``offset`` bytes of a snapshot.
 
     ``last`` and ``checksum`` identify the snapshot. Once the whole snapshot is installed, the
     follower acknowledges it with an AppendResponse.
     """
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     last: EntryId
     checksum: int
     offset: int
 
 
-class TimeoutNow(Struct, frozen=True, gc=False, kw_only=True):
+class TimeoutNow(_Envelope, frozen=True, kw_only=True):
     """The leader's request that an up-to-date voter start an election immediately (§3.10)."""
 
-    to: NodeId
-    sender: NodeId
-    term: Term
 
-
-class TransferLeadership(Struct, frozen=True, gc=False, kw_only=True):
+class TransferLeadership(_Envelope, frozen=True, kw_only=True):
     """A follower's request to transfer leadership to ``target``, or to the best voter if None."""
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     target: NodeId | None = None
 
 
-class StateHash(Struct, frozen=True, gc=False, kw_only=True):
+class StateHash(_Envelope, frozen=True, kw_only=True):
     """The hash of the sender's state machine after applying ``index``.
 
     This message is not part of Raft. Replicas compare their hashes to detect divergence.
     """
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     index: Index
     hash: int  # 64 bits
 
 
-class StatusNote(Struct, frozen=True, gc=False, kw_only=True):
+class StatusNote(_Envelope, frozen=True, kw_only=True):
     """A member's status report or, if ``report`` is empty, a request for the recipient's report.
 
     This message is not part of Raft. The reports make up the cluster status that operators see.
     """
 
-    to: NodeId
-    sender: NodeId
-    term: Term
     report: bytes = b""
 
 

@@ -220,9 +220,7 @@ def _on_rejected(
     """Handle a rejected AppendEntries: lower the follower's next index and probe there (§3.5)."""
     if progress.is_below_acknowledged(conflict):
         state.emit(
-            EventKind.LOST_ENTRIES,
-            response.sender,
-            f"it had acknowledged index {progress.match}",
+            EventKind.LOST_ENTRIES, response.sender, f"it had acknowledged index {progress.match}"
         )
         progress.reset_match()
     if not progress.is_stale_rejection(response.rejected):

@@ -147,9 +147,8 @@ class State:
         self.heartbeat_elapsed = 0
         self.lag_check_elapsed = 0  # a leader measures lag every half election timeout
         self._random_ticks = random_ticks
-        self._startup_ticks = (
-            options.heartbeat_ticks if options.has_run else 0
-        )  # see restart_election_timer()
+        # Shortens the first timeouts after a restart; see restart_election_timer().
+        self._startup_ticks = options.heartbeat_ticks if options.has_run else 0
         self.delays = Delays()
         self.is_contested = False  # the timer is waiting for the outcome of an election
         self.has_deferred = False  # to another node's pre-vote, in this term

@@ -176,12 +176,8 @@ def encode_append_response(message: AppendResponse) -> pb.AppendEntriesResponse:
 
 
 def _encode_propose(message: Propose) -> pb.Propose:
-    return pb.Propose(
-        term=message.term,
-        ticket=message.ticket,
-        data=message.data,
-        kind=pb.EntryKind.ValueType(message.kind),
-    )
+    kind = pb.EntryKind.ValueType(message.kind)
+    return pb.Propose(term=message.term, ticket=message.ticket, data=message.data, kind=kind)
 
 
 def _encode_propose_response(message: ProposeResponse) -> pb.ProposeResponse:
@@ -195,37 +191,23 @@ def _encode_propose_response(message: ProposeResponse) -> pb.ProposeResponse:
     )
 
 
-def _encode_read_index(message: ReadIndex) -> pb.ReadIndex:
-    return pb.ReadIndex(term=message.term, ticket=message.ticket)
-
-
-def _encode_read_index_response(message: ReadIndexResponse) -> pb.ReadIndexResponse:
-    return pb.ReadIndexResponse(term=message.term, ticket=message.ticket, index=message.index)
-
-
-def _encode_membership(membership: Membership) -> pb.Membership:
-    return pb.Membership(
-        voters=membership.voters,
-        outgoing=membership.outgoing,
-        learners=membership.learners,
-        heirs=membership.heirs,
-        moved=membership.moves,
-    )
-
-
 def _encode_install(message: InstallSnapshot) -> pb.InstallSnapshot:
-    snapshot = message.snapshot
-    return pb.InstallSnapshot(
-        term=message.term,
-        snapshot=pb.Snapshot(
-            lastTerm=snapshot.last.term,
-            lastIndex=snapshot.last.index,
-            membership=_encode_membership(snapshot.membership),
-            sizeBytes=snapshot.size_bytes,
-            checksum=snapshot.checksum,
+    snapshot, membership = message.snapshot, message.snapshot.membership
+    wire = pb.Snapshot(
+        lastTerm=snapshot.last.term,
+        lastIndex=snapshot.last.index,
+        membership=pb.Membership(
+            voters=membership.voters,
+            outgoing=membership.outgoing,
+            learners=membership.learners,
+            heirs=membership.heirs,
+            moved=membership.moves,
         ),
-        offset=message.offset,
-        data=message.data,
+        sizeBytes=snapshot.size_bytes,
+        checksum=snapshot.checksum,
+    )
+    return pb.InstallSnapshot(
+        term=message.term, snapshot=wire, offset=message.offset, data=message.data
     )
 
 
@@ -239,34 +221,27 @@ def _encode_install_response(message: InstallSnapshotResponse) -> pb.InstallSnap
     )
 
 
-def _encode_timeout_now(message: TimeoutNow) -> pb.TimeoutNow:
-    return pb.TimeoutNow(term=message.term)
-
-
-def _encode_transfer(message: TransferLeadership) -> pb.TransferLeadership:
-    return pb.TransferLeadership(term=message.term, target=message.target)
-
-
-def _encode_state_hash(message: StateHash) -> pb.StateHash:
-    return pb.StateHash(term=message.term, index=message.index, hash=message.hash)
-
-
-# Any: each encoder takes its own message type, which a table cannot express.
-_ENCODERS: dict[type[Any], tuple[str, Callable[[Any], Any]]] = {
-    RequestVote: ("requestVote", encode_vote_request),
-    VoteResponse: ("voteResponse", encode_vote_response),
-    AppendEntries: ("appendEntries", encode_append_request),
-    AppendResponse: ("appendResponse", encode_append_response),
-    Propose: ("propose", _encode_propose),
-    ProposeResponse: ("proposeResponse", _encode_propose_response),
-    ReadIndex: ("readIndex", _encode_read_index),
-    ReadIndexResponse: ("readIndexResponse", _encode_read_index_response),
-    InstallSnapshot: ("installSnapshot", _encode_install),
-    InstallSnapshotResponse: ("installSnapshotResponse", _encode_install_response),
-    TimeoutNow: ("timeoutNow", _encode_timeout_now),
-    TransferLeadership: ("transferLeadership", _encode_transfer),
-    StateHash: ("stateHash", _encode_state_hash),
-}
+def _add_rare(batch: pb.Batch, message: Message) -> None:
+    """Encode a message that is not part of a write or a read, and add it to ``batch``."""
+    add, term = batch.messages.add, message.term
+    match message:
+        case RequestVote():
+            add(requestVote=encode_vote_request(message))
+        case VoteResponse():
+            add(voteResponse=encode_vote_response(message))
+        case InstallSnapshot():
+            add(installSnapshot=_encode_install(message))
+        case InstallSnapshotResponse():
+            add(installSnapshotResponse=_encode_install_response(message))
+        case TimeoutNow():
+            add(timeoutNow=pb.TimeoutNow(term=term))
+        case TransferLeadership():
+            add(transferLeadership=pb.TransferLeadership(term=term, target=message.target))
+        case StateHash():
+            add(stateHash=pb.StateHash(term=term, index=message.index, hash=message.hash))
+        case _:  # It has a list of its own, because older releases reject unknown message kinds.
+            assert isinstance(message, StatusNote), f"unknown message {message!r}"
+            batch.statusNotes.add(term=term, report=message.report)
 
 
 def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -> bytes:
@@ -274,12 +249,23 @@ def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -
     frame = pb.PeerFrame()
     batch = frame.batch
     batch.SetInParent()  # an empty batch is still a batch
+    add = batch.messages.add
     for message in messages:
-        if type(message) is StatusNote:  # older releases reject unknown message kinds
-            batch.statusNotes.add(term=message.term, report=message.report)
-            continue
-        name, encode = _ENCODERS[type(message)]
-        batch.messages.add(**{name: encode(message)})
+        match message:
+            case AppendEntries():
+                add(appendEntries=encode_append_request(message))
+            case AppendResponse():
+                add(appendResponse=encode_append_response(message))
+            case Propose():
+                add(propose=_encode_propose(message))
+            case ProposeResponse():
+                add(proposeResponse=_encode_propose_response(message))
+            case ReadIndex(term=term, ticket=ticket):
+                add(readIndex=pb.ReadIndex(term=term, ticket=ticket))
+            case ReadIndexResponse(term=term, ticket=ticket, index=index):
+                add(readIndexResponse=pb.ReadIndexResponse(term=term, ticket=ticket, index=index))
+            case _:
+                _add_rare(batch, message)
     for note in notes:
         batch.traces.add(
             subject=pb.TraceNote.Subject.ValueType(note.subject),
@@ -297,7 +283,6 @@ class FrameEncoder:
     """
 
     def __init__(self, frame_bytes_max: int) -> None:
-        """Create an encoder of Raft messages into frames of at most ``frame_bytes_max``."""
         self._frame_bytes_max = frame_bytes_max
         self._append: AppendEntries | None = None
         self._frame = b""
@@ -390,13 +375,9 @@ def _decode_entries(
 
 def _decode_vote_request(wire: pb.RequestForVoteRequest, sender: NodeId, to: NodeId) -> RequestVote:
     _same_sender(wire.candidateId, sender)
+    term, last = _term(wire.term), _position(wire.lastLogTerm, wire.lastLogIndex)
     return RequestVote(
-        to=to,
-        sender=sender,
-        term=_term(wire.term),
-        last=_position(wire.lastLogTerm, wire.lastLogIndex),
-        pre=wire.preVote,
-        transfer=wire.transfer,
+        to=to, sender=sender, term=term, last=last, pre=wire.preVote, transfer=wire.transfer
     )
 
 
@@ -450,14 +431,8 @@ def _decode_propose(wire: pb.Propose, sender: NodeId, to: NodeId) -> Propose:
         malformed(f"entries of kind {wire.kind} cannot be proposed")
     if kind is EntryKind.MEMBERSHIP:
         _readable("a proposed change", decode_change, wire.data)
-    return Propose(
-        to=to,
-        sender=sender,
-        term=_term(wire.term),
-        ticket=Ticket(wire.ticket),
-        data=wire.data,
-        kind=kind,
-    )
+    term, ticket = _term(wire.term), Ticket(wire.ticket)
+    return Propose(to=to, sender=sender, term=term, ticket=ticket, data=wire.data, kind=kind)
 
 
 def _decode_propose_response(
@@ -466,14 +441,9 @@ def _decode_propose_response(
     entry = None
     if wire.HasField("entryIndex"):
         entry = EntryId(_term(wire.entryTerm), log_index(wire.entryIndex))
-    return ProposeResponse(
-        to=to,
-        sender=sender,
-        term=_term(wire.term),
-        ticket=Ticket(wire.ticket),
-        entry=entry,
-        refusal=wire.refusal and shown(wire.refusal, REASON_CHARACTERS_MAX),
-    )
+    term, ticket = _term(wire.term), Ticket(wire.ticket)
+    why = wire.refusal and shown(wire.refusal, REASON_CHARACTERS_MAX)
+    return ProposeResponse(to=to, sender=sender, term=term, ticket=ticket, entry=entry, refusal=why)
 
 
 def _decode_read_index(wire: pb.ReadIndex, sender: NodeId, to: NodeId) -> ReadIndex:
@@ -483,13 +453,9 @@ def _decode_read_index(wire: pb.ReadIndex, sender: NodeId, to: NodeId) -> ReadIn
 def _decode_read_index_response(
     wire: pb.ReadIndexResponse, sender: NodeId, to: NodeId
 ) -> ReadIndexResponse:
-    return ReadIndexResponse(
-        to=to,
-        sender=sender,
-        term=_term(wire.term),
-        ticket=Ticket(wire.ticket),
-        index=log_index(wire.index) if wire.HasField("index") else None,
-    )
+    term, ticket = _term(wire.term), Ticket(wire.ticket)
+    index = log_index(wire.index) if wire.HasField("index") else None
+    return ReadIndexResponse(to=to, sender=sender, term=term, ticket=ticket, index=index)
 
 
 def _snapshot(wire: pb.Snapshot) -> Snapshot:
@@ -498,36 +464,26 @@ def _snapshot(wire: pb.Snapshot) -> Snapshot:
         malformed("a snapshot that covers no entries")
     if not 0 < wire.sizeBytes <= NUMBER_MAX:
         malformed(f"a snapshot of {wire.sizeBytes} bytes")
-    return Snapshot(last, _membership(wire.membership), wire.sizeBytes, wire.checksum)
-
-
-def _membership(wire: pb.Membership) -> Membership:
-    def names(ids: Iterable[str]) -> tuple[NodeId, ...]:
-        return tuple(member_id(each) for each in ids)
-
-    if not wire.voters:
+    roles = wire.membership
+    if not roles.voters:
         malformed("a membership without voters")
-    return Membership(
-        names(wire.voters), names(wire.outgoing), names(wire.learners), names(wire.heirs)
-    ).with_moves(wire.moved)
+    voters, outgoing, learners, heirs = [
+        tuple(map(member_id, ids))
+        for ids in (roles.voters, roles.outgoing, roles.learners, roles.heirs)
+    ]
+    membership = Membership(voters, outgoing, learners, heirs).with_moves(roles.moved)
+    return Snapshot(last, membership, wire.sizeBytes, wire.checksum)
 
 
 def _decode_install(wire: pb.InstallSnapshot, sender: NodeId, to: NodeId) -> InstallSnapshot:
     snapshot = _snapshot(wire.snapshot)
     if snapshot.last.term > wire.term:
         malformed(f"a snapshot up to term {snapshot.last.term} in term {wire.term}")
-    if wire.offset + len(wire.data) > snapshot.size_bytes:
-        malformed(
-            f"bytes {wire.offset} to {wire.offset + len(wire.data)} of a snapshot of "
-            f"{snapshot.size_bytes}"
-        )
+    start, end = wire.offset, wire.offset + len(wire.data)
+    if end > snapshot.size_bytes:
+        malformed(f"bytes {start} to {end} of a snapshot of {snapshot.size_bytes}")
     return InstallSnapshot(
-        to=to,
-        sender=sender,
-        term=_term(wire.term),
-        snapshot=snapshot,
-        offset=wire.offset,
-        data=wire.data,
+        to=to, sender=sender, term=_term(wire.term), snapshot=snapshot, offset=start, data=wire.data
     )
 
 
@@ -536,13 +492,9 @@ def _decode_install_response(
 ) -> InstallSnapshotResponse:
     if wire.offset > NUMBER_MAX:
         malformed(f"{wire.offset} bytes of a snapshot")
+    term, last = _term(wire.term), _position(wire.lastTerm, wire.lastIndex)
     return InstallSnapshotResponse(
-        to=to,
-        sender=sender,
-        term=_term(wire.term),
-        last=_position(wire.lastTerm, wire.lastIndex),
-        checksum=wire.checksum,
-        offset=wire.offset,
+        to=to, sender=sender, term=term, last=last, checksum=wire.checksum, offset=wire.offset
     )
 
 
@@ -673,18 +625,13 @@ class Outbox:
         if size > self._message_bytes_max:
             return DropReason.TOO_LARGE
         if isinstance(message, InstallSnapshot):
-            return self._offer_snapshot(message)
+            replaced, self._snapshot = self._snapshot, message
+            return None if replaced is None else DropReason.QUEUE_FULL
         if len(self._waiting) >= self._messages_max or self._bytes + size > self._bytes_max:
             return DropReason.QUEUE_FULL
         self._waiting.append((message, size))
         self._bytes += size
         return None
-
-    def _offer_snapshot(self, message: InstallSnapshot) -> DropReason | None:
-        """Queue a snapshot chunk. It supersedes a chunk that is still queued."""
-        replaced = self._snapshot is not None
-        self._snapshot = message
-        return DropReason.QUEUE_FULL if replaced else None
 
     def take(self, bytes_max: int) -> list[Message]:
         """Remove and return the oldest messages, up to ``bytes_max`` but at least one if any."""

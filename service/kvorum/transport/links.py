@@ -43,7 +43,6 @@ from kvorum.transport.connections import SCHEME, Dialler, PeerConnector, direct_
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import (
     STREAM_METHOD,
-    HelloReply,
     Rejection,
     RejectionKind,
     decode_reply,
@@ -65,13 +64,11 @@ class Backoff:
         self._step_s = min_s
 
     def next_s(self) -> float:
-        """Return the next delay in seconds."""
         step_s = self._step_s
         self._step_s = min(step_s * 2, self._max_s)
         return step_s * self._random.uniform(0.5, 1.0)
 
     def reset(self) -> None:
-        """Go back to the shortest delay."""
         self._step_s = self._min_s
 
 
@@ -129,14 +126,6 @@ class _Ended(Exception):
 
 class _NotYet(_Ended):
     """The peer responded with a transient rejection."""
-
-
-class _Rejected(Exception):
-    """One side rejected the handshake."""
-
-    def __init__(self, rejection: Rejection) -> None:
-        super().__init__(rejection.text)
-        self.rejection = rejection
 
 
 class OutgoingLink:
@@ -278,31 +267,26 @@ class OutgoingLink:
         self._retry.clear()
 
     async def _session(self) -> bool:
-        """Connect to the peer and send until the stream ends.
-
-        Return True if the handshake was rejected.
-        """
+        """Connect and send until the stream ends. Return True if the handshake was rejected."""
         self._observer.dialled(self._peer)
         self._dialler.move_to(self._handshake.known.peer_address(self._peer))
         try:
             async with self._dialled() as (call, client):
                 local = client.transport.get_extra_info("sockname")  # None if already closed
-                await self._shake_hands(call, local[0] if local else "")
-                await self._serve(call, client.flush)
-        except _Rejected as rejected:
-            if rejected.rejection.kind is RejectionKind.WRONG_RECEIVER:
-                self._dialler.try_other_name()
-            self._log_rejection(rejected.rejection)
-            return True
+                rejection = await self._shake_hands(call, local[0] if local else "")
+                if rejection is None:
+                    await self._serve(call, client.flush)
+                    return False
         except (_Ended, MalformedMessage, TimeoutError) as error:
             self._unreachable(error)
-        return False
+            return False
+        if rejection.kind is RejectionKind.WRONG_RECEIVER:
+            self._dialler.try_other_name()
+        self._log_rejection(rejection)
+        return True
 
     def _log_rejection(self, rejection: Rejection) -> None:
-        """Log a rejected handshake.
-
-        One that is a normal part of joining is logged only if it persists.
-        """
+        """Log a rejected handshake. One that is normal while joining must persist to be logged."""
         lasting, key = self._warnings.lasting, ("dial", self._peer)
         if rejection.is_joining and self._options.asks_to_join:
             if lasting.is_new("joining"):
@@ -312,10 +296,7 @@ class OutgoingLink:
             self._warnings.warn(key, rejection.text)
 
     def _unreachable(self, error: Exception) -> None:
-        """Count a failed dial of the peer.
-
-        Warn only after several, as nodes never start at once.
-        """
+        """Count a failed dial. Warn only after several, as nodes never start at once."""
         self._failures += 1
         self._dialler.learn(has_responded=isinstance(error, _NotYet))
         why = str(error) or "no response"
@@ -333,10 +314,8 @@ class OutgoingLink:
     @asynccontextmanager
     async def _dialled(self) -> AsyncIterator[tuple[ClientCall, Client]]:
         options = self._options
-        limits, wait = (
-            stream_limits(options),
-            keepalive_config(options, options.keepalive_interval_ms),
-        )
+        limits = stream_limits(options)
+        wait = keepalive_config(options, options.keepalive_interval_ms)
         try:
             client = await self._dialler.dial(
                 lambda: Client(SCHEME, self._address, limits, wait),
@@ -355,8 +334,8 @@ class OutgoingLink:
             client.transport.abort()  # the peer may have stopped reading
             await client.close()
 
-    async def _shake_hands(self, call: ClientCall, local_host: str) -> None:
-        """Perform the handshake. Raises _Rejected, _Ended or TimeoutError unless both accept."""
+    async def _shake_hands(self, call: ClientCall, local_host: str) -> Rejection | None:
+        """Return why either side rejects the handshake, or None. Raises _Ended or TimeoutError."""
         options = self._options
         hello = replace(
             self._handshake.hello(self._peer, self._address),
@@ -365,7 +344,8 @@ class OutgoingLink:
         async with asyncio.timeout(options.handshake_timeout_ms / 1000):
             await call.send(encode_hello(hello))
             reply = decode_reply(await _read(call))
-        if self._dialler.is_hinted and not self._is_from_peer(reply):
+        uid = self._handshake.own_node.uid_of(self._peer)
+        if self._dialler.is_hinted and (reply.member != self._peer or uid not in (None, reply.uid)):
             # Only the node that DNS names may cause a member to be replaced or removed.
             raise _Ended("another node responded at its last known IP address")
         rejection = self._handshake.check_reply(self._peer, reply)
@@ -376,12 +356,7 @@ class OutgoingLink:
             self._on_member_hosts(reply.member_hosts)
         elif rejection.kind in _TRANSIENT:
             raise _NotYet(rejection.text)
-        else:
-            raise _Rejected(rejection)
-
-    def _is_from_peer(self, reply: HelloReply) -> bool:
-        uid = self._handshake.own_node.uid_of(self._peer)
-        return reply.member == self._peer and uid in (None, reply.uid)
+        return rejection
 
     async def _serve(self, call: ClientCall, flush: Flush) -> None:
         """Open the send queue and send messages until the stream ends."""
@@ -498,13 +473,12 @@ async def _end_of(call: ClientCall) -> None:
 
 
 class LinkSet:
-    """The outgoing links of a node, one per peer. Callers must not modify ``by_member``."""
+    """The outgoing links of a node, one per peer. Callers must not modify ``by_member``.
+
+    A link that is being closed gets ``linger_s`` to send its queued messages.
+    """
 
     def __init__(self, dial: Callable[[NodeId], OutgoingLink], *, linger_s: float) -> None:
-        """Create an empty set of outgoing peer links. ``dial`` creates the link to a member.
-
-        A link that is being closed gets ``linger_s`` to send its queued messages.
-        """
         self._dial = dial
         self._linger_s = linger_s
         self._group: TaskGroup | None = None

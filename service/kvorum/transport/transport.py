@@ -81,21 +81,12 @@ class Transport:
             traces=traces,
         )
         relays = Relays(options.connections_max, self._warn_connection_limit)
+        unary = UnaryService(
+            handshake, self._calls, deliver, observer, self._authenticator, relays.certificate_of
+        )
+        watches = WatchService(open_watch, relays.address_of, streams_max=options.watch_streams_max)
         self._server = PeerServer(
-            options,
-            self._incoming,
-            UnaryService(
-                handshake,
-                self._calls,
-                deliver,
-                observer,
-                self._authenticator,
-                relays.certificate_of,
-            ),
-            WatchService(open_watch, relays.address_of, streams_max=options.watch_streams_max),
-            calls,
-            relays=relays,
-            connector=self._connector,
+            options, self._incoming, unary, watches, calls, relays=relays, connector=self._connector
         )
         self._stopping = asyncio.Event()
 

@@ -10,7 +10,15 @@ from typing import Any
 import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.mvcc.commands import UNSTAMPED, Stamp, decode_batch, encode_batch
+from kvorum.mvcc.commands import (
+    UNSTAMPED,
+    DeleteOp,
+    EtcdTxn,
+    Stamp,
+    decode_batch,
+    encode_batch,
+    encode_command,
+)
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import APPLY_SLICE_S
@@ -33,6 +41,7 @@ from tests.unit.node.driver_bench import DriverBench, append_from
 from tests.unit.node.fakes import (
     OTHER,
     SELF,
+    STAMP,
     THIRD,
     FakeClock,
     batch,
@@ -216,6 +225,28 @@ async def test_stopping_fails_all_pending_requests() -> None:
         assert isinstance(queued.exception(), NoLeader)
         assert isinstance(read.exception(), NoLeader)
         assert isinstance(barrier.exception(), NoLeader)
+
+
+async def test_a_stale_read_reports_the_age_of_a_partly_applied_entry(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("kvorum.node.applier.LONG_SLICE_S", 0)
+    monkeypatch.setattr("kvorum.mvcc.apply.DELETE_KEYS_MAX", 1)
+    delete = encode_batch([encode_command(EtcdTxn("d", (), (DeleteOp(b"", b""),)))], STAMP)
+    async with DriverBench() as bench:
+        await bench.follow()
+        await bench.deliver(append_from(OTHER, entry(1, 1, batch("a", "b")), term=1, commit=1))
+        await bench.saved()
+        await bench.deliver(append_from(OTHER, entry(1, 2, delete), term=1, prev=eid(1, 1)))
+        await bench.saved()
+        steps = 0
+        while bench.machine.applied_index < 2:  # Each step has a heartbeat and applies one slice.
+            assert bench.service.staleness().behind_ms == 10 * steps
+            steps += 1
+            bench.clock.advance(0.01)
+            bench.driver.deliver([append_from(OTHER, term=1, prev=eid(1, 2), commit=2)])
+            bench.scheduler.step_now()
+        assert steps > 2
 
 
 # --- requests --------------------------------------------------------------------------
