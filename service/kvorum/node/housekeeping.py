@@ -47,12 +47,12 @@ class InternalWrites:
         self._numbers = count(1)
         self._proposals = proposals
 
-    def write(self, kind: Callable[..., Command], *fields: str) -> None:
-        """Propose a command of this ``kind``, with a new request id and the other ``fields``."""
+    def write(self, build: Callable[..., Command], *fields: str) -> None:
+        """Propose the command that ``build`` returns for a new request id and ``fields``."""
         request_id = f"{self._kind}-{self._incarnation:x}-{next(self._numbers):x}"
         future: Future[Outcome] = Future()
         try:
-            self._proposals.submit(request_id, encode_command(kind(request_id, *fields)), future)
+            self._proposals.submit(request_id, encode_command(build(request_id, *fields)), future)
         except KvorumError as error:
             self._failed(error)
         else:
@@ -164,9 +164,8 @@ class FormatLevel:
 
         This is 0 while a member is disconnected, because it may return with any release.
         """
-        return min(
-            [self._options.level_max, *map(self._peers.level_max_of, self._core.state.peers)]
-        )
+        peers = self._core.state.peers
+        return min([self._options.level_max, *map(self._peers.level_max_of, peers)])
 
 
 def _highest_level_in(log: RaftLog) -> int:

@@ -251,21 +251,21 @@ def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -
     batch.SetInParent()  # an empty batch is still a batch
     add = batch.messages.add
     for message in messages:
-        match message:
-            case AppendEntries():
-                add(appendEntries=encode_append_request(message))
-            case AppendResponse():
-                add(appendResponse=encode_append_response(message))
-            case Propose():
-                add(propose=_encode_propose(message))
-            case ProposeResponse():
-                add(proposeResponse=_encode_propose_response(message))
-            case ReadIndex(term=term, ticket=ticket):
-                add(readIndex=pb.ReadIndex(term=term, ticket=ticket))
-            case ReadIndexResponse(term=term, ticket=ticket, index=index):
-                add(readIndexResponse=pb.ReadIndexResponse(term=term, ticket=ticket, index=index))
-            case _:
-                _add_rare(batch, message)
+        if type(message) is AppendEntries:  # This is faster than a match statement.
+            add(appendEntries=encode_append_request(message))
+        elif type(message) is AppendResponse:
+            add(appendResponse=encode_append_response(message))
+        elif type(message) is Propose:
+            add(propose=_encode_propose(message))
+        elif type(message) is ProposeResponse:
+            add(proposeResponse=_encode_propose_response(message))
+        elif type(message) is ReadIndex:
+            add(readIndex=pb.ReadIndex(term=message.term, ticket=message.ticket))
+        elif type(message) is ReadIndexResponse:
+            term, ticket, index = message.term, message.ticket, message.index
+            add(readIndexResponse=pb.ReadIndexResponse(term=term, ticket=ticket, index=index))
+        else:
+            _add_rare(batch, message)
     for note in notes:
         batch.traces.add(
             subject=pb.TraceNote.Subject.ValueType(note.subject),
