@@ -265,7 +265,7 @@ def test_the_backup_of_a_survivor_is_restored_for_it_alone(tmp_path: Path) -> No
     command = f'on_volume 0 "kvorum, snapshot, restore, {words}"'
     *_, pod = made(tmp_path, function, "file=kvorum.snapshot", command)
     arguments = parse(container(pod)["command"][1:], {})
-    assert (str(arguments.file), arguments.other_nodes) == ("kvorum.snapshot", "")
+    assert (str(arguments.source), arguments.other_nodes) == ("kvorum.snapshot", "")
 
 
 def test_the_former_cluster_has_read_replicas_no_more(stateful_sets: dict[str, Manifest]) -> None:
