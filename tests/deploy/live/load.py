@@ -83,11 +83,13 @@ def _transaction(node: int) -> Mapping[str, Any]:
 
 
 async def prepare(url: str, now_s: float) -> None:
-    """Grant a lease and write the status key that ``kvorum backup`` leaves."""
+    """Grant a lease and write the status keys that ``kvorum backup`` leaves."""
     backup = {"time": now_s, "revision": 1, "bytes": 1000, "name": "test"}
+    restorable = {"time": int(now_s) + 3600, "revision": 1}  # Stays recent, as if it were renewed.
     async with httpx.AsyncClient(base_url=url, timeout=10.0) as client:
         answers = [
             await client.post("/leases", json={"ttlSeconds": 600}),
             await client.put("/key/_backups%2Flast", json={"value": backup}),
+            await client.put("/key/_backups%2Fcontinuous", json={"value": restorable}),
         ]
     assert all(answer.is_success for answer in answers), json.dumps([a.text for a in answers])
