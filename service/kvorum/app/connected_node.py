@@ -127,8 +127,7 @@ class Node:
             self.transport.set_ready(is_ready)
             if is_ready:
                 self.has_been_ready.set()
-            interval_s = _READY_INTERVAL_S if is_ready else _READINESS_INTERVAL_S
-            await asyncio.sleep(interval_s)
+            await asyncio.sleep(_READY_INTERVAL_S if is_ready else _READINESS_INTERVAL_S)
 
     async def _open_watch(
         self,

@@ -22,9 +22,8 @@ def _pyrage() -> Any:
     try:
         return import_module("pyrage")
     except ModuleNotFoundError as missing:
-        raise failed(
-            "encrypted backups require the pyrage library: pip install pyrage"
-        ) from missing
+        text = "encrypted backups require the pyrage library: pip install pyrage"
+        raise failed(text) from missing
 
 
 def recipients_of(texts: Iterable[str]) -> Keys:

@@ -144,9 +144,8 @@ class Feed:
                 content = b"".join(iter(stream.next_part, b""))
             head, rest = decode_frame(memoryview(content))
         except (StreamInterrupted, ValueError) as error:
-            raise failed(
-                f"the response of {stream.head.endpoint} is incomplete: {error}"
-            ) from error
+            text = f"the response of {stream.head.endpoint} is incomplete: {error}"
+            raise failed(text) from error
         if not (isinstance(head, BatchHead) and content.endswith(END)):
             raise failed(f"{stream.head.endpoint} did not send a batch of changes")
         self._endpoint = stream.head.endpoint
@@ -238,9 +237,8 @@ class Follower:
                 return self._poll()
             except ClientError as error:
                 if error.problem is not None and error.problem.status == 404:
-                    raise failed(
-                        "the node's release is too old for --follow; upgrade it"
-                    ) from error
+                    text = "the node's release is too old for --follow; upgrade it"
+                    raise failed(text) from error
                 if isinstance(error, Refused):
                     raise
                 self._warn(f"waiting for the cluster: {error}")

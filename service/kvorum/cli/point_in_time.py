@@ -105,11 +105,8 @@ class Archive:
     ) -> tuple[Backup, Replay]:
         """Load a full backup and apply its segments. The returned backup has no state."""
         where, full = self._where, chain.full
-        path = (
-            where / full.name
-            if isinstance(where, Path)
-            else replace(where, path=where.within(full.name))
-        )
+        name = full.name
+        path = where / name if isinstance(where, Path) else replace(where, path=where.within(name))
         base = snapshot.source_of(path, os.environ, self.identities).load(self._console)
         if (base.machine.revision, base.head.last.index) != (full.revision, full.index):
             raise failed(f"{path} is not the backup that its name describes")
@@ -128,9 +125,8 @@ class Archive:
                 try:
                     replay.add(ahead.popleft().result())
                 except ValueError as error:
-                    raise failed(
-                        f"{self._target.shown(segment.name)}: {error}", hint=hint
-                    ) from error
+                    text = f"{self._target.shown(segment.name)}: {error}"
+                    raise failed(text, hint=hint) from error
                 except CommandFailed as error:
                     error.hint = "" if error.code == Exit.USAGE else hint
                     raise

@@ -17,7 +17,7 @@ from asyncio import Future
 from collections.abc import Callable, Coroutine, Mapping
 from hashlib import sha256
 from types import MappingProxyType
-from typing import Any, Final, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
@@ -150,10 +150,7 @@ class Reply(CallWaiter[_Result]):
 def unary(
     request_type: type[_Request], handle: Callable[[UnaryCall, _Request], None]
 ) -> UnaryHandler:
-    """Wrap ``handle`` as a unary gRPC handler that decodes the request.
-
-    ``handle`` must complete the call, now or later.
-    """
+    """Decode the request and pass it to ``handle``, which must complete the call, now or later."""
 
     def handler(call: UnaryCall, data: bytes) -> None:
         try:
@@ -198,8 +195,7 @@ class Messages(Generic[_Request]):
 
 
 def stream(
-    request_type: type[_Request],
-    run: Callable[[Messages[_Request]], Coroutine[Any, Any, None]],
+    request_type: type[_Request], run: Callable[[Messages[_Request]], Coroutine[Any, Any, None]]
 ) -> StreamHandler:
     """Wrap ``run`` as a streaming gRPC handler. The call ends when ``run`` returns."""
 
@@ -279,12 +275,10 @@ METHODS: Mapping[str, Method] = MappingProxyType(
 
 # --- Response headers and member IDs --------------------------------------------------------------
 
-_ID_BYTES = 8
-
 
 def member_number(member: str) -> int:
     """Derive etcd's numeric ID from a member ID. It is never 0, which means no member."""
-    return int.from_bytes(sha256(member.encode()).digest()[:_ID_BYTES]) or 1
+    return int.from_bytes(sha256(member.encode()).digest()[:8]) or 1
 
 
 def cluster_number(cluster_id: str) -> int:
@@ -334,9 +328,6 @@ class Headers:
 
 # --- Authentication -------------------------------------------------------------------------------
 
-_TOKEN: Final = "token"
-_AUTHORIZATION: Final = "authorization"
-
 
 class Callers:
     """Authenticates calls, and returns a service that is limited to the caller's permissions."""
@@ -362,13 +353,11 @@ class Callers:
         try:
             return await self._auth.service_for(caller, may_wait=may_wait)
         except Unauthenticated as error:
-            raise _authentication_error(caller).error() from error
-
-
-def _authentication_error(caller: Caller) -> EtcdError:
-    if caller.authorization:
-        return EtcdError.INVALID_TOKEN  # clients authenticate again and retry
-    return EtcdError.USER_EMPTY if caller.certificate is None else EtcdError.PERMISSION_DENIED
+            if caller.authorization:  # clients authenticate again and retry
+                raise EtcdError.INVALID_TOKEN.error() from error
+            if caller.certificate is None:
+                raise EtcdError.USER_EMPTY.error() from error
+            raise EtcdError.PERMISSION_DENIED.error() from error
 
 
 def caller_of(call: Call) -> Caller:
@@ -378,7 +367,7 @@ def caller_of(call: Call) -> Caller:
     the token twice over TLS, and repeated headers arrive joined by commas.
     """
     metadata = call.metadata
-    token = metadata.get(_TOKEN, "").partition(",")[0] or metadata.get(_AUTHORIZATION, "")
+    token = metadata.get("token", "").partition(",")[0] or metadata.get("authorization", "")
     return Caller(token.encode("latin-1", "replace"), call.certificate, host_of(call.peer))
 
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from asyncio import Future, Task
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Final
 
 from kvorum.errors import KvorumError, NoLeader
@@ -84,11 +84,11 @@ class PerCallerHandlers:
             call.fail(failed.status, failed.text)
 
     def _stream(self, path: str) -> StreamHandler:
+        callers = self._callers
+
         async def handle(call: StreamCall) -> None:
             try:
-                service = self._callers.cached_service(call) or await self._callers.service_for(
-                    call
-                )
+                service = callers.cached_service(call) or await callers.service_for(call)
             except KvorumError as error:
                 raise failure_of(error) from error
             await self._handlers_for(service).stream[path](call)
@@ -178,29 +178,25 @@ def services(
     gate = LeaderGate(own, wait_limits)
     watches = Watches(callers, own, headers, gate, progress_s=progress_s)
     key_handlers = _merge(
-        (
-            KeepAlives(callers, headers, leases).handlers(),
-            watches.handlers(),
-            with_unknown_status(per_caller(concurrency_handlers)),
-            per_caller(lambda node: KeyValues(node, common).handlers()),
-            per_caller(lambda node: RangeStreams(node, headers, leases).handlers()),
-            per_caller(lambda node: Leases(node, headers, leases, ttl_s_min=ttl_s_min).handlers()),
-        )
+        KeepAlives(callers, headers, leases).handlers(),
+        watches.handlers(),
+        with_unknown_status(per_caller(concurrency_handlers)),
+        per_caller(lambda node: KeyValues(node, common).handlers()),
+        per_caller(lambda node: RangeStreams(node, headers, leases).handlers()),
+        per_caller(lambda node: Leases(node, headers, leases, ttl_s_min=ttl_s_min).handlers()),
     )
     others = _merge(
-        (
-            Health(own).handlers(),
-            Logins(auth, headers).handlers(),
-            per_caller(lambda node: Auth(node, headers).handlers()),
-            per_caller(lambda node: Cluster(node, headers, etcd_address_of).handlers()),
-            per_caller(lambda node: Maintenance(node, own, headers).handlers()),
-        )
+        Health(own).handlers(),
+        Logins(auth, headers).handlers(),
+        per_caller(lambda node: Auth(node, headers).handlers()),
+        per_caller(lambda node: Cluster(node, headers, etcd_address_of).handlers()),
+        per_caller(lambda node: Maintenance(node, own, headers).handlers()),
     )
-    return _merge((gate.wrap(key_handlers, FirstRevision(auth).make), gate.wrap(others)))
+    return _merge(gate.wrap(key_handlers, FirstRevision(auth).make), gate.wrap(others))
 
 
-def _merge(parts: Iterable[Handlers]) -> Handlers:
-    joined = Handlers({}, {})
-    for part in parts:
-        joined = Handlers({**joined.unary, **part.unary}, {**joined.stream, **part.stream})
-    return joined
+def _merge(*parts: Handlers) -> Handlers:
+    return Handlers(
+        unary={path: handler for part in parts for path, handler in part.unary.items()},
+        stream={path: handler for part in parts for path, handler in part.stream.items()},
+    )

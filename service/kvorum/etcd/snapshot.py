@@ -94,10 +94,8 @@ class _Database:
         meta = max(metas, key=lambda meta: meta.transaction, default=None)
         if meta is None:
             raise ValueError("neither of its meta pages is valid")
-        if size_bytes < meta.pages * meta.page_bytes:
-            raise ValueError(
-                f"it is truncated to {size_bytes} of {meta.pages * meta.page_bytes} bytes"
-            )
+        if size_bytes < (whole_bytes := meta.pages * meta.page_bytes):
+            raise ValueError(f"it is truncated to {size_bytes} of {whole_bytes} bytes")
         self._meta = meta
         self._is_visited = bytearray(meta.pages)
 
@@ -117,11 +115,8 @@ class _Database:
         previous: bytes | None = None
         while pending:
             item = pending.pop()
-            page, name = (
-                (item, "an inline page")
-                if isinstance(item, bytes)
-                else (self._page(item), f"page {item}")
-            )
+            page = item if isinstance(item, bytes) else self._page(item)
+            name = "an inline page" if isinstance(item, bytes) else f"page {item}"
             _, kind, count, _ = _PAGE.unpack_from(page.ljust(_PAGE.size, b"\0"))
             data_start = _PAGE.size + count * _ELEMENT_BYTES
             if kind not in (_BRANCH, _LEAF) or data_start > len(page):

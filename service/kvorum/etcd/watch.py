@@ -152,10 +152,7 @@ class ClientWatch:
         return self._add_to_batch(changes) if self._is_catching_up else changes
 
     def _add_to_batch(self, changes: Changes) -> Changes:
-        """Buffer past events of a watch.
-
-        Return them once the batch is full or the watch caught up.
-        """
+        """Buffer past events. Return them once the batch is full or the watch has caught up."""
         self._batch += changes
         self._batch_bytes += sum(
             len(event.key) + len(record.value if record else b"")
@@ -267,26 +264,19 @@ _IS_EMPTY: Final = "mvcc: watcher range is empty"
 _IS_DUPLICATE: Final = "mvcc: duplicate watch ID provided on the WatchStream"
 _IS_COMPACTED: Final = "etcdserver: mvcc: required revision has been compacted"
 
+_Caller = KvService | Exception | None
+"""The service of the caller who is creating a watch, or the error that prevents it."""
+_Request = tuple[pb.WatchRequest, _Caller]
+_TRANSIENT: Final = (Status.UNAVAILABLE, Status.RESOURCE_EXHAUSTED)
+
 
 class WatchStream:
-    """One ``Watch`` call. ``progress_s`` is the interval between progress notifications."""
+    """One ``Watch`` call."""
 
-    def __init__(
-        self,
-        callers: Callers,
-        headers: Headers,
-        encoder: EventEncoder,
-        messages: Messages[pb.WatchRequest],
-        *,
-        gate: LeaderGate,
-        progress_s: float,
-    ) -> None:
-        self._callers = callers
-        self._headers = headers
-        self._encoder = encoder
+    def __init__(self, owner: "Watches", messages: Messages[pb.WatchRequest]) -> None:
+        self._owner = owner
+        self._headers = owner.headers
         self._messages = messages
-        self._gate = gate
-        self._progress_s = progress_s
         self._watches: dict[int, ClientWatch] = {}
         self._ready: deque[ClientWatch] = deque()
         self._next_number = 0
@@ -319,13 +309,40 @@ class WatchStream:
                 watch.close()
 
     def _receive(self) -> "Task[_Request | None]":
-        receiving = asyncio.create_task(_next_request(self._messages, self._callers, self._gate))
+        receiving = asyncio.create_task(self._next_request())
         receiving.add_done_callback(lambda _: self._wakeup.set())
         return receiving
 
     # --- requests --------------------------------------------------------------------------
 
-    async def _handle(self, request: pb.WatchRequest, caller: "_Caller") -> None:
+    async def _next_request(self) -> _Request | None:
+        """Receive the next request, or None after the last. Authenticate a create request.
+
+        A rate-limited user's new watches are delayed, because the Go client treats a rejection as
+        final. A watch from the current revision is delayed while the node catches up after a
+        restart. Existing watches continue meanwhile.
+        """
+        call, owner = self._messages.call, self._owner
+        request = await self._messages.receive()
+        if request is None:
+            return None
+        if request.WhichOneof("request_union") != "create_request":
+            return request, None
+
+        async def authenticate() -> KvService:
+            service = await owner.callers.service_for(call, may_wait=True)
+            if not (request.create_request.start_revision or is_present(service)):
+                await wait_until_caught_up(service)
+            return service
+
+        try:
+            return request, await owner.gate.retry(call, authenticate)
+        except (CallFailed, KvorumError) as error:
+            if isinstance(error, CallFailed) and error.status in _TRANSIENT:
+                raise CallFailed(Status.UNAVAILABLE, error.text) from error  # the client resumes
+            return request, error
+
+    async def _handle(self, request: pb.WatchRequest, caller: _Caller) -> None:
         match request.WhichOneof("request_union"):
             case "create_request":
                 await self._create(request.create_request, caller)
@@ -334,7 +351,7 @@ class WatchStream:
             case "progress_request":
                 await self._send_stream_progress()
 
-    async def _create(self, create: pb.WatchCreateRequest, caller: "_Caller") -> None:
+    async def _create(self, create: pb.WatchCreateRequest, caller: _Caller) -> None:
         reason = _rejection_reason(create, self._watches)
         if reason:
             await self._reject(reason)
@@ -397,7 +414,7 @@ class WatchStream:
         authenticate again and resume by themselves.
         """
         try:
-            await self._callers.service_for(self._messages.call, may_wait=True)
+            await self._owner.callers.service_for(self._messages.call, may_wait=True)
         except CallFailed as failure:
             raise CallFailed(Status.UNAVAILABLE, failure.text) from failure
         except KvorumError as error:
@@ -450,7 +467,7 @@ class WatchStream:
         head = pb.WatchResponse(header=header, watch_id=watch.number).SerializeToString()
         send = self._messages.call.send
         if is_cacheable(changes):
-            events = self._encoder.of(changes, with_previous=watch.with_previous)
+            events = self._owner.encoder.of(changes, with_previous=watch.with_previous)
             if len(events) <= FRAGMENT_BYTES_MAX or not watch.allows_fragments:
                 await send(head + events)
                 return
@@ -484,7 +501,7 @@ class WatchStream:
             await self._send(pb.WatchResponse(header=header, watch_id=NO_WATCH))
 
     def _set_timer(self) -> None:
-        self._timer = asyncio.get_running_loop().call_later(self._progress_s, self._on_timer)
+        self._timer = asyncio.get_running_loop().call_later(self._owner.progress_s, self._on_timer)
 
     def _on_timer(self) -> None:
         self._is_progress_due = True
@@ -501,41 +518,6 @@ class WatchStream:
                 watch.mark_progress_sent(revision)
                 header = self._headers.at(revision)
                 await self._send(pb.WatchResponse(header=header, watch_id=watch.number))
-
-
-_Caller = KvService | Exception | None
-"""The service of the caller who is creating a watch, or the error that prevents it."""
-_Request = tuple[pb.WatchRequest, _Caller]
-_TRANSIENT: Final = (Status.UNAVAILABLE, Status.RESOURCE_EXHAUSTED)
-
-
-async def _next_request(
-    messages: Messages[pb.WatchRequest], callers: Callers, gate: LeaderGate
-) -> _Request | None:
-    """Receive a watch stream's next request, or None after the last. Authenticate a create request.
-
-    A rate-limited user's new watches are delayed, because the Go client treats a rejection as
-    final. A watch from the current revision is delayed while the node catches up after a restart.
-    Existing watches continue meanwhile.
-    """
-    request = await messages.receive()
-    if request is None:
-        return None
-    if request.WhichOneof("request_union") != "create_request":
-        return request, None
-
-    async def authenticate() -> KvService:
-        service = await callers.service_for(messages.call, may_wait=True)
-        if not (request.create_request.start_revision or is_present(service)):
-            await wait_until_caught_up(service)
-        return service
-
-    try:
-        return request, await gate.retry(messages.call, authenticate)
-    except (CallFailed, KvorumError) as error:
-        if isinstance(error, CallFailed) and error.status in _TRANSIENT:
-            raise CallFailed(Status.UNAVAILABLE, error.text) from error  # the client resumes
-        return request, error
 
 
 def _rejection_reason(create: pb.WatchCreateRequest, taken: Collection[int]) -> str:
@@ -564,24 +546,17 @@ class Watches:
 
         ``own`` is the node's unrestricted service. Watches use the caller's service instead.
         """
-        self._callers = callers
-        self._gate = gate
-        self._headers = headers
-        self._progress_s = progress_s
-        self._encoder = EventEncoder()
+        self.callers = callers
+        self.gate = gate
+        self.headers = headers
+        self.progress_s = progress_s
+        self.encoder = EventEncoder()
         self._progress_notifier = ProgressNotifier(own)
 
     def handlers(self) -> Handlers:
         return service("etcdserverpb.Watch", stream={"Watch": stream(pb.WatchRequest, self._watch)})
 
     async def _watch(self, messages: Messages[pb.WatchRequest]) -> None:
-        watch_stream = WatchStream(
-            self._callers,
-            self._headers,
-            self._encoder,
-            messages,
-            gate=self._gate,
-            progress_s=self._progress_s,
-        )
+        watch_stream = WatchStream(self, messages)
         with self._progress_notifier.register(watch_stream):
             await watch_stream.run()

@@ -58,13 +58,9 @@ class Client(ConnectionProtocol[ClientConnection]):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        scheme, authority = self._origin
+        outgoing, (scheme, authority) = self.outgoing, self._origin
         self.connection = ClientConnection(
-            self.outgoing,
-            limits=self._limits,
-            clock=self.loop.time,
-            scheme=scheme,
-            authority=authority,
+            outgoing, limits=self._limits, clock=self.loop.time, scheme=scheme, authority=authority
         )
         self.keep_alive()
 

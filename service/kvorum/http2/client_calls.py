@@ -3,24 +3,22 @@
 import asyncio
 from collections.abc import Callable, Mapping
 from functools import lru_cache
+from typing import Final
 from urllib.parse import unquote
 
-from kvorum.http2 import frames, hpack, server_calls
+from kvorum.http2 import frames, hpack
 from kvorum.http2.calls import CallFailed, Limits, Metadata, Status
 from kvorum.http2.connection import Connection
-from kvorum.http2.frames import (
-    DATA,
-    END_STREAM,
-    PREFACE,
-    STREAM_ID_MAX,
-    ConnectionFailed,
-    ErrorCode,
-    Setting,
-    StreamFailed,
-    frame,
-)
+from kvorum.http2.frames import ConnectionFailed, ErrorCode, Setting, StreamFailed
 from kvorum.http2.server_calls import join_fields, write_timeout
 from kvorum.http2.stream import DrainWaiters, Host, MessageQueue, Outgoing, Stream
+
+_RESET_STATUSES: Final = {
+    ErrorCode.REFUSED_STREAM: Status.UNAVAILABLE,
+    ErrorCode.CANCEL: Status.CANCELLED,
+    ErrorCode.ENHANCE_YOUR_CALM: Status.RESOURCE_EXHAUSTED,
+    ErrorCode.INADEQUATE_SECURITY: Status.PERMISSION_DENIED,
+}
 
 
 class ClientCall(Stream[Host]):
@@ -66,10 +64,7 @@ class ClientCall(Stream[Host]):
         return message
 
     async def send(self, message: bytes, *, last: bool = False) -> None:
-        """Send a message, waiting while the server is not reading.
-
-        Do nothing if the call is over.
-        """
+        """Send a message unless the call is over, waiting while the server is not reading."""
         self.push(message, last=last)
         await self.drain()
 
@@ -91,7 +86,7 @@ class ClientCall(Stream[Host]):
         if self.is_over or self._has_sent_all:
             return
         self._has_sent_all = True
-        end = frame(DATA, END_STREAM, self.stream_id)
+        end = frames.frame(frames.DATA, frames.END_STREAM, self.stream_id)
         if self.waiting:
             self.tail = end
         else:
@@ -123,7 +118,10 @@ class ClientCall(Stream[Host]):
     def _finish(self, trailers: Mapping[str, str]) -> None:
         if not self._has_sent_all:
             self.connection.abandon(self.stream_id, ErrorCode.CANCEL)
-        status = server_calls.status_of(trailers.get("grpc-status", ""))
+        try:
+            status = Status(int(trailers.get("grpc-status", "")))
+        except ValueError:
+            status = Status.UNKNOWN
         text = unquote(trailers.get("grpc-message", ""), errors="replace")
         self._end(None if status is Status.OK else CallFailed(status, text))
 
@@ -147,7 +145,7 @@ class ClientCall(Stream[Host]):
             self._end(CallFailed(Status.UNAVAILABLE, "the connection was lost"))
         else:
             text = f"the stream was reset: {code.name}"
-            self._end(CallFailed(server_calls.status_of_reset(code), text))
+            self._end(CallFailed(_RESET_STATUSES.get(code, Status.INTERNAL), text))
 
     def sent(self) -> None:
         self._drain_waiters.notify()
@@ -184,7 +182,7 @@ class ClientConnection(Connection):
         self._calls_max = limits.streams_max
         self._origin = scheme, authority
         self._decoder = hpack.Decoder(join_fields)
-        outgoing.add(PREFACE)
+        outgoing.add(frames.PREFACE)
         self.open({Setting.ENABLE_PUSH: 0})
 
     def begin(self, path: str, metadata: Metadata, timeout_s: float | None) -> ClientCall:
@@ -193,7 +191,7 @@ class ClientConnection(Connection):
         Raises ``CallFailed``: UNAVAILABLE if the connection accepts no more calls, or
         RESOURCE_EXHAUSTED if too many are in progress.
         """
-        if not self.accepts_calls or self.last_stream_id >= STREAM_ID_MAX - 1:
+        if not self.accepts_calls or self.last_stream_id >= frames.STREAM_ID_MAX - 1:
             raise CallFailed(Status.UNAVAILABLE, "the connection no longer accepts calls")
         if len(self.streams) >= self._calls_max:
             text = f"the limit of {len(self.streams)} concurrent calls has been reached"
@@ -230,25 +228,13 @@ class ClientConnection(Connection):
             call.ended(ErrorCode.REFUSED_STREAM)
 
     def fail(self, failed: ConnectionFailed) -> None:
-        """Send GOAWAY with the error that is closing the connection.
-
-        Its last stream ID is 0, because servers do not open streams.
-        """
+        """Send GOAWAY with the error. Its last stream ID is 0, because servers open no streams."""
         self.outgoing.add(frames.go_away(0, failed.code, failed.text))
 
 
 @lru_cache(maxsize=256)
 def _request_headers(scheme: str, authority: str, path: str, metadata: Metadata) -> bytes:
     """Encode the request headers, except for ``grpc-timeout``, which varies."""
-    return hpack.NO_TABLE + hpack.encode(
-        (
-            (":method", "POST"),
-            (":scheme", scheme),
-            (":path", path),
-            (":authority", authority),
-            ("te", "trailers"),
-            ("content-type", "application/grpc"),
-            ("user-agent", "kvorum"),
-            *metadata,
-        )
-    )
+    pseudo = (":method", "POST"), (":scheme", scheme), (":path", path), (":authority", authority)
+    fixed = ("te", "trailers"), ("content-type", "application/grpc"), ("user-agent", "kvorum")
+    return hpack.NO_TABLE + hpack.encode((*pseudo, *fixed, *metadata))

@@ -8,6 +8,7 @@ Section numbers refer to RFC 9113.
 import asyncio
 import socket
 from collections.abc import Callable
+from functools import partial
 from math import inf
 from typing import Any, Final, Generic, TypeVar, cast
 
@@ -21,18 +22,7 @@ from kvorum.http2.calls import (
     Limits,
     Status,
 )
-from kvorum.http2.frames import (
-    END_STREAM,
-    FRAME_BYTES,
-    NUMBER,
-    PING,
-    ConnectionFailed,
-    ErrorCode,
-    FrameReader,
-    Setting,
-    StreamFailed,
-    frame,
-)
+from kvorum.http2.frames import ConnectionFailed, ErrorCode, FrameReader, Setting, StreamFailed
 from kvorum.http2.stream import Outgoing, Stream
 
 _SETTINGS_EFFORT = 100
@@ -113,7 +103,7 @@ class Connection(FrameReader):
             self._consumed_bytes = 0
         if flags & frames.PADDED:
             payload = frames.without_padding(frames.PADDED, payload)
-        end_stream = bool(flags & END_STREAM)
+        end_stream = bool(flags & frames.END_STREAM)
         if not payload and not end_stream:
             self.spend(1)
         stream = self.streams.get(stream_id)
@@ -182,8 +172,8 @@ class Connection(FrameReader):
 
     def apply_settings(self, settings: dict[int, int]) -> None:
         """Validate and apply the peer's SETTINGS (§6.5.2)."""
-        frame_bytes = settings.get(Setting.MAX_FRAME_SIZE, FRAME_BYTES)
-        if not FRAME_BYTES <= frame_bytes < 1 << 24:
+        frame_bytes = settings.get(Setting.MAX_FRAME_SIZE, frames.FRAME_BYTES)
+        if not frames.FRAME_BYTES <= frame_bytes < 1 << 24:
             raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, f"bad MAX_FRAME_SIZE {frame_bytes}")
         if Setting.MAX_FRAME_SIZE in settings:
             self.outgoing.frame_bytes = frame_bytes
@@ -205,11 +195,11 @@ class Connection(FrameReader):
         _check_stream("GOAWAY", stream_id, on_stream=False)
         if len(payload) < 8:
             raise ConnectionFailed(ErrorCode.FRAME_SIZE_ERROR, "truncated GOAWAY")
-        self.going_away(NUMBER.unpack_from(payload)[0] & frames.STREAM_ID_MAX)
+        self.going_away(frames.NUMBER.unpack_from(payload)[0] & frames.STREAM_ID_MAX)
 
     def _window_update(self, stream_id: int, payload: bytes) -> None:
         _check_size("WINDOW_UPDATE", payload, 4)
-        size = NUMBER.unpack(payload)[0] & frames.WINDOW_BYTES_MAX
+        size = frames.NUMBER.unpack(payload)[0] & frames.WINDOW_BYTES_MAX
         if size < _SMALL_UPDATE_BYTES:  # a flood of large updates overflows the window instead
             self.spend(1)
         if stream_id == 0:
@@ -247,7 +237,7 @@ def _check_size(what: str, payload: bytes, size: int) -> None:
 def _error_code(payload: bytes) -> ErrorCode:
     """Parse the error code of RST_STREAM. Unknown codes become INTERNAL_ERROR (§7)."""
     try:
-        return ErrorCode(NUMBER.unpack(payload)[0])
+        return ErrorCode(frames.NUMBER.unpack(payload)[0])
     except ValueError:
         return ErrorCode.INTERNAL_ERROR
 
@@ -310,7 +300,7 @@ TCP_USER_TIMEOUT_S: Final = 60
 TCP_KEEPALIVE_S: Final = 15
 """The interval between TCP keepalive probes on an idle connection."""
 
-_KEEPALIVE_PING: Final = frame(PING, 0, 0, b"silence?")
+_KEEPALIVE_PING: Final = frames.frame(frames.PING, 0, 0, b"silence?")
 
 Core = TypeVar("Core", bound=Connection)
 
@@ -323,10 +313,7 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
     """
 
     def __init__(self, keepalive: KeepaliveConfig | None = None) -> None:
-        """Create the asyncio protocol of one HTTP/2 connection.
-
-        ``keepalive`` configures PINGs. Without it, only TCP keepalive detects a dead peer.
-        """
+        """Send PINGs as ``keepalive`` says. Without it, only TCP keepalive detects a dead peer."""
         self.loop = asyncio.get_running_loop()
         self._keepalive_config = keepalive
         self._keepalive: Keepalive | None = None
@@ -351,11 +338,8 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
     def keep_alive(self) -> None:
         """Start the keepalive PINGs, if configured. Call it once the peer speaks HTTP/2."""
         if self._keepalive_config is not None:
-            self._keepalive = Keepalive(
-                self._keepalive_config,
-                lambda: self.outgoing.add(_KEEPALIVE_PING),
-                self.transport.abort,
-            )
+            ping = partial(self.outgoing.add, _KEEPALIVE_PING)
+            self._keepalive = Keepalive(self._keepalive_config, ping, self.transport.abort)
 
     def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - asyncio's name
         """End all calls, and break reference cycles: old objects are rarely garbage-collected."""

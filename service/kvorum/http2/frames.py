@@ -99,13 +99,9 @@ def header_frames(stream_id: int, block: bytes, *, end_stream: bool) -> bytes:
     if len(block) <= FRAME_BYTES:
         return frame(HEADERS, flags | END_HEADERS, stream_id, block)
     parts = [block[start : start + FRAME_BYTES] for start in range(0, len(block), FRAME_BYTES)]
-    return b"".join(
-        (
-            frame(HEADERS, flags, stream_id, parts[0]),
-            *(frame(CONTINUATION, 0, stream_id, part) for part in parts[1:-1]),
-            frame(CONTINUATION, END_HEADERS, stream_id, parts[-1]),
-        )
-    )
+    first = frame(HEADERS, flags, stream_id, parts[0])
+    middle = b"".join(frame(CONTINUATION, 0, stream_id, part) for part in parts[1:-1])
+    return first + middle + frame(CONTINUATION, END_HEADERS, stream_id, parts[-1])
 
 
 def settings(values: dict[Setting, int]) -> bytes:
@@ -156,10 +152,7 @@ class FrameReader:
     """
 
     def __init__(self, effort_max: int, clock: Callable[[], float]) -> None:
-        """Create an HTTP/2 frame parser. ``clock`` returns monotonic seconds.
-
-        ``effort_max`` limits the work per second on frames that carry no request.
-        """
+        """Limit the work on frames that carry no request to ``effort_max`` per second."""
         self.clock = clock
         self.rest = b""  # the start of an incomplete frame
         self._block: list[bytes] | None = None  # fragments of an incomplete header block
@@ -220,10 +213,7 @@ class FrameReader:
         self.rest = data[at:]
 
     def spend(self, effort: int) -> None:
-        """Count ``effort`` toward the per-second flood limit (§10.5).
-
-        Raises ``ConnectionFailed`` above the limit.
-        """
+        """Count ``effort`` toward the flood limit (§10.5). Raise ``ConnectionFailed`` above it."""
         self._effort_left -= effort
         if self._effort_left < 0:
             now_s = self.clock()

@@ -103,11 +103,9 @@ def huffman_decode(data: bytes) -> str:
 
     Raises ``ValueError`` if it contains the EOS code or has invalid padding.
     """
-    return (
-        _cached_huffman_decode(data)
-        if len(data) <= HUFFMAN_CACHE_ITEM_BYTES
-        else _huffman_decode(data)
-    )
+    if len(data) <= HUFFMAN_CACHE_ITEM_BYTES:
+        return _cached_huffman_decode(data)
+    return _huffman_decode(data)
 
 
 def _huffman_decode(data: bytes) -> str:
@@ -176,7 +174,6 @@ _NOT_IN_VALUE: Final = re.compile(r"[\0\r\n]")
 
 
 def _bad_block(text: str) -> ConnectionFailed:
-    """Return the connection error for a header block that HPACK cannot decode."""
     return ConnectionFailed(ErrorCode.COMPRESSION_ERROR, f"invalid header block: {text}")
 
 
@@ -249,10 +246,7 @@ class Decoder(Generic[Parsed]):
         return changed, fields
 
     def _literal(self, block: bytes, at: int, byte: int) -> tuple[Field, int]:
-        """Decode a literal field, whose name may be indexed (§6.2).
-
-        Return it and the next offset.
-        """
+        """Decode a literal field (§6.2). Return it and the next offset."""
         mask = 0x3F if byte >= 0x40 else 0x0F
         number = byte & mask
         if number == mask:
@@ -265,9 +259,8 @@ class Decoder(Generic[Parsed]):
                 raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, f"invalid field name {name!r}")
         value, at = _decode_string(block, at)
         if _NOT_IN_VALUE.search(value):
-            raise ConnectionFailed(
-                ErrorCode.PROTOCOL_ERROR, f"NUL, CR or LF in the value of {name}"
-            )
+            text = f"NUL, CR or LF in the value of {name}"
+            raise ConnectionFailed(ErrorCode.PROTOCOL_ERROR, text)
         return (name, value), at
 
     def _insert(self, field: Field) -> None:

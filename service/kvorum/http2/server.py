@@ -34,16 +34,7 @@ from kvorum.http2.calls import (
     Status,
 )
 from kvorum.http2.connection import Connection, ConnectionProtocol
-from kvorum.http2.frames import (
-    PREFACE,
-    STREAM_ID_MAX,
-    ConnectionFailed,
-    ErrorCode,
-    FrameReader,
-    Setting,
-    StreamFailed,
-    go_away,
-)
+from kvorum.http2.frames import ConnectionFailed, ErrorCode, FrameReader, Setting, StreamFailed
 from kvorum.http2.hpack import Decoder
 from kvorum.http2.server_calls import (
     TOO_MUCH_UNREAD,
@@ -104,7 +95,7 @@ class ServerConnection(Connection):
         self._stream = handlers.stream
         self._decoder = Decoder(read_request)
         self._app = app
-        streams_max = limits.streams_max if limits.announces_streams_max else STREAM_ID_MAX
+        streams_max = limits.streams_max if limits.announces_streams_max else frames.STREAM_ID_MAX
         self.open({Setting.MAX_CONCURRENT_STREAMS: streams_max})
 
     def headers(self, stream_id: int, block: bytes, *, end_stream: bool) -> None:
@@ -148,10 +139,7 @@ class ServerConnection(Connection):
         )
 
     def _start_other(self, stream_id: int, head: RequestHead) -> ServerCall:
-        """Start a streaming call.
-
-        If it cannot be served, return a call for the caller to reject.
-        """
+        """Start a streaming call. If it cannot be served, return a call to be rejected."""
         if head.rejection and self._app is not None:
             if not self._can_accept():
                 raise StreamFailed(ErrorCode.REFUSED_STREAM, TOO_MUCH_UNREAD)
@@ -228,7 +216,7 @@ class ServerConnection(Connection):
         self._stop_text, self._spared = text, spared
         if self.accepts_calls:  # a second GOAWAY must not raise the last stream ID
             ping = frames.frame(frames.PING, 0, 0, _SHUTDOWN_PING)
-            self.outgoing.add(frames.go_away(STREAM_ID_MAX, ErrorCode.NO_ERROR) + ping)
+            self.outgoing.add(frames.go_away(frames.STREAM_ID_MAX, ErrorCode.NO_ERROR) + ping)
         for call in list(self.streams.values()):
             if type(call) is StreamServerCall and call.path not in spared:
                 call.fail(Status.UNAVAILABLE, text)
@@ -261,7 +249,7 @@ class FirstCall(FrameReader):
         self.path: str | None = None
         self.is_http = self.is_acknowledged = False
         self.ping_acks: list[bytes] = []
-        self._kept = [PREFACE]
+        self._kept = [frames.PREFACE]
 
     def receive(self, data: bytes) -> None:
         super().receive(data)
@@ -431,9 +419,9 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
     def _detect_protocol(self, data: bytes) -> None:
         """Choose between HTTP/2 and HTTP/1.1 from the client's first bytes."""
         received = self._received = self._received + data
-        if not received.startswith(PREFACE[: len(received)]):
+        if not received.startswith(frames.PREFACE[: len(received)]):
             self._hand_over(self._server.http1, received)
-        elif len(received) >= len(PREFACE) and self._admit(data):
+        elif len(received) >= len(frames.PREFACE) and self._admit(data):
             self._cancel_timer()
             self._received = b""
             if self._server.fallback is None:
@@ -441,7 +429,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
             else:
                 self._first = FirstCall(self.loop.time)
                 self.transport.write(EMPTY_SETTINGS)
-                self._wait_for_call(self._first, received[len(PREFACE) :])
+                self._wait_for_call(self._first, received[len(frames.PREFACE) :])
 
     def _admit(self, data: bytes) -> bool:
         """Return whether to accept this HTTP/2 connection now. If not, hold or close it.
@@ -451,7 +439,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         handshakes = self._server.handshakes
         if handshakes is not Handshakes.COMPLETE:
             if self._held is None:
-                self._held, data = FirstCall(self.loop.time), self._received[len(PREFACE) :]
+                self._held, data = FirstCall(self.loop.time), self._received[len(frames.PREFACE) :]
             try:
                 self._held.receive(data)
             except ConnectionFailed:
@@ -483,7 +471,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         try:
             first.receive(data)
         except ConnectionFailed as failed:
-            self.transport.write(go_away(0, failed.code, failed.text))
+            self.transport.write(frames.go_away(0, failed.code, failed.text))
             self.transport.close()
             return
         if first.ping_acks:
@@ -510,7 +498,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
             certificate=certificate_of(self.transport),
         )
         self.keep_alive()
-        super().data_received(received[len(PREFACE) :])
+        super().data_received(received[len(frames.PREFACE) :])
 
     def _hand_over(self, to: Callable[[], asyncio.Protocol] | None, received: bytes) -> None:
         """Pass the connection and its input to a new protocol, or close it if ``to`` is None."""
@@ -530,7 +518,9 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         if connection is None:
             return
         if connection.next_deadline_s < self._timer_s:
-            self._set_timer(connection.next_deadline_s)
+            self._cancel_timer()
+            self._timer_s = connection.next_deadline_s
+            self._timer = self.loop.call_at(self._timer_s, self._expire)
         if not connection.accepts_calls and not connection.streams:
             self.transport.close()
         elif self.outgoing.waiting_bytes > self._backlog_bytes_max and self._reader_check is None:
@@ -551,18 +541,11 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         is_backlogged = outgoing.waiting_bytes > self._backlog_bytes_max
         is_reading = outgoing.dequeued_bytes - dequeued_bytes >= READ_BYTES_MIN
         connection.is_reading = is_reading or not is_backlogged
-        if (
-            not connection.is_reading
-            and outgoing.waiting_bytes > self._backlog_bytes_max * CUT_OFF_FACTOR
-        ):
+        is_over_limit = outgoing.waiting_bytes > self._backlog_bytes_max * CUT_OFF_FACTOR
+        if is_over_limit and not connection.is_reading:
             self.transport.abort()
         elif is_backlogged:
             self._schedule_reader_check()
-
-    def _set_timer(self, at_s: float) -> None:
-        self._cancel_timer()
-        self._timer_s = at_s
-        self._timer = self.loop.call_at(at_s, self._expire)
 
     def _cancel_timer(self) -> None:
         if self._timer is not None:

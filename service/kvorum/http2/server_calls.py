@@ -26,13 +26,7 @@ from kvorum.http2.calls import (
     StreamHandler,
     UnaryHandler,
 )
-from kvorum.http2.frames import (
-    END_HEADERS,
-    END_STREAM,
-    FRAME_BYTES,
-    NUMBER,
-    ErrorCode,
-)
+from kvorum.http2.frames import END_HEADERS, END_STREAM, FRAME_BYTES, NUMBER, ErrorCode
 from kvorum.http2.hpack import NO_TABLE, Field
 from kvorum.http2.stream import PREFIX_BYTES, DrainWaiters, Host, MessageQueue, Stream
 from kvorum.tls.peer_certificate import EXTRA, PeerCertificate
@@ -74,27 +68,6 @@ def error_trailers(status: Status, text: str, metadata: Metadata = (), *, opened
 def http_error(http_status: int) -> bytes:
     """Encode the response headers that reject a request that is not gRPC."""
     return NO_TABLE + hpack.encode([(":status", str(http_status)), ("content-length", "0")])
-
-
-_RESET_STATUSES: Final = {
-    ErrorCode.REFUSED_STREAM: Status.UNAVAILABLE,
-    ErrorCode.CANCEL: Status.CANCELLED,
-    ErrorCode.ENHANCE_YOUR_CALM: Status.RESOURCE_EXHAUSTED,
-    ErrorCode.INADEQUATE_SECURITY: Status.PERMISSION_DENIED,
-}
-
-
-def status_of_reset(code: ErrorCode) -> Status:
-    """Return the gRPC status that corresponds to a RST_STREAM error code."""
-    return _RESET_STATUSES.get(code, Status.INTERNAL)
-
-
-def status_of(number: str) -> Status:
-    """Parse a ``grpc-status`` value. Return UNKNOWN if it is not a valid code."""
-    try:
-        return Status(int(number))
-    except ValueError:
-        return Status.UNKNOWN
 
 
 # --- Request headers ------------------------------------------------------------------------------
@@ -202,10 +175,8 @@ TOO_MUCH_UNREAD: Final = "too many bytes of unread responses on this connection"
 _log = logging.getLogger(__name__)
 
 _BEFORE_ID: Final = 5  # the offset of the stream ID in a frame header
-_OPENING_START: Final = frames.frame(frames.HEADERS, END_HEADERS, 0, OPENING)[:_BEFORE_ID]
-_SUCCESS_START: Final = frames.frame(frames.HEADERS, END_HEADERS | END_STREAM, 0, SUCCESS)[
-    :_BEFORE_ID
-]
+_OPENING_START: Final = frames.header_frames(0, OPENING, end_stream=False)[:_BEFORE_ID]
+_SUCCESS_START: Final = frames.header_frames(0, SUCCESS, end_stream=True)[:_BEFORE_ID]
 _SUCCESS: Final = Struct(f">{_BEFORE_ID}sL{len(SUCCESS)}s")
 _RESPONSE: Final = Struct(f">{_BEFORE_ID}sL{len(OPENING)}sxHxxLxL")
 """Everything that precedes a response message that fits in one DATA frame.
@@ -354,11 +325,7 @@ class UnaryServerCall(ServerCall):
     __slots__ = ("_handler", "_request")
 
     def __init__(
-        self,
-        connection: ServerHost,
-        stream_id: int,
-        head: RequestHead,
-        handler: UnaryHandler,
+        self, connection: ServerHost, stream_id: int, head: RequestHead, handler: UnaryHandler
     ) -> None:
         super().__init__(connection, stream_id, head)
         self._handler = handler
@@ -425,9 +392,8 @@ class UnaryServerCall(ServerCall):
             self.is_over = True
             outgoing.window_bytes -= all_bytes
             stream_id = self.stream_id
-            opening = OPENING
             outgoing.frames += (
-                _RESPONSE.pack(_OPENING_START, stream_id, opening, all_bytes, stream_id, size),
+                _RESPONSE.pack(_OPENING_START, stream_id, OPENING, all_bytes, stream_id, size),
                 message,
                 _SUCCESS.pack(_SUCCESS_START, stream_id, SUCCESS),
             )
@@ -462,11 +428,7 @@ class StreamServerCall(ServerCall):
     )
 
     def __init__(
-        self,
-        connection: ServerHost,
-        stream_id: int,
-        head: RequestHead,
-        handler: StreamHandler,
+        self, connection: ServerHost, stream_id: int, head: RequestHead, handler: StreamHandler
     ) -> None:
         super().__init__(connection, stream_id, head)
         self._messages = MessageQueue()

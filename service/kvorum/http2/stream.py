@@ -39,6 +39,7 @@ SHORT_BYTES: Final = 4096
 GZIP: Final = "gzip"
 """The only ``grpc-encoding`` that can be decompressed."""
 _GZIP_FORMAT: Final = 16 + zlib.MAX_WBITS
+_CORRUPT: Final = "grpc: failed to decompress the received message"
 _BYTES_PER_EFFORT: Final = 4096
 """Decompressing this much costs as much effort as a PING. gzip can expand data a thousandfold."""
 _USUAL_RATIO: Final = 16
@@ -129,7 +130,11 @@ class MessageReader:
 
     def _size(self) -> int:
         if self._prefix[0] and self._encoding != GZIP:
-            raise _unsupported_encoding(self._encoding)
+            if self._encoding in {"", "identity"}:
+                text = "grpc: compressed flag set with identity or empty encoding"
+                raise CallFailed(Status.INTERNAL, text)
+            text = f'grpc: Decompressor is not installed for grpc-encoding "{self._encoding}"'
+            raise CallFailed(Status.UNIMPLEMENTED, text)
         (size,) = NUMBER.unpack_from(self._prefix, 1)
         if size > self._bytes_max:
             text = f"grpc: received message larger than max ({size} vs. {self._bytes_max})"
@@ -146,27 +151,14 @@ def gunzip(message: bytes, bytes_max: int) -> bytes:
     try:
         whole = decompressor.decompress(message, bytes_max + 1)
     except zlib.error as error:
-        raise _decompression_error(str(error)) from error
+        raise CallFailed(Status.INTERNAL, f"{_CORRUPT}: {error}") from error
     if len(whole) > bytes_max:
         text = f"grpc: received message after decompression larger than max {bytes_max}"
         raise CallFailed(Status.RESOURCE_EXHAUSTED, text)
     if not decompressor.eof or decompressor.unused_data:
-        raise _decompression_error("the gzip data is truncated or has trailing bytes")
+        text = f"{_CORRUPT}: the gzip data is truncated or has trailing bytes"
+        raise CallFailed(Status.INTERNAL, text)
     return whole
-
-
-def _decompression_error(reason: str) -> CallFailed:
-    text = f"grpc: failed to decompress the received message: {reason}"
-    return CallFailed(Status.INTERNAL, text)
-
-
-def _unsupported_encoding(encoding: str) -> CallFailed:
-    """Return the error for a compressed message on a stream that does not use gzip."""
-    if encoding in {"", "identity"}:
-        text = "grpc: compressed flag set with identity or empty encoding"
-        return CallFailed(Status.INTERNAL, text)
-    text = f'grpc: Decompressor is not installed for grpc-encoding "{encoding}"'
-    return CallFailed(Status.UNIMPLEMENTED, text)
 
 
 # --- Sending --------------------------------------------------------------------------------------
@@ -315,14 +307,13 @@ class Outgoing:
         """
         if self._ready:
             self._fill()
-        parts = self.frames
-        if self._budget_bytes < FLUSH_BYTES_MAX - COPIED_BYTES:
+        parts, budget_bytes = self.frames, self._budget_bytes
+        self._budget_bytes = FLUSH_BYTES_MAX
+        if budget_bytes < FLUSH_BYTES_MAX - COPIED_BYTES:
             self.frames = []
-            self._budget_bytes = FLUSH_BYTES_MAX
             return parts
         data = b"".join(parts)
         parts.clear()
-        self._budget_bytes = FLUSH_BYTES_MAX
         return data
 
     def _fill(self) -> None:
@@ -384,10 +375,7 @@ class Host(Protocol):
         """Count ``more`` received bytes as buffered. Raise ``CallFailed`` above the limit."""
 
     def spend(self, effort: int) -> None:
-        """Count ``effort`` toward the connection's flood limit.
-
-        Raise ``ConnectionFailed`` above it.
-        """
+        """Count ``effort`` toward the flood limit. Raise ``ConnectionFailed`` above it."""
 
     def abandon(self, stream_id: int, code: ErrorCode) -> None:
         """Send RST_STREAM, and ignore the frames that are already in flight (RFC 9113 §5.1)."""
@@ -416,7 +404,6 @@ class Stream(Sender, Generic[HostT]):
         raise NotImplementedError
 
     def message(self, message: bytes) -> None:
-        """Handle a complete gRPC message received on this stream."""
         raise NotImplementedError
 
     def remote_ended(self) -> None:

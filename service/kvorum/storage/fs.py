@@ -19,7 +19,7 @@ import fcntl
 import mmap
 import os
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from struct import Struct as Layout
 from typing import Final, Protocol
@@ -104,11 +104,6 @@ Allocating ordinary pages would take longer than the disk takes to fill them.
 WINDOWS_MAX: Final = 8
 _ALIGNMENT: Final = 1 << 16
 """An alignment that satisfies O_DIRECT on every file system."""
-_ADVICE: Final = ("MADV_DONTFORK", "MADV_HUGEPAGE")
-"""MADV_DONTFORK keeps a direct read from landing in a forked copy of the window.
-
-Not every system has both flags.
-"""
 
 
 class OsReader:
@@ -229,8 +224,9 @@ class _Window:
     def __init__(self, size_bytes: int) -> None:
         # mmap returns page-aligned memory, which O_DIRECT requires.
         self.memory = mmap.mmap(-1, size_bytes, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
-        for advice in _ADVICE:
-            if hasattr(mmap, advice):
+        # MADV_DONTFORK keeps a direct read from landing in a forked copy of the window.
+        for advice in ("MADV_DONTFORK", "MADV_HUGEPAGE"):
+            if hasattr(mmap, advice):  # Not every system has both.
                 with suppress(OSError):  # a kernel without huge pages
                     self.memory.madvise(getattr(mmap, advice))
         self.start = self.end = 0
@@ -263,36 +259,30 @@ class File(Protocol):
 
     def write(self, buffers: Sequence[bytes], offset: int) -> None:
         """Write the buffers contiguously at ``offset``. They are durable only after ``sync``."""
-        ...
 
     def allocate(self, size_bytes: int) -> None:
         """Extend the file with zeros to at least this size, and reserve the disk space."""
-        ...
 
     def write_durably(self, buffers: Sequence[bytes], offset: int) -> None:
         """Write the buffers contiguously at ``offset`` and wait until they are durable.
 
         Earlier unsynced writes are not made durable.
         """
-        ...
 
     def sync(self) -> None:
         """Wait until everything in the file, and its size, is durable."""
-        ...
 
     def clear_failed_writes(self) -> int:
         """Overwrite blocks that a failed write left unreadable with zeros, durably.
 
         Returns the number of bytes. Blocks that were ever synced are not touched.
         """
-        ...
 
     def shows(self, content: Content) -> bool:
         """Return whether the file, as read through the page cache, equals ``content``.
 
         Later writes flush whole cached pages, so stale ones would reach the disk.
         """
-        ...
 
     def close(self) -> None: ...
 
@@ -304,7 +294,6 @@ class Reader(Protocol):
 
     def read(self, offset: int, size_bytes: int) -> bytes:
         """Read from ``offset``. Fewer bytes are returned only at the end of the file."""
-        ...
 
     def close(self) -> None: ...
 
@@ -314,7 +303,6 @@ class Opener(Protocol):
 
     def open_to_read(self, path: Path) -> Reader:
         """Flush the file's cached pages and open it. Raises OSError if the flush fails."""
-        ...
 
 
 class FileSystem(Opener, Protocol):
@@ -322,43 +310,34 @@ class FileSystem(Opener, Protocol):
 
     def create(self, path: Path) -> File:
         """Create or truncate a file. A new file is accessible only to its owner."""
-        ...
 
     def open(self, path: Path) -> File:
         """Open an existing file for writing, without truncating it."""
-        ...
 
     def lock(self, path: Path) -> File | None:
         """Create or open a file and lock it until closed. Return None if it is already locked."""
-        ...
 
     def read(self, path: Path) -> bytes:
         """Read a whole file from the disk, like ``open_to_read``."""
-        ...
 
     def names(self, directory: Path) -> list[str]:
         """List the names of the files and subdirectories in a directory."""
-        ...
 
     def exists(self, path: Path) -> bool: ...
 
     def rename(self, old: Path, new: Path) -> None:
         """Replace ``new`` atomically. The change is durable after ``sync_directory``."""
-        ...
 
     def remove(self, path: Path) -> None: ...
 
     def make_directory(self, path: Path) -> None:
         """Create a directory that only its owner can access. Its parent must exist."""
-        ...
 
     def remove_directory(self, path: Path) -> None:
         """Remove an empty directory."""
-        ...
 
     def sync_directory(self, path: Path) -> None:
         """Make the creations, renames and removals in a directory durable."""
-        ...
 
 
 class OsFile:
@@ -440,20 +419,16 @@ class OsFileSystem:
         descriptor = _open(path, os.O_RDWR | os.O_CREAT)
         try:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
+        except OSError as cause:
             os.close(descriptor)
-            return None
-        except OSError:
-            os.close(descriptor)
+            if isinstance(cause, BlockingIOError):
+                return None
             raise
         return OsFile(descriptor)
 
     def read(self, path: Path) -> bytes:
-        reader = self.open_to_read(path)
-        try:
+        with closing(self.open_to_read(path)) as reader:
             return reader.read(0, reader.size_bytes())
-        finally:
-            reader.close()
 
     def names(self, directory: Path) -> list[str]:
         return os.listdir(directory)
@@ -474,7 +449,7 @@ class OsFileSystem:
         os.rmdir(path)
 
     def sync_directory(self, path: Path) -> None:
-        descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+        descriptor = _open(path, os.O_RDONLY | os.O_DIRECTORY)
         try:
             os.fsync(descriptor)
         finally:
@@ -484,12 +459,9 @@ class OsFileSystem:
 def write_file(fs: FileSystem, path: Path, content: bytes) -> None:
     """Create or replace a whole file, atomically and durably."""
     temporary = path.with_name(path.name + TEMPORARY_SUFFIX)
-    file = fs.create(temporary)
-    try:
+    with closing(fs.create(temporary)) as file:
         file.write_durably([content], 0)
         file.sync()
-    finally:
-        file.close()
     fs.rename(temporary, path)
     fs.sync_directory(path.parent)
 
@@ -618,7 +590,7 @@ def _chown_to_owner(path: Path, flags: int) -> None:
     """
     if os.geteuid() != 0 or (owner := path.parent.stat()).st_uid == 0:
         return
-    descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW | os.O_CLOEXEC | flags, 0o600)
+    descriptor = _open(path, os.O_RDONLY | os.O_NOFOLLOW | flags)
     try:
         with suppress(PermissionError):  # as on some network file systems
             os.fchown(descriptor, owner.st_uid, owner.st_gid)
@@ -635,9 +607,6 @@ class DryRunFile:
     def allocate(self, size_bytes: int) -> None:
         pass
 
-    def write_durably(self, buffers: Sequence[bytes], offset: int) -> None:
-        pass
-
     def sync(self) -> None:
         pass
 
@@ -648,8 +617,8 @@ class DryRunFile:
         del content
         return True
 
-    def close(self) -> None:
-        pass
+    write_durably = write
+    close = sync
 
 
 class DryRun:
@@ -658,20 +627,8 @@ class DryRun:
     def __init__(self, fs: FileSystem) -> None:
         self._fs = fs
 
-    def create(self, path: Path) -> DryRunFile:
-        del path
-        return DryRunFile()
-
-    def open(self, path: Path) -> DryRunFile:
-        del path
-        return DryRunFile()
-
     def open_to_read(self, path: Path) -> Reader:
         return self._fs.open_to_read(path)
-
-    def lock(self, path: Path) -> DryRunFile:
-        del path
-        return DryRunFile()
 
     def read(self, path: Path) -> bytes:
         return self._fs.read(path)
@@ -682,17 +639,15 @@ class DryRun:
     def exists(self, path: Path) -> bool:
         return self._fs.exists(path)
 
+    def create(self, path: Path) -> DryRunFile:
+        del path
+        return DryRunFile()
+
     def rename(self, old: Path, new: Path) -> None:
         pass
 
     def remove(self, path: Path) -> None:
         pass
 
-    def make_directory(self, path: Path) -> None:
-        pass
-
-    def remove_directory(self, path: Path) -> None:
-        pass
-
-    def sync_directory(self, path: Path) -> None:
-        pass
+    open = lock = create
+    make_directory = remove_directory = sync_directory = remove

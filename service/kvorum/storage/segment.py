@@ -3,6 +3,7 @@
 The format is specified in :mod:`kvorum.storage`.
 """
 
+import re
 import struct
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -123,8 +124,7 @@ def decode_header(data: Content, offset: int) -> Header | None:
     Raises BadRecord if its checksum is wrong.
     """
     header = data[offset : offset + HEADER_BYTES]
-    if len(header) < HEADER_BYTES:  # Bytes past the end of the file count as zeros.
-        header = header.ljust(HEADER_BYTES, b"\0")
+    header = header.ljust(HEADER_BYTES, b"\0")  # Bytes past the end of the file count as zeros.
     if header == _ZERO_HEADER:
         return None
     (checksum,) = _CRC.unpack_from(header, _HEADER.size)
@@ -135,10 +135,7 @@ def decode_header(data: Content, offset: int) -> Header | None:
 
 
 def decode_payload(header: Header, payload: bytes) -> Batch:
-    """Decode a WAL record's payload, whose CRC was verified.
-
-    Raises BadRecord if it is malformed.
-    """
+    """Decode a record's payload, whose CRC was verified. Raises BadRecord if it is malformed."""
     if header.flags & ~_KNOWN_FLAGS:
         raise BadRecord(f"the record has flags unknown to this release: {header.flags}")
     try:
@@ -221,7 +218,7 @@ CHAIN_START = 0
 
 _MAGIC = b"KVORUMW1"
 _SUFFIX = ".wal"
-_NAME_DIGITS = 16
+_NAME = re.compile("[0-9a-f]{16}" + re.escape(_SUFFIX))
 _SEGMENT_HEADER = Layout("<8sQQI")
 _SEAL = Layout("<Q")
 
@@ -233,20 +230,12 @@ class SegmentHeader(Struct, frozen=True, gc=False):
 
 
 def segment_path(directory: Path, first: int) -> Path:
-    return directory / f"{first:0{_NAME_DIGITS}x}{_SUFFIX}"
+    return directory / f"{first:016x}{_SUFFIX}"
 
 
 def first_sequence(name: str) -> int | None:
-    """Parse a WAL segment's first sequence number from its file name.
-
-    Return None for other files.
-    """
-    digits = name.removesuffix(_SUFFIX)
-    if len(digits) != _NAME_DIGITS or not name.endswith(_SUFFIX):
-        return None
-    if set(digits) - set("0123456789abcdef"):
-        return None
-    return int(digits, 16)
+    """Parse a segment's first sequence number from its name. Return None for other files."""
+    return int(name.removesuffix(_SUFFIX), 16) if _NAME.fullmatch(name) else None
 
 
 def create_segment(
@@ -281,7 +270,9 @@ def read_header(path: Path, data: Content) -> SegmentHeader:
         raise CorruptLog(str(path), len(data), "the file ends inside its segment header")
     sector = data[:SECTOR_BYTES]
     magic, first, size_bytes, previous = _SEGMENT_HEADER.unpack_from(sector)
-    _check_magic(path, magic)
+    if magic != _MAGIC:
+        reason = unknown_version(magic, _MAGIC) or "this is not a segment of a kvorum log"
+        raise CorruptLog(str(path), 0, reason)
     if _CRC.unpack_from(sector, _SEGMENT_HEADER.size)[0] != crc32c(sector[: _SEGMENT_HEADER.size]):
         raise CorruptLog(str(path), 0, "the checksum of the segment header is wrong")
     if first != first_sequence(path.name):
@@ -294,19 +285,13 @@ def read_seal(path: Path, data: Content) -> int | None:
     seal = data[SECTOR_BYTES : SECTOR_BYTES + _SEAL.size + _CRC.size]
     if not any(seal):
         return None
-    if len(seal) < _SEAL.size + _CRC.size or _CRC.unpack_from(seal, _SEAL.size)[0] != crc32c(
-        seal[: _SEAL.size]
-    ):
+    if seal[_SEAL.size :] != _CRC.pack(crc32c(seal[: _SEAL.size])):
         raise CorruptLog(str(path), SECTOR_BYTES, "the checksum of the segment's seal is wrong")
-    number: int = _SEAL.unpack_from(seal)[0]
-    return number
+    return int(_SEAL.unpack_from(seal)[0])
 
 
-def _check_magic(path: Path, magic: bytes) -> None:
-    if magic == _MAGIC:
-        return
-    if magic[:-1] == _MAGIC[:-1] and magic[-1:].isdigit():
-        reason = f"format version {magic[-1:].decode()} is not known to this release, only 1 is"
-    else:
-        reason = "this is not a segment of a kvorum log"
-    raise CorruptLog(str(path), 0, reason)
+def unknown_version(magic: bytes, expected: bytes) -> str:
+    """Describe an unexpected magic number if only its version digit differs, or return ""."""
+    if magic[:-1] == expected[:-1] and magic[-1:].isdigit():
+        return f"format version {magic[-1:].decode()} is not known to this release, only 1 is"
+    return ""

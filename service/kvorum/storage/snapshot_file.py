@@ -4,7 +4,9 @@ The format is specified in :mod:`kvorum.storage`. File access blocks, so it runs
 most one block is in memory.
 """
 
+import re
 from collections.abc import Callable, Collection
+from contextlib import closing, suppress
 from hashlib import sha256
 from pathlib import Path
 from struct import Struct as Layout
@@ -17,7 +19,7 @@ from kvorum.raft.membership import Membership, decode_membership, encode_members
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId, Index, Term
 from kvorum.storage.fs import FileSystem, Opener, SequentialFile
-from kvorum.storage.segment import crc32c
+from kvorum.storage.segment import crc32c, unknown_version
 
 extend_crc: Callable[[int, bytes], int] = google_crc32c.extend
 
@@ -25,11 +27,7 @@ HEAD_BYTES = 32
 PREFIX_BYTES = 8
 TRAILER_BYTES = 24
 BLOCK_BYTES_MAX = 1 << 28
-"""The size limit of a block.
-
-It must fit the largest role, which can use the whole quota for users and roles plus one more
-change.
-"""
+"""A block must fit the largest role: the whole quota for users and roles, plus one change."""
 
 _MAGIC = b"KVORUMS1"
 _HEAD = Layout("<8sQQII")
@@ -64,14 +62,10 @@ def snapshot_name(snapshot: Snapshot) -> str:
 
 def parse_name(name: str) -> tuple[EntryId, int] | None:
     """Parse the last entry and the checksum from a snapshot's name, or return None."""
-    parts = name.split("-")
-    if [len(part) for part in parts] != [16, 16, 8] or set("".join(parts)) - _HEX:
+    if not re.fullmatch("[0-9a-f]{16}-[0-9a-f]{16}-[0-9a-f]{8}", name):
         return None
-    index, term, checksum = (int(part, 16) for part in parts)
+    index, term, checksum = (int(part, 16) for part in name.split("-"))
     return EntryId(Term(term), Index(index)), checksum
-
-
-_HEX = set("0123456789abcdef")
 
 
 # --- Header -------------------------------------------------------------------------------
@@ -90,11 +84,8 @@ def head_size_bytes(fixed: bytes) -> int:
         raise BadSnapshot("it ends inside its header")
     magic, _, _, cluster, members = _HEAD.unpack(fixed)
     if magic != _MAGIC:
-        if magic[:-1] == _MAGIC[:-1] and magic[-1:].isdigit():
-            version = magic[-1:].decode()
-            raise ForeignSnapshot(
-                f"format version {version} is not known to this release, only 1 is"
-            )
+        if reason := unknown_version(magic, _MAGIC):
+            raise ForeignSnapshot(reason)
         raise BadSnapshot("it is not a kvorum snapshot")
     size: int = cluster + members
     if size > _HEAD_TEXT_BYTES_MAX:
@@ -120,26 +111,9 @@ def decode_head(head: bytes) -> tuple[Head, int]:
 # --- Blocks -------------------------------------------------------------------------------
 
 
-def block_prefix(chain: int, block: bytes) -> tuple[bytes, int]:
-    """Return a snapshot block's length-and-CRC prefix, and the CRC that seeds the next block's."""
-    if not 0 < len(block) <= BLOCK_BYTES_MAX:
-        raise ValueError(f"a block of {len(block)} bytes cannot be written")
-    crc = chained_crc(chain, len(block), block)
-    return _PREFIX.pack(len(block), crc), crc
-
-
 def chained_crc(chain: int, length: int, content: bytes) -> int:
+    """Return a block's CRC, which is the ``chain`` of the next block."""
     return extend_crc(crc32c(_LINK.pack(chain, length)), content)
-
-
-def decode_prefix(prefix: bytes) -> tuple[int, int]:
-    """Decode the length and CRC of a snapshot's next block. Length 0 marks the trailer."""
-    if len(prefix) < PREFIX_BYTES:
-        raise BadSnapshot("it ends before its trailer")
-    length, crc = _PREFIX.unpack(prefix)
-    if length > BLOCK_BYTES_MAX:
-        raise BadSnapshot(f"a block of {length} bytes exceeds the size limit")
-    return length, crc
 
 
 def encode_trailer(chain: int, blocks: int, size_bytes: int) -> bytes:
@@ -172,8 +146,10 @@ class SnapshotWriter:
             raise
 
     def write(self, block: bytes) -> None:
-        prefix, self._chain = block_prefix(self._chain, block)
-        self._append(prefix, block)
+        if not 0 < len(block) <= BLOCK_BYTES_MAX:
+            raise ValueError(f"a block of {len(block)} bytes cannot be written")
+        self._chain = chained_crc(self._chain, len(block), block)
+        self._append(_PREFIX.pack(len(block), self._chain), block)
         self._blocks += 1
         self._data_bytes += len(block)
 
@@ -206,10 +182,7 @@ class SnapshotScan:
         cluster_ids: Collection[str] | None,
         expected: Snapshot | None = None,
     ) -> None:
-        """Open a snapshot file for verified reading, and check its header.
-
-        The header must name one of ``cluster_ids``. None accepts any cluster.
-        """
+        """Open a file whose header must name one of ``cluster_ids``. None accepts any cluster."""
         self.path = path
         self._expected = expected
         self._reader = fs.open_to_read(path)
@@ -274,8 +247,12 @@ class SnapshotScan:
 
     def _next_block(self) -> bytes | None:
         prefix = self._reader.read(self.offset, PREFIX_BYTES)
-        length, crc = decode_prefix(prefix)
-        if not length:
+        if len(prefix) < PREFIX_BYTES:
+            raise BadSnapshot("it ends before its trailer")
+        length, crc = _PREFIX.unpack(prefix)
+        if length > BLOCK_BYTES_MAX:
+            raise BadSnapshot(f"a block of {length} bytes exceeds the size limit")
+        if not length:  # the trailer
             self._end()
             return None
         block = self._reader.read(self.offset + PREFIX_BYTES, length)
@@ -349,18 +326,14 @@ def verify(
 
     ``check`` is called after each block and may raise to abort.
     """
-    scan = SnapshotScan(fs, path, cluster_ids, snapshot)
-    try:
-        _read_all(scan, check)
-    finally:
-        scan.close()
+    with closing(SnapshotScan(fs, path, cluster_ids, snapshot)) as scan:
+        while scan.next_block() is not None:
+            if check is not None:
+                check()
 
 
 def valid_prefix(
-    fs: FileSystem,
-    path: Path,
-    cluster_ids: Collection[str],
-    check: Callable[[], None],
+    fs: FileSystem, path: Path, cluster_ids: Collection[str], check: Callable[[], None]
 ) -> int:
     """Return the length of the verified prefix of a partially received snapshot.
 
@@ -371,16 +344,7 @@ def valid_prefix(
         scan = SnapshotScan(fs, path, cluster_ids)
     except SnapshotDamaged:
         return 0
-    try:
-        _read_all(scan, check)
-    except SnapshotDamaged:
-        return scan.offset
-    finally:
-        scan.close()
-    return scan.offset
-
-
-def _read_all(scan: SnapshotScan, check: Callable[[], None] | None) -> None:
-    while scan.next_block() is not None:
-        if check is not None:
+    with closing(scan), suppress(SnapshotDamaged):
+        while scan.next_block() is not None:
             check()
+    return scan.offset

@@ -9,10 +9,11 @@ import asyncio
 import errno
 from asyncio import Future
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from functools import partial
 from pathlib import Path
 from time import perf_counter
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from kvorum.errors import KvorumError
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index
@@ -42,10 +43,7 @@ The first sync of such a block must also write file system metadata. Writing zer
 following records that cost, about a third of their disk writes and sync time.
 """
 _SMALL_BYTES = 64 << 10
-"""Zeros are written only after records up to this size.
-
-For larger ones they cost more than they save.
-"""
+"""Zeros follow only records up to this size. After larger ones they cost more than they save."""
 
 FreeSpace = Callable[[], object]
 """A blocking callback that frees disk space by removing dispensable files."""
@@ -73,10 +71,9 @@ def any_level(_level: int) -> None:
 
 def create_log(fs: FileSystem, directory: Path, *, segment_bytes: int = SEGMENT_BYTES) -> None:
     """Create the first, empty segment in an existing, empty directory."""
-    file = create_segment(
+    create_segment(
         fs, directory, first=FIRST_SEQUENCE, previous=CHAIN_START, size_bytes=segment_bytes
-    )
-    file.close()
+    ).close()
 
 
 def open_log(
@@ -128,12 +125,7 @@ class LogWriter:
     """
 
     def __init__(
-        self,
-        fs: FileSystem,
-        recovered: Recovered,
-        *,
-        segment_bytes: int,
-        free_space: FreeSpace = free_nothing,
+        self, fs: FileSystem, recovered: Recovered, *, segment_bytes: int, free_space: FreeSpace
     ) -> None:
         assert segment_bytes >= RECORDS_OFFSET + 2 * ALIGNMENT, "a segment must fit a record"
         tail = recovered.tail
@@ -219,24 +211,14 @@ class LogWriter:
         """
         size_bytes = max(self._segment_bytes, RECORDS_OFFSET + frame.size_bytes)
         self.path = segment_path(self._directory, frame.sequence)
-        file = self.retry_if_full(partial(self._next_segment, frame, size_bytes))
+        create = partial(create_segment, self._fs, self._directory, size_bytes=size_bytes)
+        file = self.retry_if_full(partial(create, first=frame.sequence, previous=frame.previous))
         full, self._file = self._file, file
-        try:
+        with closing(full):
             seal_segment(full, frame.sequence)
-        finally:
-            full.close()
         self._offset = self._zeroed = RECORDS_OFFSET
         self._size_bytes = size_bytes
         self._usage.start_segment(self.path, size_bytes)
-
-    def _next_segment(self, frame: Frame, size_bytes: int) -> File:
-        return create_segment(
-            self._fs,
-            self._directory,
-            first=frame.sequence,
-            previous=frame.previous,
-            size_bytes=size_bytes,
-        )
 
 
 class Wal:
@@ -307,7 +289,9 @@ class Wal:
 
     def _submit(self, job: Callable[[], T]) -> "Future[T]":
         if self._closing is not None:
-            return _failed(LogWriteError("the log is closed"))
+            failed: Future[T] = asyncio.get_running_loop().create_future()
+            failed.set_exception(LogWriteError("the log is closed"))
+            return failed
         return self._worker.submit(partial(self._do, job))
 
     def _do(self, job: Callable[[], T]) -> T:
@@ -317,7 +301,10 @@ class Wal:
         try:
             return job()
         except Exception as cause:
-            self._failure = _failure(self._writer.path, cause)
+            self._failure = LogWriteError(
+                f"{self._writer.path}: cannot write the log: {cause}. Nothing more is written to "
+                "it. Free space on the disk or replace it, then start the node again."
+            )
             raise self._failure from cause
 
     async def close(self) -> None:
@@ -331,16 +318,3 @@ def _done() -> "Future[None]":
     future: Future[None] = asyncio.get_running_loop().create_future()
     future.set_result(None)
     return future
-
-
-def _failed(failure: LogWriteError) -> "Future[Any]":
-    future: Future[Any] = asyncio.get_running_loop().create_future()
-    future.set_exception(failure)
-    return future
-
-
-def _failure(path: Path, cause: Exception) -> LogWriteError:
-    return LogWriteError(
-        f"{path}: cannot write the log: {cause}. Nothing more is written to it. "
-        "Free space on the disk or replace it, then start the node again."
-    )
