@@ -9,7 +9,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 # Internal targets, which `make help` does not list.
-.PHONY: programs runtime run-tiers types rules
+.PHONY: compiled-package programs runtime run-tiers types rules
 
 .PHONY: image image-test kind kind-down kubelet dist installs wheels test-compiled
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim chaos upgrade coverage check fix generate lock clean explore mutants pods bench
@@ -96,12 +96,16 @@ wheels: setup ## build a faster, compiled wheel for PYTHON in dist/ (5 minutes; 
 	@rm -rf build
 	@KVORUM_COMPILE=1 $(BIN)/uv build --quiet --wheel --no-build-isolation --python $(BIN)/python --out-dir dist .
 
-test-compiled: setup programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/e2e" selects tests)
-	@rm -rf $(COMPILED)
-	@KVORUM_COMPILE=1 KVORUM_COMPILE_LEVEL=0 \
-	  $(BIN)/uv build --quiet --wheel --no-build-isolation --python $(BIN)/python --out-dir $(COMPILED) .
-	@$(BIN)/python -m zipfile -e $(COMPILED)/*.whl $(COMPILED)
-	@PYTHONPATH=$(CURDIR)/$(COMPILED) $(BIN)/pytest $(or $(ARGS),$(COMPILED_TESTS))
+# This builds in a copy of the source, so that other tests can run meanwhile.
+compiled-package: setup
+	@rm -rf $(COMPILED) && mkdir -p $(COMPILED)/source
+	@cp -R pyproject.toml setup.py README.md LICENSE service $(COMPILED)/source
+	@KVORUM_COMPILE=1 KVORUM_COMPILE_LEVEL=0 $(BIN)/uv build --quiet --wheel --no-build-isolation \
+	  --python $(BIN)/python --out-dir $(COMPILED) $(COMPILED)/source
+	@$(BIN)/python -m zipfile -e $(COMPILED)/*.whl $(COMPILED) && rm -rf $(COMPILED)/source
+
+test-compiled: compiled-package programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/e2e" selects tests)
+	@PYTHONPATH=$(abspath $(COMPILED)) $(BIN)/pytest $(or $(ARGS),$(COMPILED_TESTS))
 
 installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
 	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/installs/every_way.py $(ARGS)

@@ -81,12 +81,12 @@ def test_leadership_moves_and_a_new_member_comes_to_vote(cluster: EtcdCluster) -
 
     url = f"http://{cluster.nodes.peer(3)}"
     added = first.call("MemberAdd", pb.MemberAddRequest(peerURLs=[url])).member
-    assert added.isLearner
+    assert not added.isLearner  # As in etcd, although it votes only once it has caught up.
     cluster.start(3)
 
     def votes() -> bool:
-        members = first.call("MemberList", pb.MemberListRequest()).members
-        return any(member.ID == added.ID and not member.isLearner for member in members)
+        members = cluster.nodes[0].request("GET", "/cluster/members").json()["members"]
+        return [member["role"] for member in members] == ["voter"] * 4
 
     eventually("the new member votes", votes)
     first.call("Put", pb.PutRequest(key=b"a", value=b"1"))

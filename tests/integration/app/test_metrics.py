@@ -61,6 +61,7 @@ def _work(cluster: LocalCluster) -> None:
         assert leader.request("DELETE", "/key/a1").status_code == 200
     note = {"time": 1_800_000_000, "revision": 60, "bytes": 4096, "name": "x.snapshot"}
     assert leader.put("_backups/last", note).status_code == 200
+    assert leader.put("_backups/continuous", note).status_code == 200
     _call_over_grpc(leader)
     assert leader.request("POST", "/cluster/transfer", json={}).status_code == 200
     cluster.kill(_bystander(cluster, leader))

@@ -19,6 +19,12 @@ from tests.unit.transport.parties import ONE, options_of
 
 @pytest.mark.skipif(not hasattr(time, "CLOCK_BOOTTIME"), reason="a clock of Linux")
 async def test_stale_reads_count_the_time_of_a_suspension(monkeypatch: pytest.MonkeyPatch) -> None:
+    awake, suspended_s = time.clock_gettime, 0
+    monkeypatch.setattr(
+        time,
+        "clock_gettime",
+        lambda clock: awake(clock) + suspended_s * (clock == time.CLOCK_BOOTTIME),
+    )
     disk = Disk(Random(0))
     node = Node(
         msgspec.structs.replace(OPTIONS, member=ONE, uid="uid-1", node_id="Node-1"),
@@ -32,12 +38,7 @@ async def test_stale_reads_count_the_time_of_a_suspension(monkeypatch: pytest.Mo
     running = asyncio.create_task(node.member.run())
     try:
         await soon(lambda: node.service.staleness().behind_ms is not None)
-        awake = time.clock_gettime
-        monkeypatch.setattr(
-            time,
-            "clock_gettime",
-            lambda clock: awake(clock) + 7200 * (clock == time.CLOCK_BOOTTIME),
-        )
+        suspended_s = 7200
         assert (node.service.staleness().behind_ms or 0) >= 7_200_000
         await soon(lambda: (node.service.staleness().behind_ms or 0) < 7_200_000)
     finally:
