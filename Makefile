@@ -72,7 +72,7 @@ kubelet: setup ## check the chart on a real single-node Kubernetes, as root (ARG
 sim: setup ## run random simulation seeds until one fails (SEED=7 replays one with a trace)
 	@$(BIN)/python -m kvorum.testing.simulate $(if $(SEED),--seed=$(SEED)) $(ARGS)
 
-bench: setup ## benchmark kvorum against etcd, half an hour (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
+bench: setup ## benchmark kvorum against etcd, an hour (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
 	@$(BIN)/python -m bench run $(if $(QUICK),--quick) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 	  $(if $(SECONDS),--seconds $(SECONDS)) $(if $(TRIALS),--trials $(TRIALS)) $(if $(ONLY),--only $(ONLY))
 
