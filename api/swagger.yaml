@@ -1573,8 +1573,8 @@ paths:
       tags:
       - leases
       summary: Revoke a lease
-      description: Its first 10,000 keys are deleted at one revision. Any others are deleted at later
-        revisions, and can be read until then.
+      description: Its keys are deleted at one revision. Below format level 8, keys beyond the first 10,000
+        are deleted at later revisions, and can be read until then.
       operationId: revokeLease
       parameters:
       - name: id

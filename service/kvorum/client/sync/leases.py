@@ -35,9 +35,9 @@ class Leases(Namespace):
     def revoke(
         self, lease_id: str, *, request_id: str = "", timeout_s: Duration | None = None
     ) -> int:
-        """Revoke a lease, and return the number of keys that were deleted immediately.
+        """Revoke a lease, and return the number of keys that were deleted with it.
 
-        Keys beyond the first 10,000 are deleted shortly afterwards, and can be read until then.
+        Below format level 8, keys beyond the first 10,000 are deleted shortly afterwards.
         Raises ``LeaseNotFound`` if the lease does not exist.
         """
         return self._run(calls.revoke_lease(lease_id, request_id=request_id), timeout_s)

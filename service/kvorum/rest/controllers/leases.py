@@ -184,8 +184,8 @@ class LeaseController(Controller):
     ) -> Response[RevokeResponse]:
         """Revoke a lease.
 
-        Its first 10,000 keys are deleted at one revision. Any others are deleted at later
-        revisions, and can be read until then.
+        Its keys are deleted at one revision. Below format level 8, keys beyond the first 10,000 are
+        deleted at later revisions, and can be read until then.
         """
         await _prepare_change(kv, lease_id)
         outcome = await kv.revoke_lease(request_id, lease_id)
