@@ -46,7 +46,7 @@ SHORT = {
 
 LONG = {
     *("bad network", "damaged files", "full disk", "membership", "pauses"),
-    *("rolling restart", "slow disk", "snapshots", "storm"),
+    *("refused writes", "rolling restart", "slow disk", "snapshots", "storm"),
 }
 """Scenarios marked as long, whose faults the simulator and other tests also cover."""
 

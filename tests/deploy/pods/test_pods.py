@@ -20,14 +20,11 @@ STORIES: dict[str, tuple[chapters.Play, ...]] = {
     "moving": (chapters.drain, chapters.kill_leader),
 }
 """The common operations on a release. `make pods` also runs the rarer chapters."""
-LONG = {"reading", "power cut", "moving"}
 
 
 @pytest.mark.timeout(400)  # each wait has a limit of its own
-@pytest.mark.parametrize(
-    "story",
-    [pytest.param(name, marks=pytest.mark.long if name in LONG else ()) for name in STORIES],
-)
+@pytest.mark.long
+@pytest.mark.parametrize("story", STORIES)
 async def test_nothing_acknowledged_is_lost_in(story: str, image: Image, rows: list[Row]) -> None:
     async with staged(image, rows) as stage:
         for play in STORIES[story]:

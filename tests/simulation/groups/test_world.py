@@ -29,6 +29,7 @@ def test_faults_by_chance() -> None:
     assert report.splits
 
 
+@pytest.mark.long
 def test_the_seed_decides_everything(capsys: pytest.CaptureFixture[str]) -> None:
     """The output does not depend on PYTHONHASHSEED."""
     arguments = ["--trials", "1", "--seed", "9"]
