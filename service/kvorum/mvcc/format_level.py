@@ -17,13 +17,14 @@ level  what it adds
        (:class:`kvorum.mvcc.commands.RehashPassword`), etcd's transactions
        (:class:`kvorum.mvcc.commands.EtcdTxn`), leases of any size that end at one revision,
        and members that have moved (:class:`kvorum.raft.membership.Move`)
+9      each member's process and progress, which reveal clones and old disk images
 =====  ===========================================================================
 """
 
 from typing import Final
 
 FIRST_LEVEL: Final = 3
-NEWEST_LEVEL: Final = 8
+NEWEST_LEVEL: Final = 9
 """The highest level that this release supports."""
 
 OUTCOMES_BYTES_LEVEL: Final = 4
