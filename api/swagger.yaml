@@ -739,6 +739,16 @@ paths:
           minimum: -9223372036854775808
           default: 1
           format: int64
+      - name: ttlSeconds
+        in: query
+        required: false
+        description: Delete the key after this many seconds. Ignored if the key already has a TTL or a
+          lease.
+        schema:
+          type: number
+          maximum: 31536000
+          minimum: 1
+          format: double
       - name: Idempotency-Key
         in: header
         required: false

@@ -99,7 +99,9 @@ def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
 
 @with_client
 def run_increment(client: Client, arguments: Namespace, console: Console) -> int:
-    value = client.increment(arguments.key, arguments.by, request_id=arguments.request_id)
+    value = client.increment(
+        arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
+    )
     is_json = arguments.output == "json"
     console.say(json_block({"key": arguments.key, "value": value}) if is_json else str(value))
     return Exit.DONE

@@ -199,12 +199,17 @@ def cas(key: str, old: object, new: object, *, request_id: str = "") -> Call[Wri
     return write_call("cas", "PATCH", key_path(key), read, body, request_id=request_id)
 
 
-def increment(key: str, by: int, *, request_id: str = "") -> Call[int]:
+def increment(
+    key: str, by: int, *, ttl_s: Duration | None = None, request_id: str = ""
+) -> Call[int]:
     """Build an atomic addition to an integer value. Its result is the new value."""
     if type(by) is not int:
         raise InvalidRequest(f"by must be an integer, not {by!r}")
     read = _field("value", int)
-    path, query = f"/increment/{quoted(key, 'key')}", (("by", str(by)),)
+    path = f"/increment/{quoted(key, 'key')}"
+    query: Query = (("by", str(by)),)
+    if ttl_s is not None:
+        query += (("ttlSeconds", str(to_seconds(ttl_s))),)
     return write_call("increment", "POST", path, read, query=query, request_id=request_id)
 
 

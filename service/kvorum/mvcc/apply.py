@@ -28,6 +28,7 @@ from kvorum.mvcc.commands import (
     EtcdTxn,
     Field,
     Increment,
+    IncrementWithTtl,
     Introduce,
     LeaseGrant,
     LeaseKeepAlive,
@@ -510,6 +511,7 @@ _SUCCESS = Status.SUCCESS
 COUNTER_MIN: Final = -(1 << 63)
 COUNTER_MAX: Final = (1 << 63) - 1
 _COUNTER_CHARACTERS_MAX: Final = 20
+_ZERO: Final = Record(b"0", 0, 0, 0)
 _INTEGER: Final = re.compile(rb"\s*(-?[0-9]+)\s*")
 
 
@@ -632,7 +634,7 @@ class Execution:
             self._writes.release(old.lease, key)
         return True
 
-    def _put(self, command: Put, time_ms: int) -> Outcome:
+    def _put(self, command: Put, time_ms: int, message: str = SUCCESS_MESSAGE) -> Outcome:
         """Apply a put that has a lease or TTL, or that needs a quota check."""
         lease: Lease | None = None
         if command.lease:
@@ -646,7 +648,7 @@ class Execution:
             lease = self._leases.grant(implicit_lease_id(revision), command.ttl_ms, time_ms)
         self._writes.put(revision, command.key, command.value, lease, command.content_type)
         self._writes.tidy()
-        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, 1)
+        return self._outcome(command, _SUCCESS, message, time_ms, 1)
 
     def _compare_and_set(self, command: CompareAndSet, time_ms: int) -> Outcome:
         record = self._store.get(command.key)
@@ -657,7 +659,10 @@ class Execution:
         return self._replace(command, command.value, record.lease, SUCCESS_MESSAGE, time_ms)
 
     def _increment(self, command: Increment, time_ms: int) -> Outcome:
-        record = self._store.get(command.key) or Record(b"0", 0, 0, 0)
+        record = self._store.get(command.key) or _ZERO
+        ttl_ms = command.ttl_ms if isinstance(command, IncrementWithTtl) else 0
+        if ttl_ms and record.lease and self._leases.get(record.lease, time_ms) is None:
+            record = _ZERO
         integer = None if record.content_type else _INTEGER.fullmatch(record.value)
         if integer is None:
             return self._outcome(command, Status.CONFLICT, NOT_AN_INTEGER_MESSAGE, time_ms)
@@ -666,6 +671,9 @@ class Execution:
         if min(old, new) < COUNTER_MIN or max(old, new) > COUNTER_MAX:
             return self._outcome(command, Status.CONFLICT, OVERFLOW_MESSAGE, time_ms)
         message = f"{INCREMENTED_PREFIX}{new}"
+        if ttl_ms and not record.lease:
+            put = Put(command.request_id, command.key, b"%d" % new, ttl_ms=ttl_ms)
+            return self._put(put, time_ms, message)
         return self._replace(command, b"%d" % new, record.lease, message, time_ms)
 
     def _replace(

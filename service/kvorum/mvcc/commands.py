@@ -461,6 +461,16 @@ class Increment(Row, frozen=True, tag=14):
     after_index: int = FIRST_ATTEMPT
 
 
+class IncrementWithTtl(Increment, frozen=True, tag=20):
+    """An :class:`Increment` that gives the key an implicit lease of ``ttl_ms`` if it has no lease.
+
+    Later increments do not extend it. A key whose lease has expired counts as missing, even if it
+    has not been deleted yet.
+    """
+
+    ttl_ms: int = 0
+
+
 class UpdateOp(Row, frozen=True, tag=3):
     """A put to an existing key that keeps its value, its lease or both."""
 
@@ -525,6 +535,7 @@ Command = (
     | SetAlarm
     | Advertise
     | Increment
+    | IncrementWithTtl
     | EtcdTxn
 )
 KeyCommand = Put | CompareAndSet | Delete | Increment | Txn | EtcdTxn

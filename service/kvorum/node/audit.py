@@ -33,6 +33,7 @@ _OPERATIONS: Final = {
     commands.CompareAndSet: "compareAndSet",
     commands.Delete: "delete",
     commands.Increment: "increment",
+    commands.IncrementWithTtl: "increment",
     commands.Txn: "txn",
     commands.EtcdTxn: "txn",
     commands.LeaseGrant: "grantLease",

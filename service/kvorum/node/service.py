@@ -8,7 +8,7 @@ from kvorum.compiling import mypyc_attr
 from kvorum.errors import Conflict, KvorumError, NoLeader, Rejected
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access, LeaseKeepAlive
-from kvorum.mvcc.format_level import INCREMENT_LEVEL
+from kvorum.mvcc.format_level import INCREMENT_LEVEL, INCREMENT_TTL_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions
 from kvorum.node.audit import Audit, Auditor
@@ -189,16 +189,20 @@ class KvService:
             return self
         return KvService(self._context, self._components, permissions)
 
-    async def increment(self, request_id: str, key: bytes, by: int) -> Outcome:
-        """Add ``by`` to the integer in ``key``. Raises ``Conflict`` during a rolling upgrade."""
-        if self._machine.level < INCREMENT_LEVEL:
+    async def increment(self, request_id: str, key: bytes, by: int, ttl_ms: int = 0) -> Outcome:
+        """Add ``by`` to the integer in ``key``, which gets ``ttl_ms`` unless it has a lease or TTL.
+
+        Raises ``Conflict`` during a rolling upgrade.
+        """
+        level = INCREMENT_TTL_LEVEL if ttl_ms else INCREMENT_LEVEL
+        if self._machine.level < level:
             await self.catch_up()  # This node may not have applied the new version yet.
-        if self._machine.level < INCREMENT_LEVEL:
-            peers = self._context.peers
-            why = upgrade_blocker(self._core, peers, self._name_of, INCREMENT_LEVEL, "increment")
+        if self._machine.level < level:
+            feature = "increment with a TTL" if ttl_ms else "increment"
+            why = upgrade_blocker(self._core, self._context.peers, self._name_of, level, feature)
             error = Rejected if why == STILL_UPGRADING else Conflict
-            raise error(f"increment requires format version {INCREMENT_LEVEL}: {why}")
-        return await self._writes.increment(request_id, key, by)
+            raise error(f"{feature} requires format version {level}: {why}")
+        return await self._writes.increment(request_id, key, by, ttl_ms)
 
     def watch(
         self,

@@ -32,6 +32,7 @@ from kvorum.mvcc.commands import (
     DeleteOp,
     EtcdTxn,
     Increment,
+    IncrementWithTtl,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseRevoke,
@@ -120,6 +121,9 @@ class WriteChecks:
                 check_lease_of(command.lease, command.ttl_ms)
             case CompareAndSet():
                 self.check_key(command.key, command.value, command.expected)
+            case IncrementWithTtl():
+                self.check_key(command.key)
+                check_ttl(command.ttl_ms)
             case Delete() | Increment():
                 self.check_key(command.key)
             case EtcdTxn():
@@ -240,7 +244,9 @@ def check_ttl(ttl_ms: int) -> None:
 
 # --- The write entry point ------------------------------------------------------------
 
-_UNIT_WEIGHT: Final = frozenset((Put, Delete, Increment, LeaseGrant, LeaseKeepAlive))
+_UNIT_WEIGHT: Final = frozenset(
+    (Put, Delete, Increment, IncrementWithTtl, LeaseGrant, LeaseKeepAlive)
+)
 """Commands whose cost does not depend on the contents of the store."""
 
 
@@ -356,8 +362,10 @@ class WriteService:
     def delete(self, request_id: str, key: bytes) -> "Future[Outcome]":
         return self._future(Delete(request_id, key))
 
-    def increment(self, request_id: str, key: bytes, by: int) -> "Future[Outcome]":
-        """Add ``by`` to an integer. The caller must have checked for ``INCREMENT_LEVEL``."""
+    def increment(self, request_id: str, key: bytes, by: int, ttl_ms: int) -> "Future[Outcome]":
+        """Add ``by`` to an integer. The caller must have checked the format level."""
+        if ttl_ms:
+            return self._future(IncrementWithTtl(request_id, key, by, ttl_ms=ttl_ms))
         return self._future(Increment(request_id, key, by))
 
     def write(

@@ -9,6 +9,8 @@ from kvorum.mvcc.commands import (
     Command,
     CompareAndSet,
     Delete,
+    Increment,
+    IncrementWithTtl,
     LeaseGrant,
     LeaseKeepAlive,
     LeaseRevoke,
@@ -19,7 +21,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import Outcome, Status, implicit_lease_id, is_implicit
+from kvorum.mvcc.types import Outcome, Status, implicit_lease_id, incremented_value, is_implicit
 
 KEEP = (100_000,) * 5
 
@@ -353,3 +355,25 @@ def test_drained_in_steps() -> None:
         leases.grant(f"l{number}", 10, 0)
     assert sum(1 for _ in leases.drain()) > 10
     assert list(leases) == []
+
+
+def test_the_ttl_of_a_counter_starts_once(machine: StateMachine, at: At) -> None:
+    at(0, Increment("plain", b"n", 5))
+    counts = [
+        incremented_value(*at(time_ms, IncrementWithTtl(f"r{time_ms}", b"n", 1, ttl_ms=2_000)))
+        for time_ms in (1_000, 2_999, 3_000, 4_999)
+    ]
+    assert counts == [6, 7, 1, 2]
+    at(5_000)
+    assert machine.get(b"n") is None
+
+
+def test_a_counter_restarts_if_its_deletion_is_overdue(machine: StateMachine, at: At) -> None:
+    earlier = (Put(f"p{n}", b"k%d" % n, b"1", ttl_ms=1_000) for n in range(3 * EXPIRE_KEYS_MAX))
+    at(0, *earlier, IncrementWithTtl("first", b"n", 7, ttl_ms=2_000))
+    at(2_000)
+    assert machine.get(b"n") is not None
+    assert incremented_value(*at(2_000, IncrementWithTtl("next", b"n", 1, ttl_ms=2_000))) == 1
+    for _ in range(3):
+        at(3_999)
+    assert machine.get(b"n").value == b"1"

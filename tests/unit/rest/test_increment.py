@@ -6,7 +6,7 @@ import pytest
 from litestar.types import ASGIApp
 
 from kvorum.mvcc.commands import LeaseGrant, Put
-from kvorum.mvcc.format_level import INCREMENT_LEVEL
+from kvorum.mvcc.format_level import INCREMENT_LEVEL, INCREMENT_TTL_LEVEL
 from tests.unit.rest.asgi import Reply, call
 from tests.unit.rest.fake_service import FakeService
 
@@ -97,3 +97,18 @@ async def test_nothing_is_logged_below_format_8(app: ASGIApp, service: FakeServi
     reply = await increment(app, b"n")
     assert (reply.status, service.revision) == (503, 0)
     assert "increment requires format version 8" in reply.json["detail"]
+
+
+@pytest.mark.usefixtures("upgraded")
+async def test_a_ttl_is_not_logged_below_format_9(app: ASGIApp, service: FakeService) -> None:
+    reply = await increment(app, b"n?ttlSeconds=5")
+    assert (reply.status, service.revision) == (503, 0)
+    assert "increment with a TTL requires format version 9" in reply.json["detail"]
+
+
+async def test_a_ttl_is_validated_and_applied(app: ASGIApp, service: FakeService) -> None:
+    service.machine._level = INCREMENT_TTL_LEVEL
+    for ttl in (b"0", b"0.5", b"-1", b"nan", b"1e12", b"soon"):
+        assert (await increment(app, b"n?ttlSeconds=" + ttl)).status == 400
+    assert (await increment(app, b"n?ttlSeconds=1.5")).json["value"] == 1
+    assert service.machine.lease(service.machine.get(b"n").lease).ttl_ms == 1500

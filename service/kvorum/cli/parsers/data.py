@@ -86,6 +86,7 @@ Concurrent increments do not conflict. If the value is not an integer, the exit 
 examples:
   kvorum increment visits
   kvorum increment stock/nuts --by -5
+  kvorum increment requests/ann --ttl 1m
 """
 LS = """\
 List keys with their values and revisions. The whole listing is read at one revision. On a
@@ -190,6 +191,7 @@ def _add_writes(commands: Commands) -> None:
     increment = commands.client("increment", "add to a counter", INCREMENT, ".keys:run_increment")
     increment.add("KEY")
     increment.add("--by N", "the integer to add (default: 1)", type=int, default=1)
+    increment.duration("--ttl TIME", "delete the key after this time, unless it has a TTL or lease")
 
     txn = commands.client("txn", "run several operations atomically", TXN, ".txn:run_txn")
     txn.add("[FILE]", "file with the transaction (default or `-`: standard input)", type=named_path)

@@ -287,15 +287,25 @@ class AsyncClient(BaseClient):
         return await self._shell.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
 
     async def increment(
-        self, key: str, by: int = 1, *, request_id: str = "", timeout_s: Duration | None = None
+        self,
+        key: str,
+        by: int = 1,
+        *,
+        ttl_s: Duration | None = None,
+        request_id: str = "",
+        timeout_s: Duration | None = None,
     ) -> int:
         """Add ``by`` to an integer value, and return the new value. A missing key counts as 0.
 
         The cluster adds atomically, so concurrent calls need no retries. A call that returns was
         applied exactly once. After ``OutcomeUnknown``, retry with its ``request_id``. Raises
         ``Conflict`` if the value is not an integer.
+
+        With ``ttl_s``, a key that has no TTL or lease yet is deleted after that time. Later calls
+        do not extend it, so the key counts the calls of one window, as a rate limit needs.
         """
-        return await self._shell.run(calls.increment(key, by, request_id=request_id), timeout_s)
+        call = calls.increment(key, by, ttl_s=ttl_s, request_id=request_id)
+        return await self._shell.run(call, timeout_s)
 
     async def update(
         self,

@@ -80,6 +80,7 @@ from kvorum.rest.keys import (
     staleness_fields,
     submit_write,
     swap_values,
+    valid_ttl_ms,
     with_lifetime,
     write_response,
 )
@@ -393,6 +394,15 @@ def _log_failure(future: "Future[Any]") -> None:
 By = Annotated[
     int, in_query("The amount to add. It may be negative.", ge=COUNTER_MIN, le=COUNTER_MAX)
 ]
+CounterTtl = Annotated[
+    float | None,
+    in_query(
+        "Delete the key after this many seconds. Ignored if the key already has a TTL or a lease.",
+        "ttlSeconds",
+        minimum=1,
+        maximum=schemas.TTL_S_MAX,
+    ),
+]
 
 
 class IncrementResponse(schemas.IdentifiedResponse, frozen=True, kw_only=True):
@@ -412,7 +422,13 @@ class IncrementController(Controller):
         **write_route(CONFLICT, TOO_LARGE, FULL),
     )
     async def increment(
-        self, request: Request, kv: Kv, request_id: RequestId, key: Key, by: By = 1
+        self,
+        request: Request,
+        kv: Kv,
+        request_id: RequestId,
+        key: Key,
+        by: By = 1,
+        ttl_seconds: CounterTtl = None,
     ) -> Response[IncrementResponse]:
         """Increment a counter.
 
@@ -420,7 +436,8 @@ class IncrementController(Controller):
         0, and an existing key keeps its lease. Returns 409 if the value is not a JSON integer, or
         would leave the range of a signed 64-bit integer.
         """
-        outcome = await kv.increment(request_id, _key_bytes(request, key), by)
+        ttl_ms = 0 if ttl_seconds is None else valid_ttl_ms(ttl_seconds, "ttlSeconds")
+        outcome = await kv.increment(request_id, _key_bytes(request, key), by, ttl_ms)
         value = incremented_value(outcome)
         if value is None:
             detail = quota_detail(outcome.message, kv.store_info())

@@ -295,6 +295,9 @@ def _log_command(command: commands.Command) -> LogCommand:  # noqa: C901, PLR091
             old = Raw(command.expected)
         case commands.Delete():
             kind, key, new = "delete", key_text(command.key), None
+        case commands.IncrementWithTtl():
+            kind, key = "increment", key_text(command.key)
+            new = {"by": command.by, "ttlSeconds": to_seconds(command.ttl_ms)}
         case commands.Increment():
             kind, key, new = "increment", key_text(command.key), {"by": command.by}
         case commands.Introduce():
