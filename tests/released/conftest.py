@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.released.kept import V_0_1, V_0_3, Released, unpack_program
+from tests.released.kept import COMMITS, V_0_1, V_0_3, Released, unpack_program
 
 
 @pytest.fixture(scope="session")
@@ -13,3 +13,8 @@ def first_release(tmp_path_factory: pytest.TempPathFactory) -> Released:
 @pytest.fixture(scope="session")
 def release_with_users(tmp_path_factory: pytest.TempPathFactory) -> Released:
     return unpack_program(V_0_3.name, tmp_path_factory.mktemp(V_0_3.name))
+
+
+@pytest.fixture(scope="session")
+def latest_release(tmp_path_factory: pytest.TempPathFactory) -> Released:
+    return unpack_program(COMMITS[-1].name, tmp_path_factory.mktemp(COMMITS[-1].name))

@@ -30,7 +30,7 @@ MEMBERS = {
     "6bec421e": 1,
     "c0d5370": 1,
     "level-7": 1,
-    "level-8": 1,
+    "f4641ce": 1,
 }
 """The number of data directories in each data set."""
 

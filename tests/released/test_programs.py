@@ -72,3 +72,12 @@ def test_a_program_with_users_that_was_not_upgraded_runs(
 ) -> None:
     program = V_0_3 / "programs" / "users.py"
     run(program, node, tmp_path, PYTHONPATH=str(release_with_users.path))
+
+
+@pytest.mark.parametrize(
+    "program", sorted(COMMITS[-1].glob("programs/*.py")), ids=lambda file: file.stem
+)
+def test_a_program_of_the_latest_release_runs_with_its_own_package(
+    program: Path, node: NodeProcess, tmp_path: Path, latest_release: Released
+) -> None:
+    run(program, node, tmp_path, PYTHONPATH=str(latest_release.path))

@@ -12,16 +12,15 @@ import pytest
 from tests.chaos.arena import Row, play
 from tests.chaos.places import Loopback
 from tests.chaos.processes import Processes
-from tests.released.kept import COMMITS, Released, unpack_program
+from tests.released.kept import Released
 from tests.released.upgrade import NODES, go_back, upgrade
 from tests.support.ports import free_port
 
 
 @pytest.fixture(scope="module")
-def released(tmp_path_factory: pytest.TempPathFactory) -> Released:
-    """Unpack the latest release. `make upgrade` tests all of them."""
-    name = COMMITS[-1].name
-    return unpack_program(name, tmp_path_factory.mktemp(name))
+def released(latest_release: Released) -> Released:
+    """Only the latest release is upgraded here. `make upgrade` tests all of them."""
+    return latest_release
 
 
 def test_the_archive_is_what_runs(released: Released) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import httpx
 
-from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
+from kvorum.mvcc.format_level import FIRST_LEVEL, INCREMENT_LEVEL, NEWEST_LEVEL
 from tests.chaos.arena import Arena, Scenario, Step
 from tests.chaos.member_faults import hand_over
 from tests.chaos.process_faults import no_failed_requests
@@ -155,7 +155,8 @@ def one_by_one(released: Released) -> Step:
                 await change_program(arena, second, program)
                 await can_go_back(arena, released)
             await can_be_backed_up(arena, first, released)
-            await cannot_increment(arena, first)
+            if released.level < INCREMENT_LEVEL:
+                await cannot_increment(arena, first)
             await stop(arena, last)
             shutil.copytree(arena.processes.data(last), former_data(arena.processes))
             await can_go_back(arena, released)
