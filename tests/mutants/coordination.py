@@ -178,7 +178,7 @@ NODES = (
     Mutant(
         "watch-with-a-seam",
         "a watch goes over from the history to what is new before it has read all of the former",
-        ("slices",),
+        ("simulator",),
         (
             Edit(
                 WatchHub,

@@ -4,11 +4,7 @@ The same checks also test the unmodified code. This module only adapts them to r
 """
 
 from collections.abc import Callable, Mapping
-from unittest.mock import patch
 
-from kvorum.node import snapshots as sender
-from kvorum.node.watches import feed as watch_history
-from kvorum.raft import progress
 from kvorum.testing.simulate import run_seed
 from tests.exploration.bounds import Bounds
 from tests.exploration.search import Search
@@ -27,8 +23,6 @@ Kit = Callable[[int], None]
 
 STEPS = 1200
 SIMULATED_S = 30.0
-SMALL_CHUNK_BYTES = 500
-SMALL_SLICE_EVENTS = 3
 SMALL_BOUNDS = (
     Bounds(terms=1, ticks=0, entries=0, messages=3, crashes=0, changes=1, learners=1, led=1),
     Bounds(terms=1, ticks=1, entries=1, messages=2, crashes=1),
@@ -57,21 +51,6 @@ def simulator(seed: int) -> None:
     run_seed(seed, seconds=SIMULATED_S)
 
 
-def chunks(seed: int) -> None:
-    """Run the simulator with snapshots sent in many small chunks."""
-    with (
-        patch.object(sender, "CHUNK_BYTES", SMALL_CHUNK_BYTES),
-        patch.object(progress, "CHUNK_PARTS_MAX", 1),
-    ):
-        run_seed(seed, seconds=SIMULATED_S)
-
-
-def slices(seed: int) -> None:
-    """Run the simulator with watches that read the history in very small slices."""
-    with patch.object(watch_history, "SLICE_EVENTS", SMALL_SLICE_EVENTS):
-        run_seed(seed, seconds=SIMULATED_S)
-
-
 def explorer(seed: int) -> None:
     """Explore all states within one of a few sets of small bounds."""
     search(SMALL_BOUNDS[(seed - 1) % len(SMALL_BOUNDS)])
@@ -90,8 +69,6 @@ def _unheard(_line: str) -> None:
 KITS: Mapping[str, Kit] = {
     "model": model,
     "simulator": simulator,
-    "chunks": chunks,
-    "slices": slices,
     "explorer": explorer,
     "figure": lambda _seed: search(FIGURE_BOUNDS),
     "disk": cut_power,

@@ -210,7 +210,7 @@ RECONFIGURATION = (
     Mutant(
         "chunk-offset-ignored",
         "a chunk is appended wherever it belongs",
-        ("disk", "chunks"),
+        ("disk", "simulator"),
         (
             Edit(
                 SnapshotReceiver,

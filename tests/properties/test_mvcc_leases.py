@@ -5,13 +5,12 @@ from unittest.mock import patch
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.mvcc import apply
 from kvorum.mvcc import keys as frozen_map
 from kvorum.mvcc.commands import Command, LeaseGrant, LeaseKeepAlive, Put, Stamp
 from kvorum.mvcc.leases import LeaseRow, Leases, lease_rows
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Status
-from tests.support.compiled import skip_if_compiled
 from tests.support.mvcc_commands import entry
 
 KEEP = (100_000,) * 5
@@ -47,12 +46,11 @@ def test_alive_exactly_until_the_deadline(steps: list[tuple[int, list[str]]]) ->
 REAPED = 10
 
 
-@patch.object(apply, "EXPIRE_KEYS_MAX", REAPED)
 @given(st.lists(st.integers(0, 25), min_size=1, max_size=6), st.integers(0, 3))
 def test_all_that_is_due_ends_within_the_bound(key_counts: list[int], empty: int) -> None:
     """A batch reaps ``REAPED`` keys. A lease without keys counts as one key."""
-    skip_if_compiled(apply.__name__)
     machine = StateMachine()
+    machine.use_thresholds(Thresholds(expire_keys_max=REAPED))
     commands: list[Command] = [
         LeaseGrant(f"g{number}", f"l{number}", 1_000 + number)
         for number in range(len(key_counts) + empty)

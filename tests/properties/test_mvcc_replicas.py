@@ -8,11 +8,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from kvorum.mvcc import snapshot, state_machine
+from kvorum.mvcc import snapshot
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
 from tests.support.frozen_blocks import blocks_of, restored
-from tests.support.mvcc_commands import LOGS, Batch, entry, small_limits
+from tests.support.mvcc_commands import LOGS, SMALL, Batch, entry, small_limits
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -73,12 +73,12 @@ def test_equal_at_every_index(log: list[Batch], actions: list[list[str]]) -> Non
 def test_puts_come_to_the_same_together_and_one_by_one(log: list[Batch], late: int) -> None:
     """This also holds if ``late`` entries were appended while the puts were in flight."""
     together, single = StateMachine(), StateMachine()
+    single.use_thresholds(replace(SMALL, puts_min=1 << 30))
     for index, (stamp, commands) in enumerate(log, start=1):
         after = max(0, index - late)
         data = entry(stamp, [replace(command, after_index=after) for command in commands])
         outcomes = together.apply(index, data)
-        with patch.object(state_machine, "PUTS_MIN", 1 << 30):
-            assert single.apply(index, data) == outcomes
+        assert single.apply(index, data) == outcomes
         assert single.state_hash == together.state_hash
     assert blocks_of(single) == blocks_of(together)
 

@@ -39,7 +39,6 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fanout, "COLLECT_EVENTS", 3)
     monkeypatch.setattr(fanout, "WORK_MAX", 30)
     monkeypatch.setattr(fanout, "LENGTHS_MAX", 2)
-    monkeypatch.setattr(feed, "SLICE_EVENTS", 4)
     monkeypatch.setattr(feed, "SLICES_MAX", 3)
     monkeypatch.setattr(feed, "EMPTY_SLICES_MAX", 2)
     monkeypatch.setattr("kvorum.node.watches.feed.TAKE_CHANGES_MAX", 3)
@@ -140,7 +139,10 @@ class World:
     def __init__(self, random: Random) -> None:
         self._random = random
         self.kit = HubKit(
-            watchers_max=1000, buffer_events_max=BUFFER_EVENTS, buffer_bytes_max=BUFFER_BYTES
+            slice_events=4,
+            watchers_max=1000,
+            buffer_events_max=BUFFER_EVENTS,
+            buffer_bytes_max=BUFFER_BYTES,
         )
         self.readers: list[Reader] = []
 

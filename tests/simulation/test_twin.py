@@ -5,11 +5,11 @@
 
 import pytest
 
-from kvorum.mvcc.apply import EXPIRE_KEYS_MAX
 from kvorum.mvcc.commands import LeaseGrant, Put, Stamp, encode_batch
 from kvorum.mvcc.commands import encode_command as encoded
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import KEY_BYTES
+from kvorum.mvcc.thresholds import THRESHOLDS
 from kvorum.mvcc.types import Status
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from kvorum.testing.history import WrongAnswer
@@ -41,7 +41,7 @@ def stamp(time_ms: int) -> Stamp:
 
 
 def test_the_end_of_a_large_lease_takes_several_batches() -> None:
-    keys = 2 * EXPIRE_KEYS_MAX + 10
+    keys = 2 * THRESHOLDS.expire_keys_max + 10
     puts = [Put(f"p{n}", b"%d" % n, b"1", 0, lease="l") for n in range(keys)]
     log = [entry(1, stamp(1), LeaseGrant("g", "l", 1000, 0), *puts)]
     log += [entry(index, stamp(2000 + index)) for index in (2, 3, 4, 5)]

@@ -7,6 +7,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Compacted
 from kvorum.mvcc.types import Event, Record
+from kvorum.node.options import WATCH_SLICE_EVENTS
 from kvorum.node.watches.hub import WatchHub
 from kvorum.telemetry.metrics.store import WatchMetrics
 
@@ -60,6 +61,7 @@ class HubKit:
         watchers_max: int = 100,
         buffer_events_max: int = 1000,
         buffer_bytes_max: int = 1 << 30,
+        slice_events: int = WATCH_SLICE_EVENTS,
     ) -> None:
         self.history = FakeHistory()
         self.registry = CollectorRegistry()
@@ -68,6 +70,7 @@ class HubKit:
             watchers_max=watchers_max,
             buffer_events_max=buffer_events_max,
             buffer_bytes_max=buffer_bytes_max,
+            slice_events=slice_events,
             metrics=WatchMetrics(self.registry),
         )
 

@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 from hypothesis import strategies as st
 
-from kvorum.mvcc import apply, leases, state_machine
+from kvorum.mvcc import leases, store
 from kvorum.mvcc.commands import (
     FIRST_ATTEMPT,
     UNSTAMPED,
@@ -29,23 +29,24 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
+from kvorum.mvcc.thresholds import Thresholds
 from tests.support.compiled import skip_if_compiled
 from tests.support.mvcc_model import Limits
 
 LIMITS = Limits(deleted=3, compared=4, reaped=2)
+SMALL = Thresholds(
+    delete_keys_max=LIMITS.deleted,
+    compared_keys_max=LIMITS.compared,
+    expire_keys_max=LIMITS.reaped,
+    puts_min=2,
+)
 
 
 @contextmanager
 def small_limits() -> Iterator[None]:
     """Lower the state machine's limits to ``LIMITS`` and its size thresholds to two."""
     with ExitStack() as stack:
-        for module, name, value in (
-            (apply, "DELETE_KEYS_MAX", LIMITS.deleted),
-            (apply, "COMPARED_KEYS_MAX", LIMITS.compared),
-            (apply, "EXPIRE_KEYS_MAX", LIMITS.reaped),
-            (leases, "_FEW_KEYS", 2),
-            (state_machine, "PUTS_MIN", 2),
-        ):
+        for module, name, value in ((store, "THRESHOLDS", SMALL), (leases, "_FEW_KEYS", 2)):
             skip_if_compiled(module.__name__)
             stack.enter_context(patch.object(module, name, value))
         yield

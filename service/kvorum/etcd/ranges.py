@@ -20,12 +20,11 @@ from kvorum.etcd.slicing import Building, Reservation, finish
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import KeyRange, Record
+from kvorum.node.options import RANGE_SLICE_KEYS
 from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 from kvorum.node.types import is_present, wait_until_caught_up
 
-SLICE_KEYS: Final = 512
-"""The number of keys per slice. Reading and encoding them takes about a millisecond."""
 CHUNK_BYTES: Final = 1 << 20
 """A ``RangeStream`` message ends at this size. Most clients reject messages above 4 MiB."""
 
@@ -44,6 +43,7 @@ class LocalState:
     def __init__(self, node: KvService, leases: LeaseIndex) -> None:
         self._node = node
         self.leases = leases
+        self.slice_keys = node.options.range_slice_keys
 
     @property
     def revision(self) -> int:
@@ -91,13 +91,15 @@ class LocalState:
         parts: Sequence[Part],
         *,
         reverse: bool = False,
-        limit: int = SLICE_KEYS,
+        limit: int = RANGE_SLICE_KEYS,
         bytes_max: int = RANGE_BYTES_MAX,
     ) -> Iterator[tuple[Sequence[Item], bool]]:
         """Yield the key-value pairs in ``parts`` in pages, each with whether more may follow.
 
-        Each part is a key range and the revision to read it at. A page has up to ``limit`` keys.
+        Each part is a key range and the revision to read it at. A page has up to ``limit`` keys,
+        and at most one slice.
         """
+        limit = min(limit, self.slice_keys)
         left = [part for part in parts if part[1]]
         if not reverse:
             left.reverse()
@@ -259,7 +261,7 @@ class Ranges:
         left = limit = _limit(request)
         reverse = request.sort_order == _Request.DESCEND
         last = b""
-        for page, more in self._state.pages(parts, reverse=reverse, limit=min(limit, SLICE_KEYS)):
+        for page, more in self._state.pages(parts, reverse=reverse, limit=limit):
             items = page[:left]
             yield from body.add(items)
             left -= len(items)
@@ -302,7 +304,7 @@ class Ranges:
         merged: Iterator[Item] = iter(merge(*runs, key=order, reverse=reverse))
         left = min(left, total)
         while left:
-            items = _next_slice(merged, min(left, SLICE_KEYS))
+            items = _next_slice(merged, min(left, self._state.slice_keys))
             yield from body.add(items)
             left -= len(items)
             if left:
@@ -340,7 +342,7 @@ class RangeStreams:
             await messages.send(pb.RangeStreamResponse(range_response=_Response.FromString(whole)))
             return
         sent, limit = 0, _limit(request)
-        for page, more in state.pages(parts, limit=min(limit, SLICE_KEYS), bytes_max=CHUNK_BYTES):
+        for page, more in state.pages(parts, limit=limit, bytes_max=CHUNK_BYTES):
             items = page[: limit - sent]
             sent += len(items)
             chunk = _Response()

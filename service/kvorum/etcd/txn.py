@@ -27,7 +27,6 @@ from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.ranges import (
-    SLICE_KEYS,
     CountCache,
     Item,
     LocalState,
@@ -53,6 +52,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.etcd_txn import branches_of, holds
 from kvorum.mvcc.types import KeyRange, Outcome, Record, single_key
+from kvorum.node.options import RANGE_SLICE_KEYS
 from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 from kvorum.node.txn_results import RESULTS_BYTES_MAX, revision_before
@@ -323,7 +323,7 @@ class _TxnState(LocalState):
         parts: Sequence[Part],
         *,
         reverse: bool = False,
-        limit: int = SLICE_KEYS,
+        limit: int = RANGE_SLICE_KEYS,
         bytes_max: int = RANGE_BYTES_MAX,
     ) -> Iterator[tuple[Sequence[Item], bool]]:
         for keys, revision in reversed(parts) if reverse else parts:
@@ -372,7 +372,7 @@ class TxnResponseBuilder:
                     response.response_txn.header.SetInParent()  # present but empty
                     yield from self.txn(op.request_txn, response.response_txn)
             self._work += 1
-            if self._work >= SLICE_KEYS:
+            if self._work >= self._state.slice_keys:
                 self._work = 0
                 yield None
 
@@ -407,7 +407,7 @@ class TxnResponseBuilder:
                 yield from self._reservation.add(size_of_pairs(items))
                 for item in items:
                     fill_pair(out.prev_kvs.add(), *item)
-            if len(items) == SLICE_KEYS:
+            if len(items) == self._state.slice_keys:
                 yield None
         if out.deleted:
             self._state.delete(keys)
@@ -418,7 +418,8 @@ class TxnResponseBuilder:
     def take_deleted(self, keys: KeyRange) -> list[Item]:
         """Return a slice of the pairs that the next operation, a delete of ``keys``, removed."""
         events, items = self._events, list[Item]()
-        while events and len(items) < SLICE_KEYS and not events[0].record and events[0].key in keys:
+        most = self._state.slice_keys
+        while events and len(items) < most and not events[0].record and events[0].key in keys:
             event = events.popleft()
             assert event.previous is not None, "a deleted key had a record"
             items.append((event.key, event.previous))

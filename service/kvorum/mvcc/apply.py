@@ -14,7 +14,6 @@ from typing import Final, assert_never
 
 from kvorum.mvcc.auth import AuthChangeRejected, UsersTable, change_users
 from kvorum.mvcc.commands import (
-    DELETE_KEYS_MAX,
     UNSTAMPED,
     Advertise,
     Begin,
@@ -41,7 +40,7 @@ from kvorum.mvcc.commands import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.etcd_txn import RELATIONS, STEP_KEYS, Decision
+from kvorum.mvcc.etcd_txn import RELATIONS, Decision
 from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.leases import Lease, Leases
 from kvorum.mvcc.members import Introduction, Introductions
@@ -76,8 +75,6 @@ from kvorum.mvcc.types import (
 
 # --- Comparisons --------------------------------------------------------------------------
 
-COMPARED_KEYS_MAX: Final = 10_000
-"""The most keys that one transaction's range comparisons may read, to bound its duration."""
 COMPARED_BYTES_MAX: Final = 4 << 20
 """The most JSON that one transaction may parse. Comparisons that need no parsing are free."""
 
@@ -115,7 +112,7 @@ class _Comparing:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._keys_left = COMPARED_KEYS_MAX
+        self._keys_left = store.thresholds.compared_keys_max
         self._bytes_left = COMPARED_BYTES_MAX
 
     def holds(self, compare: Compare) -> bool:
@@ -246,12 +243,13 @@ class Writes:
     not removed earlier, because it may gain another at the same revision.
     """
 
-    __slots__ = ("_emptied", "_leases", "_store")
+    __slots__ = ("_emptied", "_leases", "_store", "thresholds")
 
     def __init__(self, store: Store, leases: Leases) -> None:
         self._store = store
         self._leases = leases
         self._emptied: list[Lease] = []
+        self.thresholds = store.thresholds
 
     def put(
         self, revision: int, key: bytes, value: bytes, lease: Lease | None, content_type: str
@@ -310,13 +308,13 @@ class Writes:
     def end_whole(self, lease: Lease) -> Generator[None, None, int]:
         """Remove a lease and delete all its keys at one revision, and return their number."""
         count = lease.key_count
-        if count <= DELETE_KEYS_MAX:
+        if count <= self.thresholds.delete_keys_max:
             return self.end(lease, count)
         self._leases.kill(lease, self._store.time_ms)  # Readers must not see it lose its keys.
         yield from self._store.hide_changes()
         revision = self._store.next_revision()
         while lease.key_count:
-            self._delete_all(revision, lease.keys(STEP_KEYS))
+            self._delete_all(revision, lease.keys(self.thresholds.step_keys))
             yield
         self.end(lease, 0)
         yield from self._store.show_changes()
@@ -328,18 +326,19 @@ class Writes:
         The leases of the puts must exist. Without events, there is no new revision.
         """
         store, most = self._store, len(ops)
+        keys_max, step_keys = self.thresholds.delete_keys_max, self.thresholds.step_keys
         for op in ops:
-            if isinstance(op, DeleteOp) and op.end is not None and most <= DELETE_KEYS_MAX:
+            if isinstance(op, DeleteOp) and op.end is not None and most <= keys_max:
                 most += store.count(KeyRange(op.key, op.end or None))
-        if most > DELETE_KEYS_MAX:
+        if most > keys_max:
             yield from store.hide_changes()
         revision, changed, paused_at = store.revision + 1, 0, 0
         for op in ops:
-            count = STEP_KEYS
-            while count == STEP_KEYS:
+            count = step_keys
+            while count == step_keys:
                 count = self._write_some(revision, op)
                 changed += count
-                if store.shadow is not None and changed - paused_at >= STEP_KEYS:
+                if store.shadow is not None and changed - paused_at >= step_keys:
                     paused_at = changed
                     yield
         if changed:
@@ -350,7 +349,7 @@ class Writes:
         return changed
 
     def _write_some(self, revision: int, op: WriteOp) -> int:
-        """Apply an operation to at most ``STEP_KEYS`` keys, and return their number."""
+        """Apply an operation to at most ``step_keys`` keys, and return their number."""
         if isinstance(op, PutOp):
             lease = self._leases.find(op.lease) if op.lease else None
             self.put(revision, op.key, op.value, lease, op.content_type)
@@ -360,7 +359,7 @@ class Writes:
                 return 0
             self.delete(revision, op.key)
             return 1
-        keys = self._store.first_keys(KeyRange(op.key, op.end or None), STEP_KEYS)
+        keys = self._store.first_keys(KeyRange(op.key, op.end or None), self.thresholds.step_keys)
         if keys:
             self._delete_all(revision, keys)
         return len(keys)
@@ -373,10 +372,6 @@ class Writes:
         lease = self._leases.detach(lease_id, key)
         if not lease.key_count and is_implicit(lease_id):
             self._emptied.append(lease)
-
-
-PUTS_MIN: Final = 8
-"""The shortest run of puts for which the fast path is faster."""
 
 
 class PlainPuts:
@@ -432,7 +427,7 @@ class Branch:
         self._store = store
         self._changes: dict[bytes, PutOp | None] = {}  # in operation order; None deletes
         self._has_leases = False  # whether any put has a lease or TTL
-        self._deletions_left = DELETE_KEYS_MAX
+        self._deletions_left = store.thresholds.delete_keys_max
         charged_bytes = 0  # an upper bound: it ignores what the puts replace
         for op in ops:
             if isinstance(op, DeleteOp):
@@ -459,7 +454,7 @@ class Branch:
         """
         if not self._changes:
             return 0
-        if len(self._changes) >= PUTS_MIN and not self._has_leases:
+        if len(self._changes) >= self._store.thresholds.puts_min and not self._has_leases:
             puts = [put for put in self._changes.values() if put is not None]
             if len(puts) == len(self._changes):
                 writes.put_in_one_revision(puts)
@@ -482,7 +477,8 @@ class Branch:
         if op.end is None:
             keys = [op.key] if self._store.get(op.key) is not None else []
         else:
-            limit = min(op.limit or DELETE_KEYS_MAX, DELETE_KEYS_MAX)
+            keys_max = self._store.thresholds.delete_keys_max
+            limit = min(op.limit or keys_max, keys_max)
             span = KeyRange(op.key, op.end or None)
             page = self._store.range(span, limit=limit, bytes_max=_UNBOUNDED)
             if page.more and limit != op.limit:
@@ -582,7 +578,8 @@ class Execution:
             replaced_bytes = sum(charge_of(put.key, store.get(put.key)) for put in puts)
             if self._quota.rejects(store.size_bytes, charged_bytes - replaced_bytes):
                 return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
-        is_many = PUTS_MIN <= len(puts) == len(decision.writes) <= DELETE_KEYS_MAX
+        least, most = store.thresholds.puts_min, store.thresholds.delete_keys_max
+        is_many = least <= len(puts) == len(decision.writes) <= most
         if is_many and len({put.key for put in puts if not put.lease}) == len(puts):
             self._writes.put_in_one_revision(puts)
             changed = len(puts)
@@ -738,7 +735,7 @@ class Execution:
         if isinstance(command, LeaseKeepAlive):
             self._leases.renew(lease, time_ms)
             return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
-        changed = self._writes.end(lease, DELETE_KEYS_MAX)
+        changed = self._writes.end(lease, self._store.thresholds.delete_keys_max)
         if lease.key_count:
             self._leases.kill(lease, time_ms)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
@@ -751,7 +748,7 @@ class Execution:
             return self._outcome(command, Status.CONFLICT, LEASE_TAKEN_MESSAGE, time_ms)
         if self._quota.alarms:
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
-        if leases.is_at_limit:
+        if leases.granted >= self._store.thresholds.leases_max:
             return self._outcome(command, Status.FULL, LEASES_FULL_MESSAGE, time_ms)
         leases.grant(command.lease, command.ttl_ms, time_ms)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
@@ -783,9 +780,6 @@ class Execution:
 
 # --- Lease expiry -------------------------------------------------------------------------
 
-EXPIRE_KEYS_MAX: Final = 512
-"""A batch expires no more leases after deleting this many keys. An empty lease counts as one."""
-
 
 def expire_leases(leases: Leases, writes: Writes, now_ms: int, *, whole: bool) -> Iterator[None]:
     """Remove the leases that have expired at ``now_ms`` and delete their keys.
@@ -793,7 +787,7 @@ def expire_leases(leases: Leases, writes: Writes, now_ms: int, *, whole: bool) -
     Leases expire in order of deadline, then ID. With ``whole``, each one's keys are deleted at one
     revision; otherwise the batch's limit can split them. The following batches handle what is left.
     """
-    left = EXPIRE_KEYS_MAX
+    left = writes.thresholds.expire_keys_max
     while left > 0:
         deadline_ms = leases.first_deadline_ms
         if deadline_ms is None or deadline_ms > now_ms:

@@ -44,8 +44,6 @@ from kvorum.mvcc.types import (
     missing_lease_message,
 )
 
-STEP_KEYS: Final = 1024
-"""The number of keys that are compared or written in one step, which takes about 2 ms."""
 RELATIONS: Final = (eq, ne, lt, gt)
 """The operators, indexed by ``Relation``."""
 _PAGE_BYTES: Final = 8 << 20
@@ -132,13 +130,14 @@ class Decision:
 
     def _holds_in_range(self, compare: Compare) -> Generator[None, None, bool]:
         start, first = compare.key, None
+        step_keys = self._store().thresholds.step_keys
         while True:
             keys = KeyRange(start, compare.end or None)
             page = self._store().range(
-                keys, revision=self.revision, limit=STEP_KEYS, bytes_max=_PAGE_BYTES
+                keys, revision=self.revision, limit=step_keys, bytes_max=_PAGE_BYTES
             )
             self._work += len(page.items)
-            if page.more or self._work >= STEP_KEYS:
+            if page.more or self._work >= step_keys:
                 self._work = 0
                 yield
             for key, record in page.items:

@@ -80,8 +80,6 @@ class Lease:
 _TTL: Final = 0x1F83D9AB  # a multiplier like those in kvorum.mvcc.hashing
 _SHARDS: Final = 64
 """Leases are sharded because resizing a dict of a million entries would stall the event loop."""
-GRANTED_MAX: Final = 1_000_000
-"""The most leases that clients may hold. Implicit leases are bounded by the quota instead."""
 TTL_MS_MAX: Final = 1 << 53
 """TTLs are clamped to between 1 ms and this value."""
 NEWEST_MAX: Final = 1000
@@ -146,9 +144,9 @@ class Leases:
             yield self._at(lease_id)
 
     @property
-    def is_at_limit(self) -> bool:
-        """Whether grants fail because of ``GRANTED_MAX``. Implicit leases can still be created."""
-        return self._granted >= GRANTED_MAX
+    def granted(self) -> int:
+        """The number of leases that are not implicit."""
+        return self._granted
 
     def get(self, lease_id: str, now_ms: int) -> Lease | None:
         """Return a lease, or None if it does not exist or has expired."""

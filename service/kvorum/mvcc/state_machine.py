@@ -8,7 +8,7 @@ from collections.abc import Collection, Generator, Iterable, Iterator, Mapping, 
 from itertools import groupby
 from typing import Final, cast
 
-from kvorum.mvcc.apply import PUTS_MIN, Execution, PlainPuts, Quota, Writes, expire_leases
+from kvorum.mvcc.apply import Execution, PlainPuts, Quota, Writes, expire_leases
 from kvorum.mvcc.auth import UsersTable, drop_logins, expire_tokens
 from kvorum.mvcc.commands import (
     REPEATABLE,
@@ -29,6 +29,7 @@ from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.snapshot import FrozenState, Head
 from kvorum.mvcc.store import Store, StoreReads
+from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EXPIRED_MESSAGE, Outcome, Repeated, Status
 
 
@@ -247,6 +248,11 @@ class StateMachine(StateReads):
             *alarms,
         )
 
+    def use_thresholds(self, thresholds: Thresholds) -> None:
+        """Replace the limits and slice sizes, between entries. :meth:`adopt` keeps them."""
+        self._store.thresholds = thresholds
+        self._connect()
+
     def apply_noop(self, index: int) -> None:
         """Apply an entry that has no commands."""
         self._check_next(index)
@@ -437,6 +443,7 @@ class StateMachine(StateReads):
 
         A state that was frozen earlier is unaffected. A partly applied entry is abandoned.
         """
+        other._store.thresholds = self._store.thresholds  # noqa: SLF001 - same class
         for name in _CONTENTS:
             mine = getattr(self, name)
             setattr(self, name, getattr(other, name))
@@ -456,7 +463,7 @@ class StateMachine(StateReads):
 
     def _execute(self, kind: type[Command], run: list[Command], index: int) -> list[Outcome]:
         """Execute consecutive commands of one type from entry ``index``; return their outcomes."""
-        if kind is Put and len(run) >= PUTS_MIN:
+        if kind is Put and len(run) >= self._store.thresholds.puts_min:
             outcomes = self._puts.apply(cast("list[Put]", run), index)
             if outcomes is not None:
                 return outcomes

@@ -21,6 +21,7 @@ from kvorum.mvcc.commands import Put, PutOp
 from kvorum.mvcc.hashing import PRIME, combine, overwrite_digest, record_digest, records_digest
 from kvorum.mvcc.history import History
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
+from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import (
     Change,
     Event,
@@ -172,12 +173,13 @@ STEPS_MAX: Final = 30_000
 class StoreReads:
     """The read-only part of :class:`Store`. ``revision`` is 0 until the first write."""
 
-    __slots__ = ("_history", "_keys", "_shards", "revision")
+    __slots__ = ("_history", "_keys", "_shards", "revision", "thresholds")
 
     _shards: list[dict[bytes, Record]]
     _keys: OrderedKeys[bytes]
     _history: History
     revision: int
+    thresholds: Thresholds
 
     def __len__(self) -> int:
         return len(self._keys)
@@ -500,6 +502,7 @@ class Store(StoreReads):
         self._view: StoreView | None = None
         self.shadow: Store | None = None
         self._sum = 0
+        self.thresholds = THRESHOLDS
         self.revision = compacted_revision
         self.size_bytes = 0
         self.time_ms = 0
@@ -645,8 +648,11 @@ class Store(StoreReads):
 
     def hide_changes(self) -> Iterator[None]:
         """Make ``shadow`` a read-only copy of the store, in steps. Records are not copied."""
+        return self._in_steps(self._copy_shards())
+
+    def _copy_shards(self) -> Iterator[None]:
         shadow = Store()
-        shadow.revision = self.revision
+        shadow.revision, shadow.thresholds = self.revision, self.thresholds
         shadow._keys.copy_from(self._keys)
         for number, shard in enumerate(self._shards):
             shadow._shards[number] = shard.copy()
@@ -659,7 +665,12 @@ class Store(StoreReads):
         shadow, self.shadow = self.shadow, None
         if shadow is not None:
             yield
-            yield from shadow.drain()
+            yield from self._in_steps(shadow.drain())
+
+    def _in_steps(self, shards: Iterator[None]) -> Iterator[None]:
+        """Group work that pauses after each shard into steps of ``step_shards``."""
+        count = self.thresholds.step_shards
+        return islice(shards, count - 1, None, count)
 
     def _set(
         self, revision: int, key: bytes, value: bytes, lease: str, content_type: str

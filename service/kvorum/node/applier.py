@@ -17,8 +17,6 @@ from kvorum.raft.types import Entry, EntryKind, Index
 
 APPLY_SLICE_S = 0.02
 """After this long, applying pauses so that messages and ticks are handled."""
-LONG_SLICE_S = 0.005
-"""The slice of an entry that takes many. A heartbeat may need several loop iterations."""
 
 
 class ApplyListener(Protocol):
@@ -47,6 +45,7 @@ class Applier:
         self._listeners = listeners
         self._log = context.core.state.log
         self._clock = context.clock
+        self._long_slice_s = context.options.long_slice_s
         self._apply_times = context.metrics.replication.applies
         self._tracing = context.tracing
         self.paused: tuple[Entry, int | None, float] | None = None  # with its start, in ns and s
@@ -65,7 +64,7 @@ class Applier:
         entry that deletes many keys takes many calls, between which it is :attr:`paused`.
         """
         log, now_s = self._log, self._clock.monotonic_s()
-        if self.paused is not None and not self._resume(*self.paused, now_s + LONG_SLICE_S):
+        if self.paused is not None and not self._resume(*self.paused, now_s + self._long_slice_s):
             return
         until_s = now_s + APPLY_SLICE_S
         for _ in range(COMMITTED_MAX):

@@ -92,6 +92,7 @@ class Member:
         clock = ports.clock
         self.options = options
         self.machine = machine = origin.machine
+        machine.use_thresholds(options.thresholds)
         self.core = core = Core(
             core_options(options, has_run=origin.hard_state.term > 0),
             origin.membership,
@@ -149,6 +150,7 @@ class Member:
             machine,
             watchers_max=options.watchers_max,
             buffer_events_max=options.watch_buffer_events_max,
+            slice_events=options.watch_slice_events,
             metrics=metrics.watches,
             user_limit=UserWatchLimit(per_user, machine, metrics.users) if per_user else None,
         )
@@ -353,6 +355,9 @@ def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
         election_ticks_min=options.election_ticks_min,
         election_ticks_max=options.election_ticks_max,
         has_run=has_run,
+        append_bytes_max=options.append_bytes_max,
+        inflight_appends_max=options.inflight_appends_max,
+        save_bytes_max=options.save_bytes_max,
     )
 
 

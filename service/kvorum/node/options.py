@@ -5,7 +5,8 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from kvorum.raft.types import NodeId
+from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
+from kvorum.raft.types import APPEND_BYTES_MAX, INFLIGHT_APPENDS_MAX, SAVE_BYTES_MAX, NodeId
 
 INCARNATION_BITS = 62
 """The size of the random incarnation. Tickets count up from it and must fit into 63 bits."""
@@ -16,6 +17,14 @@ COMMAND_BYTES_MAX: Final = 15 << 20
 """The largest command. Its log entry must fit into one message to a follower."""
 TXN_OPS_MAX: Final = 512
 """The most comparisons in a transaction, and the most operations in each branch."""
+BATCH_WEIGHT_MAX: Final = 1024
+"""The weight at which a batch of writes is closed. Most commands weigh 1."""
+SNAPSHOT_CHUNK_BYTES: Final = 256 << 10
+"""The smallest chunk in which a snapshot is sent. The core chooses the multiple to send."""
+WATCH_SLICE_EVENTS: Final = 256
+"""The events in one slice of the history that watches catch up from."""
+RANGE_SLICE_KEYS: Final = 512
+"""The keys in one slice of an etcd response. Reading and encoding them takes a millisecond."""
 
 
 class NodeOptions(Struct, frozen=True, kw_only=True):
@@ -65,6 +74,17 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     begins_at_one: bool = False  # a new store advances to revision 1, as in etcd
     etcd_address: str = ""  # advertised to clients; "" if etcd's API is not served
     inbox_max: int = 8192  # messages from peers waiting for the driver
+
+    # The thresholds that select rare paths. They have no settings; the simulator lowers them.
+    thresholds: Thresholds = THRESHOLDS
+    long_slice_s: float = 0.005  # one slice of an entry that takes many to apply
+    batch_weight_max: int = BATCH_WEIGHT_MAX
+    snapshot_chunk_bytes: int = SNAPSHOT_CHUNK_BYTES
+    watch_slice_events: int = WATCH_SLICE_EVENTS
+    range_slice_keys: int = RANGE_SLICE_KEYS
+    append_bytes_max: int = APPEND_BYTES_MAX  # these three are described in CoreOptions
+    inflight_appends_max: int = INFLIGHT_APPENDS_MAX
+    save_bytes_max: int = SAVE_BYTES_MAX
 
     @property
     def election_timeout_s_min(self) -> float:

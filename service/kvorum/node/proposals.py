@@ -293,9 +293,8 @@ class PendingWrites:
 
 # --- Batching and retries -------------------------------------------------------------
 
-BATCH_WEIGHT_MAX = 1024
 BATCH_BYTES_MAX = 1 << 20
-"""A batch is closed at either limit, though a single command may exceed them.
+"""A batch is closed at this size or at ``batch_weight_max``. A single command may exceed both.
 
 Most commands weigh 1. An entry is applied without yielding, so the weight limit keeps expensive
 commands from blocking the event loop.
@@ -378,6 +377,7 @@ class Proposals:
         self._metrics = context.metrics.raft
         self._on_queued = on_queued
         self.writes = PendingWrites(context)
+        self._weight_max = context.options.batch_weight_max
         self.queue: deque[Write] = deque()
         self.sent: dict[Ticket, _Batch] = {}  # sent, awaiting a receipt
         self._placed: dict[Index, list[_Batch]] = {}  # appended, by log index
@@ -444,10 +444,11 @@ class Proposals:
         taken: list[Write] = []
         size_bytes = weight = 0
         bytes_max = min(BATCH_BYTES_MAX, self._flow.bytes_max)
-        while self.queue and weight < BATCH_WEIGHT_MAX:
+        weight_max = self._weight_max
+        while self.queue and weight < weight_max:
             size_bytes += len(self.queue[0].command)
             weight += self.queue[0].weight
-            if taken and (size_bytes > bytes_max or weight > BATCH_WEIGHT_MAX):
+            if taken and (size_bytes > bytes_max or weight > weight_max):
                 break
             write = self.queue.popleft()
             if write.is_done():

@@ -223,9 +223,6 @@ async def write_paced(blocks: Iterator[bytes], sink: SnapshotSink, clock: Clock)
 
 # --- Sending snapshots ------------------------------------------------------------------------
 
-CHUNK_BYTES = 256 << 10
-"""The smallest chunk size. The core chooses the multiple to send."""
-
 
 class SnapshotSender(_Component):
     """Reads and sends the snapshot chunks that the leader's core requests, one per follower.
@@ -237,6 +234,7 @@ class SnapshotSender(_Component):
 
     def __init__(self, context: NodeContext, *, request_snapshot: Callable[[Index], None]) -> None:
         super().__init__(context)
+        self._chunk_bytes = context.options.snapshot_chunk_bytes
         self._request_snapshot = request_snapshot
         self._wanted: dict[NodeId, ChunkWanted] = {}
         self._reading: list[Snapshot] = []  # verified, and held open
@@ -280,7 +278,8 @@ class SnapshotSender(_Component):
         peer, snapshot = chunk.to, chunk.snapshot
         if snapshot in self._unusable:
             return
-        size_bytes = min(chunk.parts * CHUNK_BYTES, max(0, snapshot.size_bytes - chunk.offset))
+        wanted_bytes = chunk.parts * self._chunk_bytes
+        size_bytes = min(wanted_bytes, max(0, snapshot.size_bytes - chunk.offset))
         try:
             await self._verify(chunk)
             data = await self._store.read(snapshot, chunk.offset, size_bytes)

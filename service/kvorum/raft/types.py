@@ -99,6 +99,11 @@ class Delays(Struct, frozen=True, kw_only=True):
     transfer_ticks: int = 0  # before a leadership transfer is aborted
 
 
+APPEND_BYTES_MAX = 1 << 20
+INFLIGHT_APPENDS_MAX = 64
+SAVE_BYTES_MAX = 4 << 20  # 0.4 s on a slow disk
+
+
 class CoreOptions(Struct, frozen=True, kw_only=True):
     """The configuration of a core. Timeouts are in ticks."""
 
@@ -107,10 +112,10 @@ class CoreOptions(Struct, frozen=True, kw_only=True):
     election_ticks_min: int
     election_ticks_max: int
     has_run: bool = False  # the node has a term from an earlier run
-    append_bytes_max: int = 1 << 20  # size of the entries in one AppendEntries
-    inflight_appends_max: int = 64  # unacknowledged AppendEntries per follower
+    append_bytes_max: int = APPEND_BYTES_MAX  # size of the entries in one AppendEntries
+    inflight_appends_max: int = INFLIGHT_APPENDS_MAX  # unacknowledged AppendEntries per follower
     inflight_bytes_max: int = 8 << 20  # total size of the entries in those messages
-    save_bytes_max: int = 4 << 20  # size of the entries in one save; 0.4 s on a slow disk
+    save_bytes_max: int = SAVE_BYTES_MAX  # size of the entries in one save
     # A leader stops accepting proposals once this much is uncommitted or not yet on its own disk.
     uncommitted_bytes_max: int = 64 << 20
     # Size of the log after a snapshot that is retained while the snapshot is being sent.

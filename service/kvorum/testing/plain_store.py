@@ -8,7 +8,6 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec import Struct
 
-from kvorum.mvcc.apply import EXPIRE_KEYS_MAX
 from kvorum.mvcc.commands import (
     UNSTAMPED,
     Begin,
@@ -30,6 +29,7 @@ from kvorum.mvcc.commands import (
     WriteOp,
 )
 from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.thresholds import THRESHOLDS
 from kvorum.mvcc.types import KeyRange, Status
 
 
@@ -121,7 +121,7 @@ class PlainStore:
 
     def _expire_leases(self) -> None:
         """Expire leases in deadline order, up to the per-batch limit on deleted keys."""
-        left = EXPIRE_KEYS_MAX
+        left = THRESHOLDS.expire_keys_max
         while left > 0:
             dead = [(lease.deadline_ms, id_) for id_, lease in self.leases.items()]
             if not dead or min(dead)[0] > self.now_ms:

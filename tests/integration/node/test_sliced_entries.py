@@ -22,6 +22,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Outcome, incremented_value, prefix_range
 from kvorum.node.writes import WriteRequest
 from kvorum.raft.types import NodeId
@@ -32,6 +33,7 @@ KEYS = 30
 ROUNDS = 6
 INCREMENTS = 60
 STEPS_PER_SLICE = 200
+SMALL = Thresholds(delete_keys_max=KEYS // 3, step_keys=KEYS // 4)
 
 
 async def write(cluster: NodeCluster, random: Random, request: WriteRequest) -> Outcome:
@@ -106,11 +108,10 @@ async def test_sliced_entries_are_atomic_and_applied_once_despite_crashes(
             await asyncio.sleep(0.05)
         return values
 
-    monkeypatch.setattr("kvorum.mvcc.apply.DELETE_KEYS_MAX", KEYS // 3)
-    monkeypatch.setattr("kvorum.mvcc.apply.STEP_KEYS", KEYS // 4)
-    monkeypatch.setattr("kvorum.node.applier.LONG_SLICE_S", 0)
     monkeypatch.setattr(StateMachine, "resume", checked_resume)
-    async with cluster_of(3, seed=seed, snapshot_entries=5, snapshot_keep_entries=1) as cluster:
+    async with cluster_of(
+        3, seed=seed, snapshot_entries=5, snapshot_keep_entries=1, thresholds=SMALL, long_slice_s=0
+    ) as cluster:
         nodes = cluster.running.values()
         await cluster.until(lambda: all(node.machine.level >= ETCD_TXN_LEVEL for node in nodes))
         crashing = asyncio.create_task(crash_victims())

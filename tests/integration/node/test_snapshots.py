@@ -8,7 +8,6 @@ import errno
 
 import pytest
 
-from kvorum.node import snapshots as sender
 from kvorum.node.snapshots import QUIET_S
 from kvorum.raft import progress
 from kvorum.raft.messages import InstallSnapshot
@@ -151,9 +150,10 @@ async def test_a_transfer_that_lasts_longer_than_a_snapshot_interval_ends(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The log after the snapshot is kept, or every snapshot would be outdated on arrival."""
-    monkeypatch.setattr(sender, "CHUNK_BYTES", 64)  # hundreds of round trips
-    monkeypatch.setattr(progress, "CHUNK_PARTS_MAX", 1)
-    async with cluster_of(3, snapshot_entries=100, snapshot_keep_entries=10) as cluster:
+    monkeypatch.setattr(progress, "CHUNK_PARTS_MAX", 1)  # hundreds of round trips
+    async with cluster_of(
+        3, snapshot_entries=100, snapshot_keep_entries=10, snapshot_chunk_bytes=64
+    ) as cluster:
         leader = await cluster.leader()
         [late, _] = cluster.others(leader)
         for number in range(30):

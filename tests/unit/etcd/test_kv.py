@@ -11,17 +11,17 @@ from kvorum.errors import NoLeader, OutcomeUnknown, Rejected
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.kv import ATTEMPTS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.ranges import SLICE_KEYS
 from kvorum.etcd.txn import RequestLimits
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.mvcc.commands import Begin, Command, Compact, Delete, LeaseGrant, LeaseRevoke, Put
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.types import KeyRange
+from kvorum.node.options import RANGE_SLICE_KEYS
 from tests.unit.etcd.fake_calls import FakeUnaryCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import INTERNAL_KEY, FakeService
 
-MANY = 3 * SLICE_KEYS + 7
+MANY = 3 * RANGE_SLICE_KEYS + 7
 
 
 def at_level(node: FakeService, level: int) -> FakeService:
@@ -131,7 +131,7 @@ async def test_pages_of_a_list_count_what_is_left_of_it(node: FakeService, clien
     assert told == [name(n) for n in range(MANY)]
 
 
-@pytest.mark.parametrize("limit", [0, 1, SLICE_KEYS, SLICE_KEYS + 1, MANY, MANY + 1])
+@pytest.mark.parametrize("limit", [0, 1, RANGE_SLICE_KEYS, RANGE_SLICE_KEYS + 1, MANY, MANY + 1])
 async def test_every_order_with_every_limit(node: FakeService, client: Client, limit: int) -> None:
     fill(node)
     cut = slice(limit or None)

@@ -7,15 +7,16 @@ import pytest
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.ranges import CHUNK_BYTES, SLICE_KEYS
+from kvorum.etcd.ranges import CHUNK_BYTES
 from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import Compact, Delete, Put
+from kvorum.node.options import RANGE_SLICE_KEYS
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import FakeService
 
 PATH = METHODS["RangeStream"].path
-KEYS = 2 * SLICE_KEYS + 5
+KEYS = 2 * RANGE_SLICE_KEYS + 5
 
 
 def filled(count: int = KEYS, value: bytes = b"1") -> FakeService:
@@ -46,7 +47,7 @@ async def merged(call: FakeStreamCall, serving: "asyncio.Task[None]") -> pb.Rang
 
 async def test_the_chunks_merge_into_the_response_of_range() -> None:
     node = filled()
-    limits = (-1, 0, 1, SLICE_KEYS, SLICE_KEYS + 1, KEYS - 1, KEYS, KEYS + 1)
+    limits = (-1, 0, 1, RANGE_SLICE_KEYS, RANGE_SLICE_KEYS + 1, KEYS - 1, KEYS, KEYS + 1)
     variants: list[dict[str, Any]] = [
         *({"limit": limit} for limit in limits),
         {"revision": 700, "limit": 600},

@@ -23,6 +23,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
+from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Event, Outcome, Record, Status
 
 # --- Transactions -----------------------------------------------------------------------
@@ -190,10 +191,8 @@ def test_too_many_deletions_are_refused_as_a_whole(machine: StateMachine, apply:
     assert list(contents(machine)) == [b"%06d" % DELETE_KEYS_MAX]
 
 
-def test_too_many_comparisons(
-    machine: StateMachine, apply: Apply, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("kvorum.mvcc.apply.COMPARED_KEYS_MAX", 1)
+def test_too_many_comparisons(machine: StateMachine, apply: Apply) -> None:
+    machine.use_thresholds(Thresholds(compared_keys_max=1))
     apply(Put("p", b"a", b"1"), Put("q", b"b", b"1"))
     every = Compare(b"", Field.VERSION, Relation.GREATER, 0, b"")
     [outcome] = apply(Txn("t", (every,), (PutOp(b"x", b"1"),)))
@@ -305,10 +304,8 @@ def test_all_have_to_hold(store: Store) -> None:
     assert all_hold(store, [no, yes]) is False
 
 
-def test_ranges_of_too_many_keys_cannot_be_told(
-    store: Store, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(comparing, "COMPARED_KEYS_MAX", 4)
+def test_ranges_of_too_many_keys_cannot_be_told(store: Store) -> None:
+    store.thresholds = Thresholds(compared_keys_max=4)
     every, no = Compare(b"", VERSION, GREATER, 0, b""), Compare(b"k", VERSION, EQUAL, 3)
     assert all_hold(store, [every]) is True, "there are four"
     assert all_hold(store, [every, Compare(b"z", VERSION, GREATER, 0, b"")]) is True

@@ -5,7 +5,6 @@ from random import Random
 
 import pytest
 
-from kvorum.mvcc import apply
 from kvorum.mvcc.commands import (
     Command,
     Compare,
@@ -33,6 +32,7 @@ from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EVERYTHING, Outcome, Record, Status, incremented_value
 
 KEYS = 300
@@ -41,9 +41,8 @@ DELETE_ALL = EtcdTxn("all", (), (DeleteOp(b"k", b"l"),))
 
 @pytest.fixture
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(apply, "DELETE_KEYS_MAX", 100)
-    monkeypatch.setattr(apply, "STEP_KEYS", 70)
-    monkeypatch.setattr(apply, "EXPIRE_KEYS_MAX", 50)
+    small = Thresholds(delete_keys_max=100, step_keys=70, expire_keys_max=50)
+    monkeypatch.setattr("kvorum.mvcc.store.THRESHOLDS", small)
 
 
 def batch(*commands: Command, time_ms: int = 0, revisions: int = 10**6, quota: int = 0) -> bytes:

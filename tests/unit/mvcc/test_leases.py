@@ -4,7 +4,6 @@ from collections.abc import Callable
 
 import pytest
 
-from kvorum.mvcc.apply import EXPIRE_KEYS_MAX
 from kvorum.mvcc.commands import (
     Command,
     CompareAndSet,
@@ -21,6 +20,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import Outcome, Status, implicit_lease_id, incremented_value, is_implicit
 
 KEEP = (100_000,) * 5
@@ -229,7 +229,7 @@ def test_revoking_a_very_large_lease_goes_on_with_the_batches_that_follow(
     [outcome, late] = at(1, LeaseRevoke("r", "l"), LeaseKeepAlive("k", "l"))
     assert (outcome.status, outcome.changed) == (Status.SUCCESS, 10_000)
     assert late.status is Status.LEASE_NOT_FOUND, "it is over, although it still has keys"
-    assert (machine.key_count, machine.lease_count) == (700 - EXPIRE_KEYS_MAX, 0)
+    assert (machine.key_count, machine.lease_count) == (700 - THRESHOLDS.expire_keys_max, 0)
     assert machine.due_ms(Stamp(1, *KEEP)) == 1
     at(1)
     assert machine.key_count == 0
@@ -260,10 +260,8 @@ def test_due_is_the_earliest_deadline(machine: StateMachine, at: At) -> None:
     assert machine.due_ms(stamp) is None
 
 
-def test_clients_may_grant_so_many_leases_and_no_more(
-    machine: StateMachine, at: At, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("kvorum.mvcc.leases.GRANTED_MAX", 2)
+def test_clients_may_grant_so_many_leases_and_no_more(machine: StateMachine, at: At) -> None:
+    machine.use_thresholds(Thresholds(leases_max=2))
     at(0, LeaseGrant("a", "a", 1_000), LeaseGrant("b", "b", 1_000))
     full, put = at(0, LeaseGrant("c", "c", 1_000), Put("p", b"k", b"1", ttl_ms=1_000))
     assert full.status is Status.FULL

@@ -12,12 +12,14 @@ from itertools import pairwise
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.members import Introduction
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.context import NodeContext
 from kvorum.node.leader import Fence, KnownLeader
@@ -171,15 +173,21 @@ class RecordingPeers:
         return taken
 
 
+SLICING = replace(OPTIONS, thresholds=Thresholds(delete_keys_max=1), long_slice_s=0)
+"""Options with which deleting two keys takes many slices of one step."""
+
+
 def node_context(
     node_options: NodeOptions = OPTIONS, registry: CollectorRegistry | None = None, **fields: Any
 ) -> NodeContext:
     """Return the context of an empty follower in a cluster of three; ``fields`` override it."""
     clock = fields.pop("clock", None) or FakeClock()
+    machine = StateMachine()
+    machine.use_thresholds(node_options.thresholds)
     context = NodeContext(
         options=node_options,
         core=Core(core_options(node_options), Membership((SELF, OTHER, THIRD)), max, HardState()),
-        machine=StateMachine(),
+        machine=machine,
         leadership=KnownLeader(node_options, clock),
         fence=Fence(),
         clock=clock,

@@ -9,6 +9,7 @@ from kvorum.node.log_time import LogTime
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from tests.unit.node.fakes import (
+    SLICING,
     STAMP,
     Bench,
     FakeClock,
@@ -68,12 +69,8 @@ async def test_a_gap_is_a_bug_that_is_not_papered_over() -> None:
         applier.apply([entry(1, 2)])
 
 
-async def test_a_large_delete_takes_many_calls_and_does_not_time_out(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr("kvorum.node.applier.LONG_SLICE_S", 0)
-    monkeypatch.setattr("kvorum.mvcc.apply.DELETE_KEYS_MAX", 1)
-    bench = Bench()
+async def test_a_large_delete_takes_many_calls_and_does_not_time_out() -> None:
+    bench = Bench(SLICING)
     applier, log = (
         Applier(bench.context, bench.proposals, LogTime(FakeClock())),
         bench.context.core.state.log,

@@ -41,6 +41,7 @@ from tests.unit.node.driver_bench import DriverBench, append_from
 from tests.unit.node.fakes import (
     OTHER,
     SELF,
+    SLICING,
     STAMP,
     THIRD,
     FakeClock,
@@ -227,13 +228,9 @@ async def test_stopping_fails_all_pending_requests() -> None:
         assert isinstance(barrier.exception(), NoLeader)
 
 
-async def test_a_stale_read_reports_the_age_of_a_partly_applied_entry(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr("kvorum.node.applier.LONG_SLICE_S", 0)
-    monkeypatch.setattr("kvorum.mvcc.apply.DELETE_KEYS_MAX", 1)
+async def test_a_stale_read_reports_the_age_of_a_partly_applied_entry() -> None:
     delete = encode_batch([encode_command(EtcdTxn("d", (), (DeleteOp(b"", b""),)))], STAMP)
-    async with DriverBench() as bench:
+    async with DriverBench(node_options=SLICING) as bench:
         await bench.follow()
         await bench.deliver(append_from(OTHER, entry(1, 1, batch("a", "b")), term=1, commit=1))
         await bench.saved()

@@ -11,9 +11,9 @@ from kvorum.mvcc.commands import Command, decode_batch
 from kvorum.mvcc.types import Outcome
 from kvorum.node import proposals
 from kvorum.node.access import Permissions
+from kvorum.node.options import BATCH_WEIGHT_MAX
 from kvorum.node.proposals import (
     BATCH_BYTES_MAX,
-    BATCH_WEIGHT_MAX,
     HANDED_OVER_BYTES_MAX,
     SMALL_BATCH_BYTES,
 )

@@ -10,6 +10,7 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Rejected
@@ -17,8 +18,8 @@ from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.member import core_options
+from kvorum.node.options import SNAPSHOT_CHUNK_BYTES
 from kvorum.node.snapshots import (
-    CHUNK_BYTES,
     IDLE_S,
     RETRY_S,
     SHARE,
@@ -159,7 +160,7 @@ class Bench:
         """Send the chunks that the receiver asks for, and return the offsets in its responses."""
         offset, answers = 0, []
         while True:
-            data = content[offset : offset + CHUNK_BYTES]
+            data = content[offset : offset + SNAPSHOT_CHUNK_BYTES]
             await self.collector._store_chunk(
                 InstallSnapshot(
                     to=SELF, sender=OTHER, term=Term(1), snapshot=snapshot, offset=offset, data=data
@@ -345,8 +346,9 @@ CONTENT = b"abc"
 SNAPSHOT = Snapshot(eid(1, 9), Membership((SELF, OTHER)), len(CONTENT), 7)
 
 
-def sender_of(store: MemorySnapshots, peers: RecordingPeers) -> SnapshotSender:
-    context = node_context(core=make_leader(), snapshots=store, peers=peers)
+def sender_of(store: MemorySnapshots, peers: RecordingPeers, **changes: int) -> SnapshotSender:
+    options = replace(OPTIONS, **changes)
+    context = node_context(options, core=make_leader(), snapshots=store, peers=peers)
     return SnapshotSender(context, request_snapshot=lambda _: None)
 
 
@@ -388,10 +390,9 @@ async def test_a_snapshot_that_could_not_be_checked_for_lack_of_room_is_sent_lat
     assert len(peers.sent) == 1
 
 
-async def test_a_chunk_is_as_large_as_the_core_wants(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("kvorum.node.snapshots.CHUNK_BYTES", 1)
+async def test_a_chunk_is_as_large_as_the_core_wants() -> None:
     store, peers = CheckedDuringATick(), RecordingPeers()
-    sender = store.sender = sender_of(store, peers)
+    sender = store.sender = sender_of(store, peers, snapshot_chunk_bytes=1)
     await sender._send(ChunkWanted(OTHER, Term(1), SNAPSHOT, 0, parts=2))
     [chunk] = peers.sent
     assert isinstance(chunk, InstallSnapshot)

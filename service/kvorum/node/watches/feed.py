@@ -19,6 +19,7 @@ from typing import Final, Generic, Protocol, TypeVar
 from msgspec import Struct
 
 from kvorum.mvcc.types import Event, KeyRange
+from kvorum.node.options import WATCH_SLICE_EVENTS
 
 # --- Feeds ------------------------------------------------------------------------------------
 
@@ -133,9 +134,8 @@ def event_bytes(event: Event) -> int:
 
 # --- Reading the history ----------------------------------------------------------------------
 
-SLICE_EVENTS = 256
 SLICE_BYTES = 256 << 10
-"""A slice ends at either limit, but has at least one revision. A read returns at most one."""
+"""A slice ends at this size or at its number of events, but has at least one revision."""
 SLICES_MAX = 512
 """The number of cached slices, enough for a history of the default length."""
 EMPTY_SLICES_MAX = 16
@@ -206,8 +206,9 @@ class HistoryReader:
     cut into slices that are sorted by key, and each watch looks up its keys in each slice.
     """
 
-    def __init__(self, machine: History) -> None:
+    def __init__(self, machine: History, slice_events: int = WATCH_SLICE_EVENTS) -> None:
         self._machine = machine
+        self._slice_events = slice_events
         self._slices: list[Slice] = []  # disjoint, in revision order
 
     def read(self, selector: Selector, after: int) -> tuple[Changes, int]:
@@ -242,7 +243,7 @@ class HistoryReader:
 
     def _load(self, position: int, after: int) -> Slice:
         """Read the slice after revision ``after``, up to the cached slice at ``position``."""
-        events = self._machine.events(after, SLICE_EVENTS)
+        events = self._machine.events(after, self._slice_events)
         if not events:
             return Slice(after, self._machine.revision, ())
         size_bytes, upto = 0, events[0].revision

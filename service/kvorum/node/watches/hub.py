@@ -34,6 +34,7 @@ from kvorum.mvcc.types import KeyRange
 from kvorum.node.access import UNRESTRICTED, Permissions
 from kvorum.node.context import NodeContext
 from kvorum.node.latency import StallDetector
+from kvorum.node.options import WATCH_SLICE_EVENTS
 from kvorum.node.watches.fanout import Fanout
 from kvorum.node.watches.feed import Batch, History, HistoryReader, Link, Selector
 from kvorum.node.watches.watch import EndReason, Watch
@@ -91,6 +92,7 @@ class WatchHub:
         *,
         watchers_max: int,
         buffer_events_max: int,
+        slice_events: int = WATCH_SLICE_EVENTS,
         metrics: WatchMetrics,
         buffer_bytes_max: int = BUFFER_BYTES_MAX,
         user_limit: UserWatchLimit | None = None,
@@ -106,7 +108,7 @@ class WatchHub:
             machine, events_max=buffer_events_max, bytes_max=buffer_bytes_max, end=self._end
         )
         self._feeds = self._fanout.index
-        self._history = HistoryReader(machine)
+        self._history = HistoryReader(machine, slice_events)
         self._unsynced: deque[Watch] = deque()  # their readers are waiting
         self._batch: Batch | None = None  # the most recently built one
         self._is_scheduled = False

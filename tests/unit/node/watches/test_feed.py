@@ -6,8 +6,8 @@ import pytest
 
 from kvorum.errors import Compacted
 from kvorum.mvcc.types import Event, Record, prefix_range, single_key
+from kvorum.node.options import WATCH_SLICE_EVENTS
 from kvorum.node.watches.feed import (
-    SLICE_EVENTS,
     SLICES_MAX,
     Change,
     HistoryReader,
@@ -50,7 +50,7 @@ def test_a_reader_that_comes_later_gets_what_comes_later() -> None:
 
 
 def test_the_history_is_read_once_however_many_read() -> None:
-    history = history_of(5 * SLICE_EVENTS)
+    history = history_of(5 * WATCH_SLICE_EVENTS)
     past = HistoryReader(history)
     for key in range(7):
         read_all(past, Selector(single_key(b"%d" % key)), 0, history.revision)
