@@ -1,8 +1,8 @@
-"""Compiled modules contain no constructs that mypyc 2.4 miscompiles."""
+"""Compiled modules contain no constructs that mypyc 2.5 miscompiles."""
 
 import ast
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 import pytest
@@ -35,9 +35,93 @@ def is_raised_after_await(handler: ast.ExceptHandler) -> bool:
     return bool(raises and awaits) and max(raises) > min(awaits)
 
 
+def source_of(module: str) -> str:
+    return (ROOT / f"service/kvorum/{module}.py").read_text(encoding="utf-8")
+
+
+def redeclared_attributes(sources: Mapping[str, str]) -> list[str]:
+    """List the attributes that a class annotates although a base class in ``sources`` has them.
+
+    mypyc reports such an attribute to the garbage collector twice. The collector then miscounts
+    the references to its value, and never frees a cycle that contains it.
+    """
+    classes: dict[str, ast.ClassDef] = {}
+    bases: dict[str, list[str]] = {}
+    for module, source in sources.items():
+        nodes = list(ast.walk(ast.parse(source)))
+        imported = {
+            alias.asname or alias.name: f"{node.module}.{alias.name}"
+            for node in nodes
+            if isinstance(node, ast.ImportFrom)
+            for alias in node.names
+        }
+        for node in nodes:
+            if isinstance(node, ast.ClassDef):
+                names = [ast.unparse(base).partition("[")[0] for base in node.bases]
+                classes[f"{module}.{node.name}"] = node
+                bases[f"{module}.{node.name}"] = [imported.get(n, f"{module}.{n}") for n in names]
+
+    def inherited(name: str) -> Iterator[str]:
+        for base in classes.keys() & bases[name]:
+            yield from annotated_attributes(classes[base]) | assigned_attributes(classes[base])
+            yield from inherited(base)
+
+    return [
+        f"{name}.{attribute}"
+        for name, node in classes.items()
+        for attribute in sorted(annotated_attributes(node).intersection(inherited(name)))
+    ]
+
+
+def annotated_attributes(owner: ast.ClassDef) -> set[str]:
+    in_body = [node for node in owner.body if isinstance(node, ast.AnnAssign)]
+    anywhere = [node.target for node in ast.walk(owner) if isinstance(node, ast.AnnAssign)]
+    names = {ast.unparse(n.target) for n in in_body if "ClassVar" not in ast.unparse(n.annotation)}
+    return names | attributes_of_self(anywhere)
+
+
+def assigned_attributes(owner: ast.ClassDef) -> set[str]:
+    stores = [n for n in ast.walk(owner) if isinstance(getattr(n, "ctx", None), ast.Store)]
+    return attributes_of_self(stores)
+
+
+def attributes_of_self(targets: Iterable[ast.AST]) -> set[str]:
+    attributes = [target for target in targets if isinstance(target, ast.Attribute)]
+    return {each.attr for each in attributes if ast.unparse(each.value) == "self"}
+
+
+def test_no_subclass_redeclares_an_attribute() -> None:
+    sources = {"kvorum." + module.replace("/", "."): source_of(module) for module in COMPILED}
+    assert not redeclared_attributes(sources), "remove the annotation, or make the base generic"
+
+
+def test_redeclared_attributes_are_found() -> None:
+    base = """
+class Base:
+    declared: object
+
+    def __init__(self):
+        self.assigned, self.other = 1, 2
+"""
+    derived = """
+from base import Base as Parent
+
+class Middle(Parent[int]):
+    declared: int
+    own: int
+
+class Leaf(Middle):
+    def __init__(self):
+        self.assigned: int = 3
+        self.other = 4
+"""
+    found = redeclared_attributes({"base": base, "derived": derived})
+    assert found == ["derived.Middle.declared", "derived.Leaf.assigned"]
+
+
 @pytest.mark.parametrize("module", COMPILED)
 def test_it_compiles_to_what_it_says(module: str) -> None:
-    found = list(faults((ROOT / f"service/kvorum/{module}.py").read_text(encoding="utf-8")))
+    found = list(faults(source_of(module)))
     if module == "app/http_protocol":  # its base class is uvicorn's, which is not compiled
         found = [fault for fault in found if "base class" not in fault]
     assert not found

@@ -49,6 +49,7 @@ _log = logging.getLogger("kvorum.etcd")
 
 _Request = TypeVar("_Request", bound=Message)
 _Result = TypeVar("_Result")
+_Call = TypeVar("_Call", bound=Call)
 
 
 def service(
@@ -63,12 +64,12 @@ def service(
     )
 
 
-class CallWrapper:
+class CallWrapper(Generic[_Call]):
     """The base class of objects that wrap a call. It forwards the call's attributes."""
 
     __slots__ = ("_call",)
 
-    _call: Call
+    _call: _Call
 
     @property
     def path(self) -> str:

@@ -288,12 +288,10 @@ def _run(call: UnaryCall, step: Callable[[], object]) -> bool:
     return True
 
 
-class _RetryingCall(CallWrapper):
+class _RetryingCall(CallWrapper[UnaryCall]):
     """A unary call that invokes ``on_no_leader`` instead of failing with "no leader"."""
 
     __slots__ = ("_on_no_leader", "_request", "respond")
-
-    _call: UnaryCall
 
     def __init__(self, call: UnaryCall, request: bytes, on_no_leader: UnaryHandler) -> None:
         self._call = call
@@ -312,15 +310,13 @@ class _RetryingCall(CallWrapper):
             self._call.fail(status, text)
 
 
-class _ReplayingCall(CallWrapper):
+class _ReplayingCall(CallWrapper[StreamCall]):
     """A streaming call that can deliver its unfinished requests again, to a restarted handler.
 
     A keepalive is finished by its response. Other methods have a single request.
     """
 
     __slots__ = ("_again", "_is_keep_alive", "_unfinished")
-
-    _call: StreamCall
 
     def __init__(self, call: StreamCall) -> None:
         self._call = call

@@ -159,12 +159,10 @@ class CallCounts(Collector):
         return stream if method in STREAMS else "unary", service, method
 
 
-class _CountedCall(CallWrapper):
+class _CountedCall(CallWrapper[UnaryCall]):
     """Wraps a unary call to record its status, response size and duration."""
 
     __slots__ = ("_counts", "_started_s")
-
-    _call: UnaryCall
 
     def __init__(self, call: UnaryCall, counts: _MethodStats) -> None:
         self._call = call
@@ -191,12 +189,10 @@ class _CountedCall(CallWrapper):
         self._counts.durations.observe(perf_counter() - self._started_s)
 
 
-class _CountedStream(CallWrapper):
+class _CountedStream(CallWrapper[StreamCall]):
     """Wraps a streaming call to count the bytes that it receives and sends."""
 
     __slots__ = ("_counts",)
-
-    _call: StreamCall
 
     def __init__(self, call: StreamCall, counts: _MethodStats) -> None:
         self._call = call
