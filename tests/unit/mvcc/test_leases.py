@@ -367,7 +367,9 @@ def test_the_ttl_of_a_counter_starts_once(machine: StateMachine, at: At) -> None
 
 
 def test_a_counter_restarts_if_its_deletion_is_overdue(machine: StateMachine, at: At) -> None:
-    earlier = (Put(f"p{n}", b"k%d" % n, b"1", ttl_ms=1_000) for n in range(3 * EXPIRE_KEYS_MAX))
+    earlier = (
+        Put(f"p{n}", b"k%d" % n, b"1", ttl_ms=1_000) for n in range(3 * THRESHOLDS.expire_keys_max)
+    )
     at(0, *earlier, IncrementWithTtl("first", b"n", 7, ttl_ms=2_000))
     at(2_000)
     assert machine.get(b"n") is not None
