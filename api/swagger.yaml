@@ -6524,7 +6524,8 @@ components:
           description: '`set`, `compare_and_set` or `delete`. For all other types, `newValue` is an object
             with the details: `put` (with a lease, TTL or content type), `txn`, `increment`, `lease_grant`,
             `lease_keepalive`, `lease_revoke`, `compact`, `introduce` (the SELF_ID and data directory
-            id of the member `key`) and `advertise` (its client address).'
+            id of the member `key`), `advertise` (its client address) and `progress` (the term and log
+            index that each member has reached).'
           examples:
           - set
           type: string

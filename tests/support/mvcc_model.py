@@ -26,6 +26,7 @@ from kvorum.mvcc.commands import (
     LeaseRevoke,
     Put,
     PutOp,
+    RecordProgress,
     Relation,
     SetAlarm,
     Stamp,
@@ -152,7 +153,7 @@ class Model:
                 return Status.SUCCESS, 0
             case Introduce():
                 return self.introduce(command), 0
-            case ChangeUsers() | Begin() | SetAlarm() | Advertise():
+            case ChangeUsers() | Begin() | SetAlarm() | Advertise() | RecordProgress():
                 raise AssertionError("this model knows nothing of that")
             case _:
                 return Status.SUCCESS, self.change_lease(command)

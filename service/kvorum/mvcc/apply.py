@@ -34,6 +34,7 @@ from kvorum.mvcc.commands import (
     LeaseRevoke,
     Put,
     PutOp,
+    RecordProgress,
     Relation,
     SetAlarm,
     Stamp,
@@ -589,7 +590,7 @@ class Execution:
 
     def _execute_rare(
         self,
-        command: Introduce | Compact | ChangeUsers | Begin | SetAlarm | Advertise,
+        command: Introduce | Compact | ChangeUsers | Begin | SetAlarm | Advertise | RecordProgress,
         time_ms: int,
         index: int,
     ) -> Outcome:
@@ -601,6 +602,8 @@ class Execution:
                     return self._outcome(command, Status.CONFLICT, MEMBER_TAKEN_MESSAGE, time_ms)
             case Advertise():
                 self._members.advertise(command.member, command.etcd_address)
+            case RecordProgress():
+                self._members.record_progress(command.progress)
             case SetAlarm():
                 changed = int(self._quota.set_alarm(command.member, is_on=command.is_on))
             case Begin():

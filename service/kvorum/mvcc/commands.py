@@ -37,6 +37,7 @@ from enum import IntEnum
 import msgspec
 from msgspec import Struct
 
+from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.types import KeyRange, Row
 
 # Auth changes. Their rules and error messages are etcd's where etcd has the same operation.
@@ -448,6 +449,17 @@ class Advertise(Row, frozen=True, tag=13):
     after_index: int = FIRST_ATTEMPT
 
 
+class RecordProgress(Row, frozen=True, tag=30):
+    """Record how far members have come (:mod:`kvorum.mvcc.member_progress`). Only members send it.
+
+    ``progress`` is keyed by member ID, and may be empty.
+    """
+
+    request_id: str
+    progress: dict[str, tuple[MemberProgress, ...]]
+    after_index: int = FIRST_ATTEMPT
+
+
 class Increment(Row, frozen=True, tag=14):
     """Add ``by`` to the JSON integer in ``key``, which counts as 0 if missing and keeps its lease.
 
@@ -534,6 +546,7 @@ Command = (
     | Begin
     | SetAlarm
     | Advertise
+    | RecordProgress
     | Increment
     | IncrementWithTtl
     | EtcdTxn
@@ -542,7 +555,7 @@ KeyCommand = Put | CompareAndSet | Delete | Increment | Txn | EtcdTxn
 """The commands that name the keys that they write."""
 
 
-REPEATABLE = frozenset((Introduce, LeaseKeepAlive, Begin, Advertise))
+REPEATABLE = frozenset((Introduce, LeaseKeepAlive, Begin, Advertise, RecordProgress))
 """The commands that are harmless to repeat, so their outcomes are not stored."""
 
 

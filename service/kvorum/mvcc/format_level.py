@@ -17,7 +17,7 @@ level  what it adds
        (:class:`kvorum.mvcc.commands.RehashPassword`), etcd's transactions
        (:class:`kvorum.mvcc.commands.EtcdTxn`), leases of any size that end at one revision,
        and members that have moved (:class:`kvorum.raft.membership.Move`)
-9      each member's process and progress, which reveal clones and old disk images,
+9      the progress of members (:class:`kvorum.mvcc.commands.RecordProgress`),
        counters with a TTL (:class:`kvorum.mvcc.commands.IncrementWithTtl`)
 =====  ===========================================================================
 """
@@ -38,6 +38,7 @@ INCREMENT_LEVEL: Final = 8
 ETCD_TXN_LEVEL: Final = 8
 WHOLE_LEASES_LEVEL: Final = 8
 BCRYPT_LEVEL: Final = 8
+PROGRESS_LEVEL: Final = 9
 INCREMENT_TTL_LEVEL: Final = 9
 
 

@@ -1,10 +1,11 @@
-"""The replicated metadata of cluster members: directory UID, name and client address."""
+"""The replicated metadata of cluster members: directory UID, name, client address and progress."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from zlib import crc32
 
 import msgspec
 
+from kvorum.mvcc.member_progress import MemberProgress, merge_progress
 from kvorum.mvcc.types import Row
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -24,13 +25,15 @@ class Introduction(Row, frozen=True):
 class Introductions:
     """Member metadata by member ID. A member's first UID is kept until the member is removed."""
 
-    __slots__ = ("digest", "etcd_addresses", "introductions")
+    __slots__ = ("digest", "etcd_addresses", "introductions", "progress")
 
     def __init__(
         self,
         introductions: Mapping[str, Introduction] | None = None,
         etcd_addresses: Mapping[str, str] | None = None,
+        progress: Mapping[str, tuple[MemberProgress, ...]] | None = None,
     ) -> None:
+        self.progress = dict(progress or {})
         self.etcd_addresses = dict(etcd_addresses or {})  # of those that serve etcd's API
         self.introductions = dict(introductions or {})
         self.digest = 0
@@ -60,9 +63,18 @@ class Introductions:
             self._update_digest()
         return True
 
+    def record_progress(self, progress: Mapping[str, Sequence[MemberProgress]]) -> None:
+        """Merge records of progress by member. Unknown members and directories are ignored."""
+        for member, records in progress.items():
+            known = self.introductions.get(member)
+            new = [record for record in records if known is not None and record.uid == known.uid]
+            if new:
+                self.progress[member] = merge_progress((*self.progress.get(member, ()), *new))
+        self._update_digest()
+
     def retain(self, members: Collection[str]) -> None:
         """Drop the metadata of all members except these."""
-        for table in (self.introductions, self.etcd_addresses):
+        for table in (self.introductions, self.etcd_addresses, self.progress):
             for member in table.keys() - members:
                 del table[member]
         self._update_digest()
@@ -71,3 +83,5 @@ class Introductions:
         self.digest = crc32(_encode(sorted(self.introductions.items())))
         if self.etcd_addresses:  # Without addresses, the digest equals that of formats 3 to 6.
             self.digest = crc32(_encode(sorted(self.etcd_addresses.items())), self.digest)
+        if self.progress:
+            self.digest = crc32(_encode(sorted(self.progress.items())), self.digest)

@@ -10,10 +10,12 @@ from kvorum.mvcc.format_level import (
     BEGIN_LEVEL,
     CLIENT_ADDRESSES_LEVEL,
     FIRST_LEVEL,
+    PROGRESS_LEVEL,
     USERS_LEVEL,
     decode_level,
 )
 from kvorum.mvcc.leases import Leases
+from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.snapshot import (
@@ -27,6 +29,7 @@ from kvorum.mvcc.snapshot import (
     LeaseBlock,
     OutcomeBlock,
     OutcomeRow,
+    ProgressBlock,
     RecordBlock,
     UsersBlock,
     decode_block,
@@ -172,7 +175,7 @@ class Restore:
 
     __slots__ = (
         *("_alarms", "_etcd_addresses", "_head", "_leases", "_level", "_newest_id"),
-        *("_newest_index", "_outcomes", "_store", "_users"),
+        *("_newest_index", "_outcomes", "_progress", "_store", "_users"),
     )
 
     def __init__(self) -> None:
@@ -186,6 +189,7 @@ class Restore:
         self._users = UsersTable()
         self._alarms: Sequence[int] = ()
         self._etcd_addresses: dict[str, str] = {}
+        self._progress: dict[str, tuple[MemberProgress, ...]] = {}
 
     def add(self, block: bytes) -> None:
         """Decode the next snapshot block and add its contents to the state being restored.
@@ -221,7 +225,7 @@ class Restore:
             level=self._level,
             store=store,
             outcomes=self._outcomes,
-            members=Introductions(head.members, self._etcd_addresses),
+            members=Introductions(head.members, self._etcd_addresses, self._progress),
             leases=self._leases,
             users=self._users,
             is_full=head.is_full,
@@ -265,6 +269,9 @@ class Restore:
             case AddressBlock():
                 self._require_level(CLIENT_ADDRESSES_LEVEL, "client addresses")
                 self._etcd_addresses = block.etcd_addresses
+            case ProgressBlock():
+                self._require_level(PROGRESS_LEVEL, "records of progress")
+                self._progress = block.progress
             case _:
                 assert_never(block)
 

@@ -9,6 +9,7 @@ Each block is a MessagePack array. The first is preceded by one byte, the curren
     [5, counters, [user, ...], [role, ...], [token, ...]]                         insertion order
     [6, [member, ...]]                                                            sorted
     [7, {member: etcd_address}]                                                   by member
+    [8, {member: [[uid, incarnation, [term, last_index]], ...]}]                  by member
     [1, [[request_id, status, message, revision, time_ms, changed, index], ...]]  oldest first
     [2, [[id, ttl_ms, deadline_ms], ...]]                                         by id
     [3, [key, ...], [record, ...]]                                                by key
@@ -19,7 +20,8 @@ Each block is a MessagePack array. The first is preceded by one byte, the curren
 
 Auth blocks (5) are present only if auth data has ever changed, and require level 5. They all carry
 the same counters. The alarm block (6) is present only if there are alarms, and requires level 6.
-The address block (7) is present only if a member has advertised one, and requires level 7.
+The address block (7) is present only if a member has advertised one, and requires level 7. The
+progress block (8) is present only if progress has been recorded, and requires level 9.
 
 Events omit, as nil, records that are stored elsewhere in the snapshot. Kind 0 is a delete. Kind 1
 is a put that wrote the key's current record, which is omitted. Kind 2 is any other put, and
@@ -42,7 +44,8 @@ from msgspec.structs import astuple
 from kvorum.mvcc.auth import Counters, Role, Token, User, UsersView
 from kvorum.mvcc.format_level import decode_level, encode_level
 from kvorum.mvcc.leases import LeaseRow, Leases, lease_rows
-from kvorum.mvcc.members import Introduction
+from kvorum.mvcc.member_progress import MemberProgress
+from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import Event, Outcome, Record, Row, Status, StoreView
 
@@ -120,8 +123,19 @@ class AddressBlock(Row, frozen=True, tag=7):
     etcd_addresses: dict[str, str]
 
 
+class ProgressBlock(Row, frozen=True, tag=8):
+    progress: dict[str, tuple[MemberProgress, ...]]
+
+
 Block = (
-    OutcomeBlock | LeaseBlock | RecordBlock | EventBlock | UsersBlock | AlarmBlock | AddressBlock
+    OutcomeBlock
+    | LeaseBlock
+    | RecordBlock
+    | EventBlock
+    | UsersBlock
+    | AlarmBlock
+    | AddressBlock
+    | ProgressBlock
 )
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -164,7 +178,7 @@ class FrozenState:
         *,
         users: UsersView | None,
         alarms: Sequence[int],
-        etcd_addresses: dict[str, str],
+        members: Introductions,
         with_past: bool,
     ) -> None:
         self._head = head
@@ -172,7 +186,7 @@ class FrozenState:
         self._leases_view = leases.freeze()
         self._store = store
         self._view = store.freeze(with_past=with_past)
-        first = _first_blocks(users, alarms, etcd_addresses)
+        first = chain(_first_blocks(users, alarms), _member_blocks(members))
         rest = _blocks(outcomes, lease_rows(self._leases_view), self._view)
         encoded_head = encode_level(level) + _encode(head)
         self._blocks = chain((encoded_head,), map(_encode, chain(first, rest)))
@@ -199,15 +213,21 @@ class FrozenState:
         self._store.thaw(self._view)
 
 
-def _first_blocks(
-    users: UsersView | None, alarms: Sequence[int], etcd_addresses: dict[str, str]
-) -> Iterator[Block]:
+def _first_blocks(users: UsersView | None, alarms: Sequence[int]) -> Iterator[Block]:
     if users is not None:
         yield from _users_blocks(users)
     if alarms:
         yield AlarmBlock(alarms)
-    if etcd_addresses:
-        yield AddressBlock(etcd_addresses)
+
+
+def _member_blocks(members: Introductions) -> list[Block]:
+    """Copy the members' addresses and progress into blocks, so that later changes are left out."""
+    blocks: list[Block] = []
+    if members.etcd_addresses:
+        blocks.append(AddressBlock(dict(sorted(members.etcd_addresses.items()))))
+    if members.progress:
+        blocks.append(ProgressBlock(dict(sorted(members.progress.items()))))
+    return blocks
 
 
 def _blocks(

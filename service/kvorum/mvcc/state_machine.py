@@ -25,6 +25,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import FIRST_LEVEL, OUTCOMES_BYTES_LEVEL, WHOLE_LEASES_LEVEL
 from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.leases import Lease, Leases
+from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.snapshot import FrozenState, Head
@@ -142,6 +143,10 @@ class StateReads:
     def etcd_address_of(self, member: str) -> str:
         """Return the address that a member last advertised for etcd's API, or ""."""
         return self._members.etcd_addresses.get(member, "")
+
+    def progress_of(self, member: str) -> tuple[MemberProgress, ...]:
+        """Return the recorded progress of a member's most advanced processes."""
+        return self._members.progress.get(member, ())
 
     def lease(self, lease_id: str) -> Lease | None:
         """Return a lease, or None if it does not exist or has expired."""
@@ -434,7 +439,7 @@ class StateMachine(StateReads):
             store,
             users=users,
             alarms=alarms,
-            etcd_addresses=dict(sorted(members.etcd_addresses.items())),
+            members=members,
             with_past=with_past,
         )
 

@@ -17,6 +17,7 @@ from kvorum.mvcc.commands import (
     Command,
     Introduce,
     LeaseKeepAlive,
+    RecordProgress,
     Stamp,
     decode_batch,
 )
@@ -88,7 +89,7 @@ class Oracle:
 
     def _execute_once(self, command: Command, index: int) -> None:
         request_id = command.request_id
-        if isinstance(command, Introduce | Advertise):  # These do not affect keys.
+        if isinstance(command, Introduce | Advertise | RecordProgress):  # These do not affect keys.
             return
         if isinstance(command, LeaseKeepAlive | Begin):  # These are not deduplicated.
             self.store.execute(command)

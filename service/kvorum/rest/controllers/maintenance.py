@@ -56,7 +56,8 @@ class LogCommand(Model, frozen=True, kw_only=True, omit_defaults=False):
             "`set`, `compare_and_set` or `delete`. For all other types, `newValue` is an object "
             "with the details: `put` (with a lease, TTL or content type), `txn`, `increment`, "
             "`lease_grant`, `lease_keepalive`, `lease_revoke`, `compact`, `introduce` (the SELF_ID "
-            "and data directory id of the member `key`) and `advertise` (its client address).",
+            "and data directory id of the member `key`), `advertise` (its client address) and "
+            "`progress` (the term and log index that each member has reached).",
             "set",
         ),
     ]
@@ -304,6 +305,10 @@ def _log_command(command: commands.Command) -> LogCommand:  # noqa: C901, PLR091
             kind, key, new = "introduce", command.member, {"name": command.name, "uid": command.uid}
         case commands.Advertise():
             kind, key, new = "advertise", command.member, {"etcdAddress": command.etcd_address}
+        case commands.RecordProgress():
+            reached = ((member, each[0].position) for member, each in command.progress.items())
+            kind = "progress"
+            new = {member: {"term": at.term, "index": at.last_index} for member, at in reached}
         case commands.Txn() | commands.EtcdTxn():
             kind, new = "txn", _txn_details(command)
         case commands.LeaseGrant(_, lease, ttl_ms):
