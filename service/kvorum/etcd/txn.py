@@ -50,7 +50,8 @@ from kvorum.mvcc.commands import (
     Relation,
     UpdateOp,
 )
-from kvorum.mvcc.etcd_txn import branches_of, holds
+from kvorum.mvcc.etcd_txn import holds
+from kvorum.mvcc.results import branches_of
 from kvorum.mvcc.types import KeyRange, Outcome, Record, single_key
 from kvorum.node.options import RANGE_SLICE_KEYS
 from kvorum.node.reads import RANGE_BYTES_MAX

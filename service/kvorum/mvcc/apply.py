@@ -49,7 +49,6 @@ from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.store import KEY_BYTES, Store, charge, charge_of, charge_of_put
 from kvorum.mvcc.types import (
     FULL_MESSAGE,
-    INCREMENTED_PREFIX,
     LEASE_RESERVED_MESSAGE,
     LEASE_TAKEN_MESSAGE,
     LEASES_FULL_MESSAGE,
@@ -62,9 +61,11 @@ from kvorum.mvcc.types import (
     TOO_MANY_COMPARED_MESSAGE,
     TOO_MANY_DELETED_MESSAGE,
     BranchRejected,
+    Incremented,
     KeyRange,
     Outcome,
     Record,
+    Result,
     Status,
     compacted_message,
     future_message,
@@ -634,7 +635,7 @@ class Execution:
             self._writes.release(old.lease, key)
         return True
 
-    def _put(self, command: Put, time_ms: int, message: str = SUCCESS_MESSAGE) -> Outcome:
+    def _put(self, command: Put, time_ms: int, result: Result | None = None) -> Outcome:
         """Apply a put that has a lease or TTL, or that needs a quota check."""
         lease: Lease | None = None
         if command.lease:
@@ -648,7 +649,7 @@ class Execution:
             lease = self._leases.grant(implicit_lease_id(revision), command.ttl_ms, time_ms)
         self._writes.put(revision, command.key, command.value, lease, command.content_type)
         self._writes.tidy()
-        return self._outcome(command, _SUCCESS, message, time_ms, 1)
+        return self._success(command, time_ms, 1, result)
 
     def _compare_and_set(self, command: CompareAndSet, time_ms: int) -> Outcome:
         record = self._store.get(command.key)
@@ -656,7 +657,7 @@ class Execution:
             return self._missing(command, time_ms)
         if record.content_type or not json_equal(record.value, command.expected):
             return self._outcome(command, Status.VALUE_MISMATCH, MISMATCH_MESSAGE, time_ms)
-        return self._replace(command, command.value, record.lease, SUCCESS_MESSAGE, time_ms)
+        return self._replace(command, command.value, record.lease, None, time_ms)
 
     def _increment(self, command: Increment, time_ms: int) -> Outcome:
         record = self._store.get(command.key) or _ZERO
@@ -670,25 +671,24 @@ class Execution:
         new = old + command.by
         if min(old, new) < COUNTER_MIN or max(old, new) > COUNTER_MAX:
             return self._outcome(command, Status.CONFLICT, OVERFLOW_MESSAGE, time_ms)
-        message = f"{INCREMENTED_PREFIX}{new}"
         if ttl_ms and not record.lease:
             put = Put(command.request_id, command.key, b"%d" % new, ttl_ms=ttl_ms)
-            return self._put(put, time_ms, message)
-        return self._replace(command, b"%d" % new, record.lease, message, time_ms)
+            return self._put(put, time_ms, Incremented(new))
+        return self._replace(command, b"%d" % new, record.lease, Incremented(new), time_ms)
 
     def _replace(
         self,
         command: CompareAndSet | Increment,
         value: bytes,
         lease: str,
-        message: str,
+        result: Incremented | None,
         time_ms: int,
     ) -> Outcome:
         """Write a JSON value to a key that stays attached to ``lease``, if the quota allows it."""
         if self._exceeds_quota_for(command.key, charge(command.key, value, lease, "")):
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         self._store.put(command.key, value, lease)
-        return self._outcome(command, _SUCCESS, message, time_ms, 1)
+        return self._success(command, time_ms, 1, result)
 
     def _delete(self, command: Delete, time_ms: int) -> Outcome:
         old = self._store.delete(command.key)
@@ -773,6 +773,12 @@ class Execution:
     def _missing_lease(self, command: Put | LeaseKeepAlive | LeaseRevoke, time_ms: int) -> Outcome:
         message = missing_lease_message(command.lease)
         return self._outcome(command, Status.LEASE_NOT_FOUND, message, time_ms)
+
+    def _success(
+        self, command: Command, time_ms: int, changed: int, result: Result | None
+    ) -> Outcome:
+        request_id, revision = command.request_id, self._store.revision
+        return Outcome(request_id, _SUCCESS, SUCCESS_MESSAGE, revision, time_ms, changed, result)
 
     def _outcome(
         self, command: Command, status: Status, message: str, time_ms: int, changed: int = 0

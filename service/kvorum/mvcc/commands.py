@@ -464,7 +464,7 @@ class Increment(Row, frozen=True, tag=14):
     """Add ``by`` to the JSON integer in ``key``, which counts as 0 if missing and keeps its lease.
 
     It fails with CONFLICT unless both the old and the new value are signed 64-bit integers. The
-    outcome's message holds the new value (:func:`~kvorum.mvcc.types.incremented_value`).
+    outcome holds the new value (:func:`~kvorum.mvcc.results.incremented_value`).
     """
 
     request_id: str

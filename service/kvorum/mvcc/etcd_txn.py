@@ -32,6 +32,7 @@ from kvorum.mvcc.store import StoreReads
 from kvorum.mvcc.types import (
     OTHERWISE_MESSAGE,
     SUCCESS_MESSAGE,
+    Branches,
     BranchRejected,
     KeyRange,
     Outcome,
@@ -47,7 +48,6 @@ from kvorum.mvcc.types import (
 RELATIONS: Final = (eq, ne, lt, gt)
 """The operators, indexed by ``Relation``."""
 _PAGE_BYTES: Final = 8 << 20
-_NESTED: Final = "; nested: "
 _MISSING: Final = Record(b"", 0, 0, 0)
 _FIELDS: Final[tuple[Callable[[Record], bytes | int], ...]] = (  # indexed by ``Field``
     lambda record: record.value,
@@ -64,11 +64,6 @@ def holds(compare: Compare, record: Record | None) -> bool:
         return False
     actual, operand = _FIELDS[compare.field](record or _MISSING), compare.operand
     return type(actual) is type(operand) and bool(RELATIONS[compare.relation](actual, operand))
-
-
-def branches_of(outcome: Outcome) -> list[bool]:
-    """Return whether the comparisons held, for each transaction that ran, in order."""
-    return [outcome.success, *(digit == "1" for digit in outcome.message.partition(_NESTED)[2])]
 
 
 class Decision:
@@ -116,13 +111,12 @@ class Decision:
                     yield from self.evaluate(op)
 
     def outcome(self, request_id: str, revision: int, time_ms: int, changed: int) -> Outcome:
-        """Return the evaluated transaction's outcome, from which :func:`branches_of` reads."""
+        """Return the evaluated transaction's outcome, which names the branches that ran."""
         succeeded, *nested = self._branches
         status = Status.SUCCESS if succeeded else Status.OTHERWISE
         message = SUCCESS_MESSAGE if succeeded else OTHERWISE_MESSAGE
-        if nested:
-            message += _NESTED + "".join("01"[branch] for branch in nested)
-        return Outcome(request_id, status, message, revision, time_ms, changed)
+        result = Branches(tuple(nested)) if nested else None
+        return Outcome(request_id, status, message, revision, time_ms, changed, result)
 
     def _get(self, key: bytes) -> Record | None:
         self.read_keys.append(key)

@@ -18,6 +18,7 @@ level  what it adds
        (:class:`kvorum.mvcc.commands.EtcdTxn`), leases of any size that end at one revision,
        and members that have moved (:class:`kvorum.raft.membership.Move`)
 9      the progress of members (:class:`kvorum.mvcc.commands.RecordProgress`),
+       typed results in outcomes (:mod:`kvorum.mvcc.results`),
        counters with a TTL (:class:`kvorum.mvcc.commands.IncrementWithTtl`)
 =====  ===========================================================================
 """
@@ -39,6 +40,7 @@ ETCD_TXN_LEVEL: Final = 8
 WHOLE_LEASES_LEVEL: Final = 8
 BCRYPT_LEVEL: Final = 8
 PROGRESS_LEVEL: Final = 9
+RESULTS_LEVEL: Final = 9
 INCREMENT_TTL_LEVEL: Final = 9
 
 

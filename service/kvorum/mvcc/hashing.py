@@ -16,6 +16,7 @@ from typing import Final
 from zlib import crc32
 
 import google_crc32c
+from msgspec import msgpack
 
 from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Record
 
@@ -119,6 +120,8 @@ def outcome_digest(outcome: Outcome, index: int) -> int:
     if outcome.status or outcome.message != SUCCESS_MESSAGE:  # skipped in the common case
         contents = crc32(outcome.message.encode(), contents ^ _BOUNDARY)
         counters += outcome.status * _STATUS
+    if outcome.result is not None:
+        contents = crc32(msgpack.encode(outcome.result), contents ^ _BOUNDARY)
     return (contents + 1) * (counters % _SMALL_PRIME + 1)
 
 

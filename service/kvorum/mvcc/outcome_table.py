@@ -17,7 +17,7 @@ from typing import Final
 
 from kvorum.mvcc.commands import UNSTAMPED, Stamp
 from kvorum.mvcc.hashing import PRIME, outcome_digest, success_digests
-from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Branches, Outcome, Status
 
 SEGMENT_OUTCOMES: Final = 1024
 """The number of outcomes at which a new segment is started."""
@@ -64,7 +64,7 @@ class OutcomeTable:
         self._segments: deque[_Segment] = deque((_Segment(),))
         self._first = 0  # position of the oldest in the first segment
         self._sum = 0
-        self._text_bytes = 0  # total length of request IDs and messages, in characters
+        self._text_bytes = 0  # the sum of _variable_bytes
         self.now_ms = now_ms
         self.forgotten_index = forgotten_index
 
@@ -119,7 +119,7 @@ class OutcomeTable:
         digest = outcome_digest(outcome, index)
         segment.digests.append(digest)
         self._sum += digest
-        self._text_bytes += len(outcome.request_id) + len(outcome.message)
+        self._text_bytes += _variable_bytes(outcome)
 
     def add_puts(
         self, request_ids: Sequence[str], first_revision: int, index: int
@@ -186,7 +186,7 @@ class OutcomeTable:
         text_bytes = 0
         for outcome in outcomes[first:end]:
             del by_id[outcome.request_id]
-            text_bytes += len(outcome.request_id) + len(outcome.message)
+            text_bytes += _variable_bytes(outcome)
         if end > first:
             self._text_bytes -= text_bytes
             self.forgotten_index = segment.indexes[end - 1]
@@ -211,6 +211,14 @@ class OutcomeTable:
             for outcome in self._segments.popleft().outcomes:
                 self._by_id.pop(outcome.request_id, None)
             yield
+
+
+def _variable_bytes(outcome: Outcome) -> int:
+    """Return the size of an outcome's request ID, message and result. A character counts as 1."""
+    size_bytes, result = len(outcome.request_id) + len(outcome.message), outcome.result
+    if result is not None and isinstance(result, Branches):
+        size_bytes += 8 * len(result.nested)
+    return size_bytes
 
 
 def _read(segments: tuple[_Segment, ...], first: int, end: int) -> Iterator[tuple[Outcome, int]]:

@@ -11,6 +11,7 @@ from kvorum.mvcc.format_level import (
     CLIENT_ADDRESSES_LEVEL,
     FIRST_LEVEL,
     PROGRESS_LEVEL,
+    RESULTS_LEVEL,
     USERS_LEVEL,
     decode_level,
 )
@@ -31,13 +32,14 @@ from kvorum.mvcc.snapshot import (
     OutcomeRow,
     ProgressBlock,
     RecordBlock,
+    ResultBlock,
     UsersBlock,
     decode_block,
     decode_head,
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
-from kvorum.mvcc.types import SUCCESS_MESSAGE, Event, Outcome, Record
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Event, Outcome, Record, Result
 
 _PRESENT: Final = Kind.PRESENT
 _REPLACED: Final = Kind.REPLACED
@@ -250,9 +252,8 @@ class Restore:
 
     def _load(self, block: Block) -> None:
         match block:
-            case OutcomeBlock(rows):
-                for row in rows:
-                    self._add_outcome(row)
+            case OutcomeBlock() | ResultBlock():
+                self._add_outcomes(block)
             case LeaseBlock(lease_rows):
                 self._add_leases(lease_rows)
             case RecordBlock(keys, records):
@@ -286,7 +287,15 @@ class Restore:
             self._newest_id = lease[0]
             self._leases.load(lease)
 
-    def _add_outcome(self, row: OutcomeRow) -> None:
+    def _add_outcomes(self, block: OutcomeBlock | ResultBlock) -> None:
+        results: Sequence[Result | None] = [None] * len(block.rows)
+        if isinstance(block, ResultBlock):
+            self._require_level(RESULTS_LEVEL, "typed results")
+            results = block.results
+        for row, result in zip(block.rows, results, strict=True):
+            self._add_outcome(row, result)
+
+    def _add_outcome(self, row: OutcomeRow, result: Result | None) -> None:
         request_id, status, message, revision, time_ms, changed, index = row
         if self._outcomes.get(request_id) is not None:
             raise ValueError(f"request id {request_id!r} has two outcomes")
@@ -295,5 +304,5 @@ class Restore:
         self._newest_index = index
         if message == SUCCESS_MESSAGE:
             message = SUCCESS_MESSAGE  # Share one string among all outcomes.
-        outcome = Outcome(request_id, status, message, revision, time_ms, changed)
+        outcome = Outcome(request_id, status, message, revision, time_ms, changed, result)
         self._outcomes.add(outcome, index)

@@ -3,7 +3,7 @@
 Each block is a MessagePack array. The first is preceded by one byte, the current format level
 (:mod:`kvorum.mvcc.format_level`)::
 
-    u8 level (3 to 8), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
+    u8 level (3 to 9), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
                         key_count, size_bytes, outcome_count, lease_count, is_full, state_hash,
                         {member: [uid, name]}]
     [5, counters, [user, ...], [role, ...], [token, ...]]                         insertion order
@@ -11,6 +11,7 @@ Each block is a MessagePack array. The first is preceded by one byte, the curren
     [7, {member: etcd_address}]                                                   by member
     [8, {member: [[uid, incarnation, [term, last_index]], ...]}]                  by member
     [1, [[request_id, status, message, revision, time_ms, changed, index], ...]]  oldest first
+    [9, [[request_id, ..., index], ...], [result or nil, ...]]                    in place of 1
     [2, [[id, ttl_ms, deadline_ms], ...]]                                         by id
     [3, [key, ...], [record, ...]]                                                by key
     [4, [[revision, time_ms, key, kind, record, previous], ...]]                  oldest first
@@ -22,6 +23,7 @@ Auth blocks (5) are present only if auth data has ever changed, and require leve
 the same counters. The alarm block (6) is present only if there are alarms, and requires level 6.
 The address block (7) is present only if a member has advertised one, and requires level 7. The
 progress block (8) is present only if progress has been recorded, and requires level 9.
+A block of outcomes has tag 9 only if one of them has a typed result, which requires level 9.
 
 Events omit, as nil, records that are stored elsewhere in the snapshot. Kind 0 is a delete. Kind 1
 is a put that wrote the key's current record, which is omitted. Kind 2 is any other put, and
@@ -35,11 +37,10 @@ storage layer must preserve the boundaries and detect corruption.
 from collections.abc import Iterator, Sequence
 from enum import IntEnum
 from itertools import chain, islice
-from typing import Annotated, Final, TypeVar, cast
+from typing import Annotated, Final, TypeVar
 
 import msgspec
 from msgspec import Meta
-from msgspec.structs import astuple
 
 from kvorum.mvcc.auth import Counters, Role, Token, User, UsersView
 from kvorum.mvcc.format_level import decode_level, encode_level
@@ -47,7 +48,7 @@ from kvorum.mvcc.leases import LeaseRow, Leases, lease_rows
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.store import Store
-from kvorum.mvcc.types import Event, Outcome, Record, Row, Status, StoreView
+from kvorum.mvcc.types import Event, Outcome, Record, Result, Row, Status, StoreView
 
 BLOCK_BYTES: Final = 256 << 10
 """The approximate size of the keys and values in a block. One large value can exceed it."""
@@ -57,7 +58,7 @@ BLOCK_ITEMS: Final = 512
 _Count = Annotated[int, Meta(ge=0)]
 _T = TypeVar("_T")
 OutcomeRow = tuple[str, Status, str, _Count, _Count, _Count, _Count]
-"""An outcome's fields in order, followed by the index of the log entry that produced it."""
+"""An outcome's fields up to ``changed``, and the index of the log entry that produced it."""
 
 
 class Kind(IntEnum):
@@ -127,8 +128,14 @@ class ProgressBlock(Row, frozen=True, tag=8):
     progress: dict[str, tuple[MemberProgress, ...]]
 
 
+class ResultBlock(Row, frozen=True, tag=9):
+    rows: Sequence[OutcomeRow]
+    results: Sequence[Result | None]
+
+
 Block = (
     OutcomeBlock
+    | ResultBlock
     | LeaseBlock
     | RecordBlock
     | EventBlock
@@ -233,8 +240,8 @@ def _member_blocks(members: Introductions) -> list[Block]:
 def _blocks(
     outcomes: Iterator[tuple[Outcome, int]], leases: Iterator[LeaseRow], view: StoreView
 ) -> Iterator[Block]:
-    while outcome_rows := [(*astuple(one), at) for one, at in islice(outcomes, BLOCK_ITEMS)]:
-        yield OutcomeBlock(cast("list[OutcomeRow]", outcome_rows))
+    while some := list(islice(outcomes, BLOCK_ITEMS)):
+        yield _outcome_block(some)
     while rows := list(islice(leases, BLOCK_ITEMS)):
         yield LeaseBlock(rows)
     present: dict[bytes, Record] = {}
@@ -244,6 +251,15 @@ def _blocks(
         yield RecordBlock([key for key, _ in items], [record for _, record in items])
     for events in _packed(_sized_events(view, present)):
         yield EventBlock(events)
+
+
+def _outcome_block(outcomes: Sequence[tuple[Outcome, int]]) -> OutcomeBlock | ResultBlock:
+    rows = [
+        (one.request_id, one.status, one.message, one.revision, one.time_ms, one.changed, index)
+        for one, index in outcomes
+    ]
+    results = [one.result for one, _ in outcomes]
+    return ResultBlock(rows, results) if any(results) else OutcomeBlock(rows)
 
 
 def _users_blocks(view: UsersView) -> Iterator[UsersBlock]:

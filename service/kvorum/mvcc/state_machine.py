@@ -22,12 +22,18 @@ from kvorum.mvcc.commands import (
     checked_index_of,
     decode_batch,
 )
-from kvorum.mvcc.format_level import FIRST_LEVEL, OUTCOMES_BYTES_LEVEL, WHOLE_LEASES_LEVEL
+from kvorum.mvcc.format_level import (
+    FIRST_LEVEL,
+    OUTCOMES_BYTES_LEVEL,
+    RESULTS_LEVEL,
+    WHOLE_LEASES_LEVEL,
+)
 from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.leases import Lease, Leases
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.results import with_result_in_message
 from kvorum.mvcc.snapshot import FrozenState, Head
 from kvorum.mvcc.store import Store, StoreReads
 from kvorum.mvcc.thresholds import Thresholds
@@ -343,7 +349,7 @@ class StateMachine(StateReads):
                     outcome = self._earlier_outcome(command)
                     if outcome is None:
                         outcome = yield from self._execution.execute_in_steps(command, time_ms)
-                        self._outcomes.add(outcome, index)
+                        outcome = self._record(outcome, index)
                     results.append(outcome)
             else:
                 results += self._execute(kind, list(run), index)
@@ -480,8 +486,14 @@ class StateMachine(StateReads):
             return execution.execute(command, time_ms, index)
         outcome = self._earlier_outcome(command)
         if outcome is None:
-            outcome = execution.execute(command, time_ms, index)
-            self._outcomes.add(outcome, index)
+            outcome = self._record(execution.execute(command, time_ms, index), index)
+        return outcome
+
+    def _record(self, outcome: Outcome, index: int) -> Outcome:
+        """Store a new outcome in the form of the cluster's format level, and return that form."""
+        if outcome.result is not None and self._level < RESULTS_LEVEL:
+            outcome = with_result_in_message(outcome)
+        self._outcomes.add(outcome, index)
         return outcome
 
     def _earlier_outcome(self, command: Command) -> Outcome | None:

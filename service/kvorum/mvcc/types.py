@@ -143,13 +143,6 @@ TOO_MANY_DELETED_MESSAGE = "it would delete too many keys at once: use several, 
 TOO_MANY_COMPARED_MESSAGE = "it compares too many keys or too large values: compare fewer"
 NOT_AN_INTEGER_MESSAGE = "cannot increment the key: its value is not a JSON integer"
 OVERFLOW_MESSAGE = "cannot increment the key: the value must stay within a signed 64-bit integer"
-INCREMENTED_PREFIX = "the new value is "
-
-
-def incremented_value(outcome: "Outcome") -> int | None:
-    """Return the value that an increment stored, or None if the outcome is of anything else."""
-    before, _, number = outcome.message.partition(INCREMENTED_PREFIX)
-    return None if before else int(number)
 
 
 def missing_key_message(key: bytes) -> str:
@@ -198,6 +191,22 @@ class BranchRejected(Exception):
         self.message = message
 
 
+class Incremented(Row, frozen=True, tag=1):
+    """The value that an increment stored."""
+
+    value: int
+
+
+class Branches(Row, frozen=True, tag=2):
+    """Whether the comparisons held, for each nested transaction that ran, in order."""
+
+    nested: tuple[bool, ...]
+
+
+Result = Incremented | Branches
+"""What a command returns besides its status. Read it with :mod:`kvorum.mvcc.results`."""
+
+
 class Outcome(Struct, frozen=True, gc=False):
     """The result of a command, stored under its request ID to deduplicate retries.
 
@@ -210,6 +219,7 @@ class Outcome(Struct, frozen=True, gc=False):
     revision: int
     time_ms: int  # the batch's log time, for retention
     changed: int = 0  # keys put or deleted; 0 if it created no revision
+    result: Result | None = None
 
     @property
     def success(self) -> bool:

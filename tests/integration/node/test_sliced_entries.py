@@ -21,9 +21,10 @@ from kvorum.mvcc.commands import (
     Relation,
 )
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
+from kvorum.mvcc.results import incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
-from kvorum.mvcc.types import Outcome, incremented_value, prefix_range
+from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.writes import WriteRequest
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster, cluster_of

@@ -25,15 +25,15 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
-from kvorum.mvcc.etcd_txn import branches_of
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.history import SWEEP_EVENTS
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.restore import Restore
+from kvorum.mvcc.results import branches_of, incremented_value
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
-from kvorum.mvcc.types import EVERYTHING, Outcome, Record, Status, incremented_value
+from kvorum.mvcc.types import EVERYTHING, Outcome, Record, Status
 
 KEYS = 300
 DELETE_ALL = EtcdTxn("all", (), (DeleteOp(b"k", b"l"),))

@@ -19,9 +19,10 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.leases import Leases
+from kvorum.mvcc.results import incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
-from kvorum.mvcc.types import Outcome, Status, implicit_lease_id, incremented_value, is_implicit
+from kvorum.mvcc.types import Outcome, Status, implicit_lease_id, is_implicit
 
 KEEP = (100_000,) * 5
 

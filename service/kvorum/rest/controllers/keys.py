@@ -14,6 +14,7 @@ from msgspec import UNSET, Raw, UnsetType
 from kvorum.errors import InvalidRequest, PermissionDenied, Rejected
 from kvorum.mvcc.apply import COUNTER_MAX, COUNTER_MIN
 from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation
+from kvorum.mvcc.results import incremented_value, with_result_in_message
 from kvorum.mvcc.types import (
     EVERYTHING,
     READ_MISSING_MESSAGE,
@@ -22,7 +23,6 @@ from kvorum.mvcc.types import (
     Outcome,
     Record,
     Status,
-    incremented_value,
     single_key,
 )
 from kvorum.node.options import RANGE_KEYS_MAX
@@ -832,7 +832,7 @@ def _command_info(known: Outcome | ReadResult | None) -> CommandInfo:
         return CommandInfo(
             found=True,
             value=NULL,
-            message=known.message,
+            message=with_result_in_message(known).message,
             success=known.success,
             changed=known.changed,
             revision=known.revision,
