@@ -31,10 +31,11 @@ from kvorum.client.errors import (
     TypeMismatch,
 )
 from kvorum.client.feeds import WatchFeed, WatchOptions
+from kvorum.client.fields import Fields
 from kvorum.client.leasing import lease_clock
 from kvorum.client.model import MISSING, Change, Duration, KeyValue
-from kvorum.client.request import Call, to_seconds, to_text, whole_seconds
-from kvorum.client.values import convert, decode
+from kvorum.client.request import Call, to_seconds, whole_seconds
+from kvorum.client.values import decode
 
 T = TypeVar("T")
 
@@ -256,60 +257,6 @@ class MirrorOptions(TypedDict, total=False):
     heartbeat_s: int | timedelta
 
 
-class Fields:
-    """The keys below a prefix as nested fields. A prefix that ends in a word gets a "/" added."""
-
-    def __init__(self, prefix: str) -> None:
-        prefix = to_text(prefix, "prefix")
-        self.prefix = f"{prefix}/" if prefix[-1:].isalnum() else prefix
-        self._values: dict[tuple[str, ...], object] = {}
-
-    def set(self, key: str, item: KeyValue | None) -> None:
-        """Record a key's value or deletion. Keys that end in "/" (Consul's folders) are skipped."""
-        path = tuple(key[len(self.prefix) :].split("/"))
-        if item is None or not path[-1]:
-            self._values.pop(path, None)
-        elif item.content_type.startswith("text/"):
-            self._values[path] = item.raw.decode(errors="replace")
-        else:
-            try:
-                self._values[path] = item.value
-            except (ValueError, RecursionError):  # It exceeds a limit of Python's JSON parser.
-                self._values[path] = item.raw
-
-    def nested(self) -> dict[str, Any]:
-        """Build new nested dictionaries. A key overrides that field of its parent's JSON object.
-
-        Raises ``TypeMismatch`` if the parent has any other value.
-        """
-        folders: dict[tuple[str, ...], dict[str, Any]] = {(): {}}
-        for path in sorted(self._values, key=len):  # Parents come first.
-            if path[:-1] not in folders:
-                self._add_folders(folders, path)
-            folders[path[:-1]][path[-1]] = self._values[path]
-        return folders[()]
-
-    def _add_folders(
-        self, folders: dict[tuple[str, ...], dict[str, Any]], path: tuple[str, ...]
-    ) -> None:
-        for depth in range(1, len(path)):
-            if (folder := path[:depth]) not in folders:
-                parent = folders[folder[:-1]]
-                if not isinstance(found := parent.get(folder[-1], {}), dict):
-                    key, field = self.prefix + "/".join(path), ".".join(folder)
-                    detail = f"key {key!r} is below the field {field!r}, which is not an object"
-                    raise TypeMismatch(detail, key=key, field=field)
-                folders[folder] = parent[folder[-1]] = dict(found)
-
-    def key_of(self, field: str) -> str:
-        """Return the key that holds a field such as ``db.hosts[0]``, or that would hold it."""
-        starts = {field[: found.start()] for found in re.finditer(r"[.\[]|$", field)}
-        holders = ["/".join(path) for path in self._values if ".".join(path) in starts]
-        return self.prefix + max(
-            holders, key=len, default=field.split("[", maxsplit=1)[0].replace(".", "/")
-        )
-
-
 class MirrorState(Generic[T]):
     """The value of a mirror and its callbacks. Only the mirror's background loop changes it."""
 
@@ -382,9 +329,7 @@ class MirrorState(Generic[T]):
             return []
         previous = self._value
         try:
-            value: Any = self._fields.nested()
-            if self._kind is not None:
-                value = convert(value, self._kind, self._fields.key_of)
+            value: Any = self._fields.value(self._kind)
         except Exception as error:
             if previous is MISSING:
                 raise
