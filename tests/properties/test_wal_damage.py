@@ -75,7 +75,7 @@ def check_it_goes_on(fs: MemoryFileSystem, recovered: Recovered) -> None:
     append(fs, recovered, [batch(new)])
     again = recover(fs, WAL, recovered.base)
     assert again.entries == [*recovered.entries, new]
-    assert again.warnings == []
+    assert all("The snapshot covers" in warning for warning in again.warnings)
 
 
 def batches_of(recovered: Recovered) -> int:

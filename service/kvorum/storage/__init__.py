@@ -11,7 +11,8 @@ Data directory
     identity.json             {"format": 2, "node_id": …, "member_id": …, "uid": …,
                                "cluster_id": …, "members": […]}
     mismatch.json             {"member_id": …, "index": …}: where that member's state
-                               diverged from the majority's; absent otherwise
+                               diverged from the majority's; with "damage": what it found
+                               to be damaged; absent otherwise
     wal/0000000000000001.wal  segments of the log
     snapshots/*.snap          snapshots; *.part is being received and only partly valid
     *.tmp                     unfinished file; ignored and removed at startup
@@ -144,6 +145,11 @@ the snapshot covers entries that were committed before this node stored them. In
 entries that the log has after the snapshot were never committed. A hard state older than the
 snapshot is raised to the snapshot's term with no vote, since any vote would be in the log.
 
+There is one exception to "refuse". Damaged bytes that precede the snapshot's last entry are skipped
+with a warning, up to the next valid record or segment, if the records after them contain a hard
+state and start no later than the entry after the snapshot. Whatever the damaged records held has
+then been replaced.
+
 "Cut" means filled with zeros and synced before anything is appended. "Refuse" means that the node
 does not start and nothing on disk changes. Recovered data is synced before it is used, because the
 process may have died between a write and its sync while the machine kept running. It is read from
@@ -157,7 +163,7 @@ the rules above and is then overwritten with zeros.
 Recovery guarantees that the result is a prefix of the appended batches and includes every
 acknowledged batch. The exception is a disk that turns whole acknowledged sectors into zeros, such
 as one that lies about flushing its cache: those look as if they were never written. Any other
-damage to acknowledged batches is refused.
+damage to acknowledged batches that are still needed is refused.
 
 Snapshots
 =========

@@ -17,13 +17,17 @@ corruption, because a node that forgets acknowledged entries or votes breaks Raf
    checked against the snapshot.
 4. A torn tail is zeroed, temporary files are removed, and everything that was read is synced.
 
+Damage in records that the snapshot covers is skipped. What follows it must then be sufficient by
+itself, exactly as if the earlier records had been released (:meth:`Replay.skip`).
+
 The tables in :mod:`kvorum.storage` list every case and its outcome.
 """
 
 import errno
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
-from contextlib import closing
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, suppress
+from functools import partial
 from itertools import pairwise
 from pathlib import Path
 
@@ -133,6 +137,10 @@ The limit is needed because a stored value can look like the headers of many lar
 """
 
 
+class UnreadableLog(CorruptLog):
+    """Bytes of the log are not the ones that were written, as opposed to contradicting others."""
+
+
 class SegmentScan:
     """A single pass over a WAL segment, which stops after the last valid record."""
 
@@ -143,7 +151,10 @@ class SegmentScan:
         """
         self.path = path
         self.data = data
-        self.header: SegmentHeader = read_header(path, data)
+        try:
+            self.header: SegmentHeader = read_header(path, data)
+        except CorruptLog as damage:
+            raise UnreadableLog(damage.file, damage.offset, damage.reason) from damage
         self.sealed = any(data[SECTOR_BYTES : 2 * SECTOR_BYTES])
         self.offset = RECORDS_OFFSET
         self.sequence = self.header.first
@@ -163,6 +174,24 @@ class SegmentScan:
         if self.sequence != following:
             reason = f"record {self.sequence} is damaged or missing, or a segment is missing"
             raise self._damage(reason)
+
+    def skip_damage(self) -> bool:
+        """Move past the current, damaged record to a later one. Return whether there is one.
+
+        An intact header gives the record's length, so that its data is not mistaken for records.
+        """
+        self.used = self.used or end_of_nonzero(self.data, self.offset)
+        start = self.offset + ALIGNMENT
+        with suppress(BadRecord):
+            header = decode_header(self.data, self.offset)
+            if header is not None and header.sequence == self.sequence:
+                start = self.offset + HEADER_BYTES + header.length
+        later = self._later_record(start)
+        if later is None:
+            return False
+        self.offset, header = later
+        self.sequence, self.checksum = header.sequence, header.previous
+        return True
 
     def check_unsealed(self) -> None:
         """Raise CorruptLog if the last segment found records a successor, which must be lost."""
@@ -253,11 +282,11 @@ class SegmentScan:
         sector_end = _next_sector(self.offset)
         if any(self.data[self.offset : sector_end]):
             raise self._damage(f"the header of record {self.sequence} is zero, but its data is not")
-        if self._has_later_record(sector_end):
+        if self._later_record(sector_end) is not None:
             raise self._damage(f"record {self.sequence} is missing, but a later one exists")
 
-    def _has_later_record(self, start: int) -> bool:
-        """Return whether a complete WAL record follows the missing one, from offset ``start``.
+    def _later_record(self, start: int) -> tuple[int, Header] | None:
+        """Return the offset and header of the first complete, later record from offset ``start``.
 
         The data of a torn record may contain what looks like records, such as a copy of a log.
         """
@@ -268,10 +297,10 @@ class SegmentScan:
                 continue
             unread_bytes -= header.length
             if unread_bytes < 0:
-                return False
+                return None
             if self._payload(offset, header) is not None:
-                return True
-        return False
+                return offset, header
+        return None
 
     def _later_header(self, offset: int) -> Header | None:
         """Return the header at ``offset`` if its length and sequence number are plausible.
@@ -299,7 +328,7 @@ class SegmentScan:
         return False
 
     def _damage(self, reason: str, offset: int | None = None) -> CorruptLog:
-        return CorruptLog(str(self.path), self.offset if offset is None else offset, reason)
+        return UnreadableLog(str(self.path), self.offset if offset is None else offset, reason)
 
 
 def _next_sector(offset: int) -> int:
@@ -342,6 +371,22 @@ class Replay:
         self._end = Index(0)  # the last entry stored, or the start
         self._runs: list[tuple[Index, Term]] = []  # first entry of each term
         self._has_state = False
+        self.skipped: list[CorruptLog] = []
+
+    @property
+    def is_before_snapshot(self) -> bool:
+        """Whether the replay has not reached the snapshot's last entry yet."""
+        return self._end < self._snapshot.index
+
+    def skip(self, damage: CorruptLog) -> None:
+        """Forget all that precedes damaged records, and continue with the records after them.
+
+        The damaged records could have held anything. They are obsolete only if later ones supply a
+        hard state and replace all entries after the snapshot, which :meth:`settle` requires.
+        """
+        self.skipped.append(damage)
+        self._whole = self._has_state = False
+        self._start = self._start_term = None
 
     def apply(self, path: Path, size_bytes: int, batches: Iterator[tuple[int, Batch]]) -> None:
         """Replay the batches of one WAL segment. Each has its offset, for error messages."""
@@ -404,6 +449,8 @@ class Replay:
         CorruptLog if the log and the snapshot contradict each other.
         """
         snapshot = self._snapshot
+        if self.skipped and not self._replaces_skipped():
+            raise self.skipped[-1]
         reason = self._impossible()
         if reason is not None:
             raise CorruptLog(str(path), offset, reason)
@@ -420,6 +467,15 @@ class Replay:
         else:
             self.hard_state = replace(self.hard_state, commit=commit)
         return void
+
+    def _replaces_skipped(self) -> bool:
+        """Return whether the records after the last damage and the snapshot make up the log."""
+        start, snapshot = self._start, self._snapshot.index
+        if start is None or not self._has_state:
+            return False
+        if start == snapshot and self._start_term is None:
+            return self.hard_state.commit >= snapshot  # Otherwise, the term there may differ.
+        return start <= snapshot
 
     def _impossible(self) -> str | None:
         """Describe a contradiction within the log or with the snapshot, or return None."""
@@ -515,28 +571,63 @@ def recover(
     with closing(fs.open_to_read(path)) as reader:
         scan = SegmentScan(path, FileContent(reader), checksum)
         scan.check_unsealed()
-        replay.apply(path, scan.header.size_bytes, scan.batches(None))
-        scan.check_tail(is_last_copy=is_last_copy)
+        _replay_segment(scan, None, replay, partial(scan.check_tail, is_last_copy=is_last_copy))
         void = replay.settle(path, scan.offset)
         _repair(fs, directory, scan, [name for name in names if name.endswith(TEMPORARY_SUFFIX)])
     if not sealed:
         with closing(fs.open(segment_path(directory, firsts[-2]))) as file:
             seal_segment(file, firsts[-1])
     tail = Tail(path, scan.offset, scan.header.size_bytes, scan.sequence, scan.checksum)
-    return Recovered(
-        base, replay.hard_state, replay.entries, scan.warnings, tail, void, replay.usage
+    warnings = [*map(_describe_skipped, replay.skipped), *scan.warnings]
+    return Recovered(base, replay.hard_state, replay.entries, warnings, tail, void, replay.usage)
+
+
+def _describe_skipped(damage: CorruptLog) -> str:
+    return (
+        f"{damage.file}: damaged at byte {damage.offset}: {damage.reason}. The snapshot covers "
+        "that part of the log, so nothing is lost. Check the disk."
     )
 
 
 def _replay_full(
     fs: FileSystem, path: Path, checksum: int | None, following: int, replay: Replay
-) -> tuple[int, bool]:
-    """Replay an older WAL segment. Return its last checksum, and whether it is sealed."""
+) -> tuple[int | None, bool]:
+    """Replay an older WAL segment. Return its last checksum, and whether it is sealed.
+
+    The checksum is None if the end of the segment is damaged and was skipped.
+    """
     with closing(fs.open_to_read(path)) as reader:
-        scan = SegmentScan(path, FileContent(reader), checksum)
-        replay.apply(path, scan.header.size_bytes, scan.batches(following))
-        scan.require(following)
-    return scan.checksum, scan.sealed
+        try:
+            scan = SegmentScan(path, FileContent(reader), checksum)
+            _replay_segment(scan, following, replay, partial(scan.require, following))
+        except UnreadableLog as damage:
+            if not replay.is_before_snapshot:
+                raise
+            replay.skip(damage)
+        except OSError as error:
+            if error.errno != errno.EIO or not replay.is_before_snapshot:
+                raise
+            replay.skip(UnreadableLog(str(path), 0, f"it cannot be read: {error.strerror}"))
+        else:
+            return scan.checksum, scan.sealed
+        replay.usage.start_segment(path, reader.size_bytes())
+    return None, True
+
+
+def _replay_segment(
+    scan: SegmentScan, following: int | None, replay: Replay, check_end: Callable[[], None]
+) -> None:
+    """Replay a segment's records, skipping damaged ones that precede the snapshot's last entry."""
+    while True:
+        try:
+            replay.apply(scan.path, scan.header.size_bytes, scan.batches(following))
+            check_end()
+        except UnreadableLog as damage:
+            if not (replay.is_before_snapshot and scan.skip_damage()):
+                raise
+            replay.skip(damage)
+        else:
+            return
 
 
 def with_damage(error: CorruptLog, damage: list[str]) -> CorruptLog:

@@ -251,9 +251,18 @@ def restored() -> MemoryFileSystem:
     return fs
 
 
-async def test_a_damaged_log_is_not_touched() -> None:
+async def test_damage_that_the_snapshot_covers_does_not_prevent_the_recovery() -> None:
     fs = await survivor()
     path = DATA / "wal" / min(fs.names(DATA / "wal"))
+    fs.replace(path, flipped(fs.read(path), 1100))
+    assert "The snapshot covers" in rescued(fs).warnings[0]
+    _, storage = await reopened(fs)
+    assert [one.index for one in storage.recovered.entries[:-1]] == KEPT
+
+
+async def test_a_damaged_log_is_not_touched() -> None:
+    fs = await survivor()
+    path = DATA / "wal" / max(fs.names(DATA / "wal"))
     fs.replace(path, flipped(fs.read(path), 1100))
     before = fs.read(DATA / "identity.json")
     with pytest.raises(CorruptLog):
