@@ -15,7 +15,6 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from enum import StrEnum
-from math import inf
 from pathlib import Path
 from typing import Final
 
@@ -101,8 +100,8 @@ _STOP_S = 2.0
 _TIME = "%Y-%m-%dT%H:%M:%S"
 
 _SHARED = (
-    "AUDIT_LOG=- and this log go to the same pipe or socket: a slow reader blocks the node, "
-    "and lines may be interleaved. Set AUDIT_LOG to a file"
+    "AUDIT_LOG=- and this log go to the same pipe or socket, so their lines may be interleaved. "
+    "Set AUDIT_LOG to a file"
 )
 
 _log = logging.getLogger("kvorum.audit")
@@ -161,7 +160,6 @@ class AuditLog:
         self._next_loss_log_s = 0.0
         if self._path is None and _is_also_stderr(self._fd):
             _log.warning(_SHARED)
-            self._next_loss_log_s = inf  # Logging would block on the same reader.
         self._rest = b""  # Dequeued lines that are not yet completely written.
         self._partial_bytes = 0  # How much of the first of them is written.
         self._has_failed = False

@@ -3,12 +3,18 @@
 Modules use the standard library: ``logging.getLogger("kvorum.<part>")`` and ``log.info("became
 leader", extra={"term": 3})``. The message is constant for each kind of event, and everything that
 varies goes into fields.
+
+A thread writes the lines, so that a full pipe or a stalled disk cannot block the event loop.
 """
 
 import logging
+import os
+import select
+from collections import deque
 from collections.abc import Mapping
 from datetime import UTC, datetime
-from typing import Literal, TextIO
+from threading import Condition, Thread
+from typing import Final, Literal, TextIO
 
 import msgspec
 
@@ -24,6 +30,11 @@ _STANDARD = frozenset({*vars(logging.makeLogRecord({})), "message", "asctime", "
 _RESERVED = ("time", "level", "logger", "message", "exception")
 _COLOURS = {"DEBUG": "2", "WARNING": "33", "ERROR": "31", "CRITICAL": "1;31"}
 _MESSAGE_WIDTH = 40
+WAITING_BYTES_MAX: Final = 1 << 20
+"""The size of the lines that may wait for a slow reader. Further lines are dropped."""
+FLUSH_S: Final = 1.0
+"""How long an exiting process waits for its last lines to be written."""
+_DROPPED: Final = "log lines were dropped, because the log could not be written"
 
 
 def configure_logs(
@@ -33,13 +44,20 @@ def configure_logs(
 
     ``fields``, such as the node's ID, are added to every JSON line.
     """
-    handler = logging.StreamHandler(stream)
+    handler: logging.Handler
+    try:
+        handler = NonBlockingHandler(stream.fileno())
+    except OSError:  # A stream in memory has no descriptor, and cannot block.
+        handler = logging.StreamHandler(stream)
     on_terminal = stream.isatty()
     if log_format == "human" or (log_format == "auto" and on_terminal):
         handler.setFormatter(HumanFormatter(colour=on_terminal))
     else:
         handler.setFormatter(JsonFormatter(fields or {}))
     root = logging.getLogger()
+    for former in root.handlers:
+        if isinstance(former, NonBlockingHandler):
+            former.close()
     root.handlers[:] = [handler]
     root.setLevel(level.upper())
     for name, lowest in _LIBRARY_LEVELS.items():
@@ -47,6 +65,95 @@ def configure_logs(
         logger.handlers.clear()
         logger.propagate = True
         logger.setLevel(max(root.level, lowest))
+
+
+def dropped_lines() -> int:
+    """Return the number of log lines that this process could not write."""
+    handlers = logging.getLogger().handlers
+    return sum(one.dropped for one in handlers if isinstance(one, NonBlockingHandler))
+
+
+class NonBlockingHandler(logging.Handler):
+    """A handler that queues lines for a writer thread, and drops them if the queue is full.
+
+    Once the queue has drained, a line reports how many were dropped. The thread bypasses
+    ``sys.stderr``, whose lock it would otherwise hold while it is blocked.
+    """
+
+    def __init__(self, descriptor: int, waiting_bytes_max: int = WAITING_BYTES_MAX) -> None:
+        super().__init__()
+        self.dropped = 0
+        self._reported = 0  # how many of the dropped lines the log has mentioned
+        self._descriptor = descriptor
+        self._waiting_bytes_max = waiting_bytes_max
+        self._lines: deque[bytes] = deque()  # includes the line that is being written
+        self._waiting_bytes = 0
+        self._is_closing = False
+        self._changed = Condition()
+        Thread(target=self._run, name="logs", daemon=True).start()
+
+    def emit(self, record: logging.LogRecord) -> None:
+        try:
+            line = self._encode(record)
+        except Exception:  # noqa: BLE001 - as in logging's handlers, the caller must not fail
+            self.handleError(record)
+            return
+        with self._changed:
+            if self._waiting_bytes >= self._waiting_bytes_max:
+                self.dropped += 1
+            else:
+                self._queue(line)
+
+    def flush(self) -> None:
+        """Wait up to ``FLUSH_S`` for the queued lines. ``logging`` calls this at exit."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self._lines, FLUSH_S)
+
+    def close(self) -> None:
+        """Let the thread end once it has written the queued lines."""
+        with self._changed:
+            self._is_closing = True
+            self._changed.notify_all()
+        super().close()
+
+    def _encode(self, record: logging.LogRecord) -> bytes:
+        return f"{self.format(record)}\n".encode(errors="backslashreplace")
+
+    def _queue(self, line: bytes) -> None:
+        self._lines.append(line)
+        self._waiting_bytes += len(line)
+        self._changed.notify_all()
+
+    def _run(self) -> None:
+        while True:
+            with self._changed:
+                self._changed.wait_for(lambda: self._lines or self._is_closing)
+                if not self._lines:
+                    return
+            is_written = self._write(self._lines[0])
+            with self._changed:
+                self._waiting_bytes -= len(self._lines.popleft())
+                if not is_written:
+                    self.dropped += 1
+                elif not self._lines and self.dropped > self._reported:
+                    self._report_dropped()
+                self._changed.notify_all()
+
+    def _report_dropped(self) -> None:
+        record = logging.LogRecord("kvorum.logs", logging.WARNING, "", 0, _DROPPED, None, None)
+        record.lines, self._reported = self.dropped - self._reported, self.dropped
+        self._queue(self._encode(record))
+
+    def _write(self, line: bytes) -> bool:
+        """Write a line. Return False if that fails, as with a closed pipe or a full disk."""
+        while line:
+            try:
+                line = line[os.write(self._descriptor, line) :]
+            except BlockingIOError:  # The process that shares the pipe made it non-blocking.
+                select.select((), (self._descriptor,), ())
+            except OSError:
+                return False
+        return True
 
 
 def extra_fields(record: logging.LogRecord) -> dict[str, object]:

@@ -111,7 +111,7 @@ def test_one_pipe_for_it_and_the_nodes_own_log_is_warned_of(
     for fd in (pipes[0][0], *pipes[1]):
         os.close(fd)
     assert ("same pipe or socket" in caplog.text) == is_shared
-    assert ("dropping lines" in caplog.text) != is_shared, "nobody waits for the reader"
+    assert "dropping lines" in caplog.text
 
 
 def test_a_full_disk_stops_nobody_and_lost_lines_are_counted(tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple, NoReturn
 
 from prometheus_client import CollectorRegistry, GCCollector, PlatformCollector, ProcessCollector
 
+from kvorum.telemetry.logs import dropped_lines
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.telemetry.metrics.meters import PORT, Label, Series, Topic
 
@@ -20,9 +21,9 @@ PAUSE_BUCKETS_S = (
 
 
 class ProcessMetrics(Topic):
-    """The kvorum version, plus the standard ``process_*`` and ``python_*`` metrics."""
+    """The version, dropped log lines, and the standard ``process_*`` and ``python_*`` metrics."""
 
-    title = "Version"
+    title = "Version and logging"
 
     def __init__(self, registry: CollectorRegistry, *, version: str) -> None:
         self._version = version
@@ -39,6 +40,13 @@ class ProcessMetrics(Topic):
             "that an upgrade is in progress or incomplete.",
             lambda: [((self._version,), 1)],
             Label("version", "the kvorum version"),
+        )
+        self.add(
+            "counter",
+            "kvorum_log_lines_dropped_total",
+            "Log lines dropped because standard error was not read in time or could not be "
+            "written. The node never waits for its log.",
+            lambda: [((), dropped_lines())],
         )
 
 
