@@ -14,6 +14,18 @@ info:
     `Idempotency-Key`, which applies it at most once.
 
 
+    Every response names its cluster in the header `Kvorum-Cluster`. Send that value as
+
+    `X-Kvorum-Cluster`, and any other cluster responds with 421.
+
+
+    An abandoned attempt can arrive after its outcome was evicted. To have it rejected, send
+
+    `X-Kvorum-After-Index` with the `Idempotency-Key`: 0 at first, and then the `Kvorum-Index` of the
+
+    last `attempt-too-old` error. Retry at once after that error.
+
+
     Errors are RFC 9457 problem documents with an additional field `error`. An operation lists one
 
     problem type for each status; these are all of them:
@@ -64,10 +76,16 @@ info:
 
     | 412 | `urn:kvorum:problem:precondition-failed` | If-Match or If-None-Match is false. |
 
+    | 412 | `urn:kvorum:problem:attempt-too-old` | Outcomes after X-Kvorum-After-Index were evicted. Retry
+    with the response''s Kvorum-Index. |
+
     | 413 | `urn:kvorum:problem:too-large` | A name, a key, a value or the body exceeds its limit. |
 
     | 415 | `urn:kvorum:problem:unsupported-media-type` | The body''s Content-Type or Content-Encoding
     is not supported. |
+
+    | 421 | `urn:kvorum:problem:wrong-cluster` | X-Kvorum-Cluster is not this node''s Kvorum-Cluster.
+    Try another node. |
 
     | 429 | `urn:kvorum:problem:overloaded` | The node has reached a limit. It is safe to retry. |
 
@@ -4083,6 +4101,7 @@ paths:
                 info:
                   nodeId: Node-1
                   clusterId: 5f0c2a9e3b7d1846
+                  clusterUid: c41d7e09a2b65f38
                   role: leader
                   currentTerm: 3
                   commitIndex: 118
@@ -4140,6 +4159,7 @@ paths:
                 leaderId: Node-1
                 nodeId: Node-1
                 clusterId: 5f0c2a9e3b7d1846
+                clusterUid: c41d7e09a2b65f38
                 term: 3
                 lastContactMs: 12
                 isJoint: false
@@ -5117,6 +5137,12 @@ components:
           examples:
           - 5f0c2a9e3b7d1846
           type: string
+        clusterUid:
+          description: Random id, which differs if the cluster is created again, and survives a restore.
+            Empty below format version 9.
+          examples:
+          - c41d7e09a2b65f38
+          type: string
         term:
           description: Raft term.
           examples:
@@ -5153,6 +5179,7 @@ components:
       - leaderId
       - nodeId
       - clusterId
+      - clusterUid
       - term
       - lastContactMs
       - isJoint
@@ -7179,6 +7206,12 @@ components:
           examples:
           - 5f0c2a9e3b7d1846
           type: string
+        clusterUid:
+          description: Random id, which differs if the cluster is created again, and survives a restore.
+            Empty below format version 9.
+          examples:
+          - c41d7e09a2b65f38
+          type: string
         role:
           description: '`follower`, `pre-candidate`, `candidate` or `leader`.'
           examples:
@@ -7247,6 +7280,7 @@ components:
       required:
       - nodeId
       - clusterId
+      - clusterUid
       - role
       - currentTerm
       - commitIndex

@@ -5,7 +5,7 @@
     KvorumError
       InvalidRequest     not applied; an identical request fails the same way
         Forbidden  Unauthenticated  TooLarge  Compacted  FutureRevision
-        LeaseNotFound  Full  Conflict
+        LeaseNotFound  Full  Conflict  AttemptTooOld
       Rejected           not applied; safe to retry
         NoLeader  Stopped  Overloaded
       OutcomeUnknown     may be applied; retry only with the same request ID (thesis §6.3)
@@ -65,6 +65,18 @@ class LeaseNotFound(InvalidRequest):
 
 class Full(InvalidRequest):
     """The store has reached its quota. Deletes are still allowed, and free space."""
+
+
+class AttemptTooOld(InvalidRequest):
+    """The write may be a late duplicate of one whose outcome was evicted.
+
+    Its request ID has no outcome as of log index ``index``. A client that is still waiting can
+    retry with that index.
+    """
+
+    def __init__(self, message: str, *, index: int) -> None:
+        super().__init__(message)
+        self.index = index
 
 
 class WatchEnded(KvorumError):

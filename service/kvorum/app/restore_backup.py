@@ -24,7 +24,9 @@ from tempfile import TemporaryFile, gettempdir
 from typing import IO, BinaryIO
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from kvorum.app.options import bootstrap_cluster_id
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.etcd.snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.mvcc.commands import Mode
@@ -406,6 +408,7 @@ def restore_backup(
     voters = tuple(NodeId(member) for member in sorted(members))
     head = Head(cluster_id, last, Membership(voters))
     identity = Identity(format_at(machine.level), node_id, address, uid, cluster_id, ())
+    identity = replace(identity, inherited_uid=_inherited_uid(backup, members))
     machine.rebase(revision - former_revision, with_users=with_users)
     with closing(machine.freeze()) as frozen:
         blocks = reporting(frozen.blocks(), on_written)
@@ -423,6 +426,18 @@ def restore_backup(
         len(machine.users.users),
         machine.users.mode is not Mode.ON,
     )
+
+
+def _inherited_uid(backup: Backup, members: Sequence[str]) -> str:
+    """Return the UID of the restored cluster, by which clients recognize it.
+
+    A cluster that shares no peer address with the original may be a copy that runs beside it, so it
+    gets a suffix. A backup without a UID passes on its cluster ID, which clients also know.
+    """
+    uid = backup.machine.cluster_uid or backup.head.cluster_id
+    if any(backup.head.membership.at_address(address) for address in members):
+        return uid
+    return f"{uid.partition('.')[0]}.{bootstrap_cluster_id(members)[:8]}"
 
 
 def reporting(parts: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:

@@ -141,6 +141,7 @@ def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: Argum
         arguments.endpoint = arguments.endpoint or environment.endpoints()
     except InvalidRequest as error:
         parser.error(str(error))
+    arguments.cluster_uid = arguments.cluster_uid or environment.cluster_uid
     arguments.is_by_certificate = arguments.cert_file is not None
     add_credentials(arguments, environment)
     if not is_named and (socket := admin_socket(arguments, environ)):

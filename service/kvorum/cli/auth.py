@@ -461,4 +461,5 @@ def _client(arguments: Namespace, token: str = "") -> Client:
         cert_file=arguments.cert_file,
         key_file=arguments.key_file,
         token=token,
+        cluster_uid=arguments.cluster_uid,
     )

@@ -13,7 +13,7 @@ from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.model import Member, Members, NodeStatus
 from kvorum.client.request import Call, Response
-from kvorum.client.retry import Router, single_endpoint_router
+from kvorum.client.retry import Router
 from kvorum.client.sync.shell import shell_of
 from kvorum.member_status import MemberStatusItem
 
@@ -180,7 +180,7 @@ def take_sample(
         return NodeSample(endpoint, error=why, former_name=names.get(endpoint, ""))
 
     def ask(endpoint: str) -> list[NodeSample]:
-        router = single_endpoint_router(endpoint)
+        router = shell_of(client).status_router(endpoint)
         try:
             if not with_metrics:
                 status = shell_of(client).run(status_call(), timeout_s, router=router)
@@ -234,6 +234,7 @@ def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
         info = {  # the fields of `GET /cluster/info`
             "nodeId": each.name,
             "clusterId": status.cluster_id,
+            "clusterUid": status.cluster_uid,
             "role": each.state,
             "currentTerm": each.term,
             "commitIndex": each.commit_index,

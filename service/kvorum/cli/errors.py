@@ -17,6 +17,7 @@ from kvorum.client.errors import (
     NotSignedIn,
     OutcomeUnknown,
     PreconditionFailed,
+    WrongCluster,
 )
 from kvorum.client.http import UNKNOWN_CA
 
@@ -93,6 +94,10 @@ _LOGIN_HINT = (
 _HINTS: tuple[tuple[type[ClientError], str], ...] = (
     (OutcomeUnknown, "Check whether the write was applied before you retry."),
     (NotSignedIn, _LOGIN_HINT),
+    (
+        WrongCluster,
+        "Check --endpoint and --cluster-uid, or KVORUM_ENDPOINT and KVORUM_CLUSTER_UID.",
+    ),
     (DeadlineExceeded, "Check that a node is running there, or set --endpoint or KVORUM_ENDPOINT."),
 )
 
@@ -125,7 +130,9 @@ def report(
     if isinstance(error, CommandFailed):
         return report_failure(error, console, as_json=as_json)
     hint = hint_of(error)
-    if isinstance(error, DeadlineExceeded) and not is_unreachable(error):
+    if isinstance(error, DeadlineExceeded) and not (
+        is_unreachable(error) or isinstance(error, WrongCluster)
+    ):
         hint = CACERT_HINT if UNKNOWN_CA in error.reasons.values() else ""
     if takes_request_id and isinstance(error, OutcomeUnknown) and error.request_id:
         hint = (

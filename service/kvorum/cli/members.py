@@ -16,6 +16,7 @@ from kvorum.cli.errors import CACERT_HINT, CommandFailed, failed, hint_of
 from kvorum.cli.output import columns, counted
 from kvorum.cli.session import Access, Run, access_of, reports_errors
 from kvorum.client import Client, calls
+from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
 from kvorum.client.http import UNKNOWN_CA
 from kvorum.client.model import Member, Members
@@ -50,12 +51,14 @@ _HINT = (
 class Cluster:
     """A client for membership requests that raises :class:`CommandFailed` for every error.
 
-    Each request uses new connections, so behind a Service it may reach a different node.
+    Each request uses new connections, so behind a Service it may reach a different node. All of
+    them go to the cluster that the first one reached.
     """
 
     endpoints: Sequence[str]
     access: Access
     timeout_s: float | None = None  # per endpoint; the default depends on the type of request
+    known: KnownCluster | None = None
 
     def ask(self, call: Call[T]) -> tuple[bytes, T]:
         """Send a request and return the first successful response, both raw and decoded."""
@@ -73,7 +76,8 @@ class Cluster:
             endpoints, current = router.endpoints, router.endpoints.index(router.current)
             for endpoint in endpoints[current + 1 :]:  # the earlier ones have failed
                 with suppress(ClientError):
-                    other = shell_of(client).run(call, router=single_endpoint_router(endpoint))
+                    only = single_endpoint_router(endpoint, router.cluster)
+                    other = shell_of(client).run(call, router=only)
                     if other[1].is_leader:
                         return other
         return first
@@ -90,6 +94,8 @@ class Cluster:
                 **self.access,
             ) as client:
                 shell_of(client).limits = structs.replace(shell_of(client).limits, one_round=True)
+                router = shell_of(client).router
+                router.cluster = self.known = self.known or router.cluster
                 yield client
         except ClientError as error:
             raise _failure(error) from error
@@ -275,6 +281,7 @@ class ClusterStatus(Struct, rename="camel"):
     store: dict[str, object]
     members: tuple[MemberStatusItem, ...]
     findings: tuple[ReportedIssue, ...] = ()
+    cluster_uid: str = ""
 
     @property
     def security_warnings(self) -> tuple[str, ...]:

@@ -78,7 +78,7 @@ class LeaderView:
             raise _admin_socket_error(f"{short_name(leader.address)} is the leader")
         endpoints = self._endpoints_of(leader.address)
         try:
-            _, own = Cluster(endpoints, self._access, _DIRECT_S).members()
+            _, own = Cluster(endpoints, self._access, _DIRECT_S, self._cluster.known).members()
         except CommandFailed as error:
             message = f"the leader is not responding: {error}"
             raise CommandFailed(Exit.UNAVAILABLE, message) from error
@@ -111,7 +111,7 @@ class LeaderView:
         """Make the node at ``address`` report that it is not ready, so that clients move away."""
         if "socket_file" in self._access:
             raise _admin_socket_error(f"{short_name(address)} must be drained")
-        nearest = Cluster(self._endpoints_of(address), self._access, _DIRECT_S)
+        nearest = Cluster(self._endpoints_of(address), self._access, _DIRECT_S, self._cluster.known)
         nearest.ask(calls.drain_member(member, seconds))
 
     def _endpoints_of(self, address: str) -> tuple[str, ...]:

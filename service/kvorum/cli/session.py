@@ -75,11 +75,12 @@ def warn_of_replay(
 
 
 class Access(Credentials, total=False):
-    """The credential and TLS keyword arguments of a client."""
+    """The credential, TLS and cluster keyword arguments of a client."""
 
     ca_file: str | None
     cert_file: str | None
     key_file: str | None
+    cluster_uid: str
 
 
 def access_of(arguments: Namespace) -> Access:
@@ -87,6 +88,7 @@ def access_of(arguments: Namespace) -> Access:
         ca_file=arguments.cacert,
         cert_file=arguments.cert_file,
         key_file=arguments.key_file,
+        cluster_uid=arguments.cluster_uid,
         **credentials_of(arguments),
     )
 

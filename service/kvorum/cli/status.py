@@ -161,6 +161,9 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
 
 def _check_cluster_ids(sample: ClusterSample) -> Iterator[HealthIssue]:
     clusters = sorted({str(node.info.get("clusterId", "")) for node in sample.reachable})
+    if len(clusters) == 1:  # A cluster that was created again has the ID of its predecessor.
+        uids = {node.info.get("clusterUid") for node in sample.reachable}
+        clusters = sorted(f"{clusters[0]}:{uid}" for uid in uids if uid)
     if len(clusters) > 1:
         message = f"the endpoints belong to several clusters: {', '.join(clusters)}"
         yield HealthIssue(Kind.SEVERAL_CLUSTERS, message)
@@ -313,6 +316,7 @@ def fields(overview: Overview) -> dict[str, object]:
     view = sample.view
     return {
         "clusterId": view.info.get("clusterId", "") if view is not None else "",
+        "clusterUid": view.info.get("clusterUid", "") if view is not None else "",
         "leaderId": sample.leader_id,
         "voters": voters,
         "votersWell": healthy,

@@ -45,6 +45,7 @@ from kvorum.client.errors import (
     ValueMismatch,
     WriteCutOff,
     WriteUnconfirmed,
+    WrongCluster,
 )
 
 if TYPE_CHECKING:
@@ -79,6 +80,7 @@ __all__ = [
     "ValueMismatch",
     "WriteCutOff",
     "WriteUnconfirmed",
+    "WrongCluster",
 ]
 
 

@@ -39,6 +39,7 @@ class ClientOptions(TypedDict, total=False):
     token: str
     renew_token: "RenewToken | None"
     socket_file: str | Path | None
+    cluster_uid: str
 
 
 class Environment:
@@ -54,6 +55,7 @@ class Environment:
             with_home(environ.get(f"KVORUM_{name}", "")) or None
             for name in ("CACERT", "CERT", "KEY", "TOKEN_FILE", "PASSWORD_FILE")
         )
+        self.cluster_uid = environ.get("KVORUM_CLUSTER_UID", "").strip()
         self.password_owner = environ.get("KVORUM_USER") or None
         self.ca_file = ca_file if ca_file and Path(ca_file).exists() else None
 
@@ -82,6 +84,8 @@ class Environment:
             cert_file=self.cert_file,
             key_file=self.key_file,
         )
+        if self.cluster_uid:
+            found["cluster_uid"] = self.cluster_uid
         if given.keys() & {"user", "token", "socket_file"}:
             return found | given
         if self.token_file:

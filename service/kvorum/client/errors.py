@@ -19,6 +19,7 @@
       OutcomeUnknown       the write may be applied; retry only with its request_id
       DeadlineExceeded     the call timed out
         Unavailable          nothing was applied
+          WrongCluster         every endpoint belongs to another cluster
         WriteUnconfirmed     the write may be applied (also an OutcomeUnknown)
       TypeMismatch         a stored value does not fit the requested type (also a ValueError)
       ServerFault          a read failed with an internal server error
@@ -192,6 +193,13 @@ class Unavailable(DeadlineExceeded):
     """No endpoint could serve the call in time. Nothing was applied.
 
     A proxy that retries DELETE requests on its own, such as nginx, may still deliver one.
+    """
+
+
+class WrongCluster(Unavailable):
+    """Every endpoint belongs to another cluster than the one first reached, or the pinned one.
+
+    If the cluster was created again on purpose, create a new client.
     """
 
 

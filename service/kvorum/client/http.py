@@ -12,6 +12,7 @@ import re
 import select
 import socket
 import ssl
+import struct
 import sys
 from base64 import b64encode
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -286,8 +287,12 @@ TLS handshakes.
 IDLE_S = 4.0
 """How long an idle connection is reused. Nodes of release 0.1 close it after five seconds."""
 _WITH_BODY = ("PATCH", "POST", "PUT")
-_RECONNECT_STATUSES = (503, 504)
-"""The node may be partitioned. Behind a load balancer, only a new connection reaches another."""
+_RECONNECT_STATUSES = (421, 503, 504)
+"""The node may be partitioned, or in another cluster.
+
+Behind a load balancer, only a new connection reaches another.
+"""
+_NO_LINGER = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
 
 
 AddrInfo = tuple[int, int, int, str, Any]
@@ -343,7 +348,7 @@ def order_addresses(found: Sequence[AddrInfo], last: int | None) -> list[AddrInf
 def build_request(step: Send, default_headers: Query) -> bytes:
     """Serialise an attempt as an HTTP/1.1 request. Raise ``InvalidRequest`` for a bad header."""
     call = step.call
-    headers = (*default_headers, *call.header_list(), *context_headers())
+    headers = (*default_headers, *call.header_list(), *step.headers, *context_headers())
     content = call.content or b""
     if content or call.method in _WITH_BODY:
         headers += (("content-length", str(len(content))),)
@@ -455,6 +460,15 @@ def is_readable(fd: int) -> bool:
     waiting = select.poll()
     waiting.register(fd, select.POLLIN)
     return bool(waiting.poll(0))
+
+
+def reset_on_close(connection: socket.socket) -> None:
+    """Make closing a socket discard its unsent data, and reset the connection.
+
+    After an ordinary close, the kernel keeps retransmitting an abandoned request for minutes.
+    """
+    with suppress(OSError):  # It is already closed or reset.
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
 
 
 def read_failure(error: OSError) -> NoResponse:

@@ -31,7 +31,7 @@ def build_request(
         request = client.build_request(
             call.method,
             step.endpoint + call.target,
-            headers=[*default_headers, *call.header_list(), *context_headers()],
+            headers=[*default_headers, *call.header_list(), *step.headers, *context_headers()],
             content=call.content,
             timeout=httpx.Timeout(step.read_timeout_s, connect=step.connect_s, pool=step.connect_s),
         )

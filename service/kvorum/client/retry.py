@@ -12,6 +12,11 @@ reported as ``OutcomeUnknown`` unless a later response settles it.
 learns the URL when an endpoint reports that it is the leader. Until then, calls that benefit from
 the leader go to endpoints that have not been ruled out. This finds the leader without extra
 requests.
+
+Each attempt names the cluster that it is meant for (:mod:`kvorum.client.cluster_tag`). A write also
+carries a log index from before its first attempt, so that the cluster can reject an abandoned
+attempt that arrives after the outcome was evicted. The client learns a newer index only from such a
+rejection, and then retries at once.
 """
 
 import json
@@ -19,7 +24,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from types import MappingProxyType
 from typing import Any, Generic, TypeVar
@@ -29,8 +34,9 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.client import errors
+from kvorum.client.cluster_tag import KnownCluster, cluster_id_of
 from kvorum.client.errors import ClientError, InvalidRequest, OutcomeUnknown, Problem
-from kvorum.client.request import Call, Response, from_json
+from kvorum.client.request import Call, Query, Response, from_json
 
 # --- Endpoint selection ----------------------------------------------------------------------
 
@@ -86,8 +92,15 @@ class Router:
     assigns single fields, and a choice based on slightly stale state is still valid.
     """
 
-    def __init__(self, endpoints: Sequence[str], *, jitter: Callable[[], float]) -> None:
+    def __init__(
+        self,
+        endpoints: Sequence[str],
+        *,
+        jitter: Callable[[], float],
+        cluster: KnownCluster | None = None,
+    ) -> None:
         self.endpoints = tuple(endpoints)
+        self.cluster = cluster or KnownCluster()
         self._health = {endpoint: _Health() for endpoint in endpoints}
         self._jitter = jitter
         self.current = self.endpoints[0]
@@ -161,9 +174,9 @@ class Router:
         self._excluded_endpoints |= {endpoint}
 
 
-def single_endpoint_router(endpoint: str) -> Router:
-    """Return a router that uses only ``endpoint``."""
-    return Router((endpoint,), jitter=lambda: 0.0)
+def single_endpoint_router(endpoint: str, cluster: KnownCluster | None = None) -> Router:
+    """Return a router that uses only ``endpoint``. By default, that may belong to any cluster."""
+    return Router((endpoint,), jitter=lambda: 0.0, cluster=cluster)
 
 
 # --- Classification of responses -------------------------------------------------------------
@@ -267,6 +280,12 @@ T = TypeVar("T")
 FAULTS_MAX = 3
 """A call gives up after this many 500 responses, since an internal error rarely goes away."""
 
+FOREIGN_MAX = 3
+"""A call gives up once each endpoint has led to another cluster this often.
+
+Behind a load balancer, the next connection may reach the right one.
+"""
+
 RETRY_AFTER_S_MAX = 30.0
 
 SLOWEST_BYTES_S = 16 << 10
@@ -287,6 +306,9 @@ _REJECTED_BEFORE_LOOKUP = (400, 401, 403, 413)
 
 _NOT_APPLIED_SUFFIX = "; nothing was applied by this request, it is safe to send again"
 """Ends a node's no-leader error. It is stripped, because it does not hold for earlier attempts."""
+
+_PROBE = Call("probe", "GET", "/livez", lambda _: None)
+"""A request without any effect, whose response shows which cluster an endpoint belongs to."""
 
 _LEADERSHIP_BYTES_MAX = 1 << 16
 """Larger responses are not parsed a second time just to learn the leader."""
@@ -316,7 +338,7 @@ class Send:
     """A step: send the call to ``endpoint``, and reply with ``Response`` or ``NoResponse``.
 
     ``read_timeout_s`` limits the wait for the first byte and between reads. ``total_s`` limits the
-    whole attempt.
+    whole attempt. ``headers`` are sent in addition to the call's.
     """
 
     endpoint: str
@@ -324,6 +346,7 @@ class Send:
     connect_s: float
     read_timeout_s: float
     total_s: float
+    headers: Query = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -376,6 +399,35 @@ class _RetryState(Generic[T]):
     reasons: dict[str, str] = field(default_factory=dict)
     failures: Counter[str] = field(default_factory=Counter)
     hopeless: set[str] = field(default_factory=set)  # Endpoints with a permanent failure.
+    foreign: dict[str, int] = field(default_factory=dict)  # Responses from other clusters.
+    tag: str = ""  # The cluster that the attempts are meant for.
+    after_index: int = 0
+
+    def refresh_tag(self) -> None:
+        """Address further attempts to the cluster that the client now knows.
+
+        A write that may have been applied does not follow a restore, which drops its outcome.
+        """
+        cluster = self.router.cluster
+        if cluster.tag == self.tag:
+            return
+        if self.tag and cluster_id_of(cluster.tag) != cluster_id_of(self.tag):
+            if self.is_unsure and self.call.is_write:
+                return
+            self.after_index = 0
+        self.tag = cluster.tag
+
+    def headers(self) -> Query:
+        """Return the headers by which a node recognizes a misdirected or late attempt."""
+        self.refresh_tag()
+        headers: Query = (("x-kvorum-cluster", self.tag),) if self.tag else ()
+        if self.call.request_id:
+            headers += (("x-kvorum-after-index", str(self.after_index)),)
+        return headers
+
+    def is_all_foreign(self, times: int) -> bool:
+        """Return whether every endpoint has led to another cluster at least ``times`` times."""
+        return all(self.foreign.get(endpoint, 0) >= times for endpoint in self.router.endpoints)
 
     def failed(
         self, endpoint: str, reason: str, *, is_unsure: bool, retry_after_s: float = 0.0
@@ -427,7 +479,8 @@ class _RetryState(Generic[T]):
             )
         if self.is_unsure:
             return errors.DeadlineExceeded(what)
-        return errors.Unavailable(f"{what}. Nothing was applied" if self.call.is_write else what)
+        kind = errors.WrongCluster if self.is_all_foreign(1) else errors.Unavailable
+        return kind(f"{what}. Nothing was applied" if self.call.is_write else what)
 
 
 def attempts(
@@ -453,6 +506,7 @@ def attempts(
     allowed_s = (limits.timeout_s if timeout_s is None else timeout_s) + call.long_poll_s
     started_s = clock()
     state = _RetryState(call, router, clock, started_s, started_s + allowed_s)
+    state.tag, state.after_index = router.cluster.tag, router.cluster.after_index
     try:
         return (yield from _attempts(state, limits, outer_clock))
     except errors.ClientClosed as closed:
@@ -472,19 +526,27 @@ def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], f
         state.attempts += 1
         state.sent_s = outer_clock()
         connect_s = min(limits.connect_s, left_s)
-        read_timeout_s = _read_timeout_s(call, limits, left_s, len(router.endpoints))
+        endpoint, is_probe = choice.endpoint, router.cluster.needs_probe(choice.endpoint)
+        sent, headers = (_PROBE, ()) if is_probe else (call, state.headers())
+        read_timeout_s = _read_timeout_s(sent, limits, left_s, len(router.endpoints))
         total_s = max(read_timeout_s, left_s)
-        reply = yield Send(choice.endpoint, call, connect_s, read_timeout_s, total_s)
+        reply = yield Send(endpoint, sent, connect_s, read_timeout_s, total_s, headers)
         assert reply is not None, "the reply to Send is never None"
         if isinstance(reply, NoResponse):
-            _record_failure(state, choice.endpoint, reply)
-        elif _is_final(state, choice.endpoint, reply):
+            _record_failure(state, endpoint, replace(reply, was_sent=False) if is_probe else reply)
+        elif is_probe:
+            _record_probe(state, endpoint, reply)
+        elif _is_for_us(state, endpoint, reply) and _is_final(state, endpoint, reply):
             return _result(state, reply)
         is_hopeless = state.hopeless.issuperset(router.endpoints)
         is_late = clock() - state.started_s >= limits.unreached_s
         is_unreached = not router.was_reached and (is_hopeless or is_late)
         is_round_over = len(state.reasons) == len(router.endpoints)
-        if is_unreached or (limits.one_round and is_round_over):
+        if (
+            is_unreached
+            or (limits.one_round and is_round_over)
+            or state.is_all_foreign(FOREIGN_MAX)
+        ):
             raise state.timed_out()
 
 
@@ -497,6 +559,58 @@ def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: i
         share_s = max(left_s / 2 + call.long_poll_s / 2, 1.0)
     upload_s = len(call.content or b"") / SLOWEST_BYTES_S
     return min(left_s, share_s, limits.attempt_s + call.long_poll_s + upload_s)
+
+
+def _record_probe(state: _RetryState[Any], endpoint: str, response: Response) -> None:
+    if "kvorum-cluster" in response.headers or classify(response, is_write=False) is Verdict.DONE:
+        _is_own_cluster(state, endpoint, response, is_unsure=False)
+    else:
+        state.router.was_reached = True
+        reason = f"{response.status} {parse_problem(response).detail}"
+        state.failed(endpoint, reason, is_unsure=False, retry_after_s=retry_after_s(response))
+
+
+def _is_own_cluster(
+    state: _RetryState[Any], endpoint: str, response: Response, *, is_unsure: bool
+) -> bool:
+    """Return whether the client's cluster responded. If not, record a failure of the endpoint."""
+    state.router.was_reached = True
+    mismatch = state.router.cluster.observe(endpoint, response.headers.get("kvorum-cluster", ""))
+    if mismatch is None:
+        return True
+    state.failed(endpoint, mismatch.reason, is_unsure=is_unsure)
+    if mismatch.is_foreign:
+        state.foreign[endpoint] = state.foreign.get(endpoint, 0) + 1
+    return False
+
+
+def _is_for_us(state: _RetryState[Any], endpoint: str, response: Response) -> bool:
+    """Return whether the client's cluster handled the attempt. If not, prepare the next one."""
+    tag = response.headers.get("kvorum-cluster", "")
+    if not tag and classify(response, is_write=False) is not Verdict.DONE:
+        return True  # It may be from a proxy, and says nothing about the cluster.
+    is_misdirected = response.status == 421 and bool(tag)
+    # Only a write that was sent before any tag was known can have reached another cluster.
+    is_unsure = state.call.is_write and not is_misdirected
+    if not _is_own_cluster(state, endpoint, response, is_unsure=is_unsure):
+        if is_unsure:
+            detail = f"{endpoint} {state.reasons[endpoint]}, and may have applied the write"
+            raise OutcomeUnknown(detail, request_id=state.call.request_id)
+        return False
+    if is_misdirected:
+        sent = state.tag
+        state.refresh_tag()
+        if state.tag != tag or sent == tag:
+            state.failed(endpoint, f"its cluster is now {tag}", is_unsure=False)
+        return False
+    index = response.headers.get("kvorum-index", "")
+    if response.status == 412 and index.isdecimal():
+        if int(index) <= state.after_index:
+            state.failed(endpoint, parse_problem(response).detail, is_unsure=False)
+        else:
+            state.after_index = state.router.cluster.after_index = int(index)
+        return False
+    return True
 
 
 def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> bool:

@@ -5,13 +5,23 @@ import time
 from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
+from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.completion import HidesInternals
 from kvorum.client.errors import ClientClosed
 from kvorum.client.http import FileContext, FileName, Identity, span_maker
 from kvorum.client.leasing import lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, to_seconds
-from kvorum.client.retry import Limits, NoResponse, Reply, Router, Send, Steps, attempts
+from kvorum.client.retry import (
+    Limits,
+    NoResponse,
+    Reply,
+    Router,
+    Send,
+    Steps,
+    attempts,
+    single_endpoint_router,
+)
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -31,6 +41,7 @@ class Config(NamedTuple):
     transport: Any
     socket_file: FileName
     tracer_provider: "TracerProvider | None"
+    cluster_uid: str = ""
 
 
 class ClientState(HidesInternals):
@@ -39,7 +50,8 @@ class ClientState(HidesInternals):
     def __init__(self, config: Config) -> None:
         self._config = config
         self.limits = config.limits
-        self.router = Router(config.endpoints, jitter=SystemRandom().random)
+        cluster = KnownCluster(config.cluster_uid)
+        self.router = Router(config.endpoints, jitter=SystemRandom().random, cluster=cluster)
         self.clock = time.monotonic
         self._span = span_maker(config.tracer_provider)
         self._is_closed = False
@@ -54,6 +66,10 @@ class ClientState(HidesInternals):
         """Raise ``ClientClosed`` if the client has been closed."""
         if self._is_closed:
             raise ClientClosed("the client is closed")
+
+    def status_router(self, endpoint: str) -> Router:
+        """Return a router for asking one endpoint about itself: of any cluster, unless pinned."""
+        return single_endpoint_router(endpoint, KnownCluster(self._config.cluster_uid))
 
     def _attempts(self, call: Call[T], timeout_s: Duration | None, router: Router) -> Steps[T]:
         limit_s = to_seconds(timeout_s)

@@ -1,12 +1,19 @@
-"""The replicated metadata of cluster members: directory UID, name, client address and progress."""
+"""The replicated metadata of members (directory UID, name, address, progress) and the cluster."""
 
 from collections.abc import Collection, Mapping, Sequence
+from typing import Final
 from zlib import crc32
 
 import msgspec
 
 from kvorum.mvcc.member_progress import MemberProgress, merge_progress
 from kvorum.mvcc.types import Row
+
+CLUSTER: Final = ""
+"""The member ID under which the cluster itself is introduced, with its UID (format level 9).
+
+Earlier releases accept such an entry in a backup and drop it, so they can still restore the backup.
+"""
 
 _encode = msgspec.msgpack.Encoder().encode
 
@@ -25,7 +32,7 @@ class Introduction(Row, frozen=True):
 class Introductions:
     """Member metadata by member ID. A member's first UID is kept until the member is removed."""
 
-    __slots__ = ("digest", "etcd_addresses", "introductions", "progress")
+    __slots__ = ("cluster_uid", "digest", "etcd_addresses", "introductions", "progress")
 
     def __init__(
         self,
@@ -36,8 +43,16 @@ class Introductions:
         self.progress = dict(progress or {})
         self.etcd_addresses = dict(etcd_addresses or {})  # of those that serve etcd's API
         self.introductions = dict(introductions or {})
+        cluster = self.introductions.pop(CLUSTER, None)
+        self.cluster_uid = "" if cluster is None else cluster.uid
         self.digest = 0
         self._update_digest()
+
+    @property
+    def stored(self) -> dict[str, Introduction]:
+        """The introductions as a snapshot stores them: sorted, and including the cluster's."""
+        cluster = {CLUSTER: Introduction(self.cluster_uid, "")} if self.cluster_uid else {}
+        return cluster | dict(sorted(self.introductions.items()))
 
     def advertise(self, member: str, etcd_address: str) -> None:
         """Set the address at which a member serves etcd's API, or clear it with "".
@@ -55,6 +70,10 @@ class Introductions:
 
         Return False if the member is already registered with another UID.
         """
+        if member == CLUSTER:
+            self.cluster_uid = self.cluster_uid or introduction.uid
+            self._update_digest()
+            return self.cluster_uid == introduction.uid
         known = self.introductions.get(member)
         if known is not None and known.uid != introduction.uid:
             return False
@@ -80,7 +99,7 @@ class Introductions:
         self._update_digest()
 
     def _update_digest(self) -> None:
-        self.digest = crc32(_encode(sorted(self.introductions.items())))
+        self.digest = crc32(_encode(list(self.stored.items())))
         if self.etcd_addresses:  # Without addresses, the digest equals that of formats 3 to 6.
             self.digest = crc32(_encode(sorted(self.etcd_addresses.items())), self.digest)
         if self.progress:

@@ -142,9 +142,19 @@ class StateReads:
         return len(self._outcomes)
 
     @property
+    def forgotten_index(self) -> int:
+        """The log index up to which request outcomes may have been evicted."""
+        return self._outcomes.forgotten_index
+
+    @property
     def members(self) -> Mapping[str, Introduction]:
         """The registered metadata of each member, by member ID."""
         return self._members.introductions
+
+    @property
+    def cluster_uid(self) -> str:
+        """The cluster's permanent random UID, or "" until one is recorded at format level 9."""
+        return self._members.cluster_uid
 
     def etcd_address_of(self, member: str) -> str:
         """Return the address that a member last advertised for etcd's API, or ""."""
@@ -420,7 +430,7 @@ class StateMachine(StateReads):
         level = self._level if with_past else self.users.least_level
         store, outcomes = self._store, self._outcomes if with_past else self._empty_outcomes()
         alarms = sorted(self._quota.alarms) if with_past else ()
-        members = self._members if with_past else Introductions(self._members.introductions)
+        members = self._members if with_past else Introductions(self._members.stored)
         store_digest = store.digest if with_past else store.records_only_digest
         head = Head(
             applied_index=self.applied_index,
@@ -434,7 +444,7 @@ class StateMachine(StateReads):
             lease_count=len(self._leases),
             is_full=self._quota.is_full,
             state_hash=self._hash(store_digest, outcomes, members, level, alarms),
-            members=dict(sorted(self._members.introductions.items())),
+            members=self._members.stored,
         )
         users = None if self.users.is_untouched else self.users.view()
         return FrozenState(

@@ -210,6 +210,7 @@ class Readiness:
         context: NodeContext,
         *,
         awaits_revision: Callable[[], bool],
+        awaits_uid: Callable[[], bool],
         first_users: FirstUsers,
         stall: StallDetector,
         drain: Drain,
@@ -219,6 +220,7 @@ class Readiness:
         self._machine = context.machine
         self._leadership = context.leadership
         self._awaits_revision = awaits_revision
+        self._awaits_uid = awaits_uid
         self._first_users = first_users
         self._fence = context.fence
         self._stall = stall
@@ -278,6 +280,8 @@ class Readiness:
             return "this node has caught up and is becoming a voter"
         if self._awaits_revision():
             return "the store is creating its first revision"
+        if self._awaits_uid():
+            return "the new cluster is recording its UID"
         return self._first_users.reason()
 
     def _is_becoming_voter(self) -> bool:

@@ -19,6 +19,7 @@ from kvorum.mvcc.format_level import BEGIN_LEVEL, CLIENT_ADDRESSES_LEVEL, decode
 from kvorum.mvcc.types import Outcome
 from kvorum.node.applier import LogMemory
 from kvorum.node.auth.login import TokenUsage
+from kvorum.node.cluster_uid import ClusterUid
 from kvorum.node.context import NodeContext
 from kvorum.node.health import Availability, FullStore
 from kvorum.node.latency import LatencyMonitor, StallDetector
@@ -242,6 +243,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     handover: LeadershipTransfer
     introduction: SelfIntroduction
     format_level: FormatLevel
+    cluster_uid: ClusterUid
     full_store: FullStore
     first_revision: FirstRevision
     availability: Availability
@@ -262,6 +264,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
         self.sender.tick()
         self.introduction.tick()
         self.format_level.tick()
+        self.cluster_uid.tick()
         self.full_store.tick()
         self.first_revision.tick()
         self.availability.tick()

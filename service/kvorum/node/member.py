@@ -21,6 +21,7 @@ from kvorum.node.audit import Audit
 from kvorum.node.auth.admin import AdminContext, Revocations, upgrade_blocker
 from kvorum.node.auth.login import Passwords, TokenUsage
 from kvorum.node.authenticator import Authenticator
+from kvorum.node.cluster_uid import ClusterUid
 from kvorum.node.context import NodeContext
 from kvorum.node.driver import BatchDelay, Driver, Scheduler
 from kvorum.node.health import (
@@ -31,7 +32,13 @@ from kvorum.node.health import (
     Readiness,
     StateComparison,
 )
-from kvorum.node.housekeeping import FirstRevision, FormatLevel, PeriodicWork, SelfIntroduction
+from kvorum.node.housekeeping import (
+    FirstRevision,
+    FormatLevel,
+    InternalWrites,
+    PeriodicWork,
+    SelfIntroduction,
+)
 from kvorum.node.latency import LatencyMonitor, StallDetector
 from kvorum.node.leader import Eligibility, Fence, KnownLeader
 from kvorum.node.linearizable import LinearizableReads, ReadBatchDelay
@@ -262,6 +269,7 @@ class Member:
         context = self._context
         roles = RoleHistory(context.core.state, context.clock)
         own_report = OwnReport(context, roles, self.stall, self.state_check, self._ports.host)
+        uid_writes = InternalWrites("cluster-uid", self.options, self.proposals)
         return PeriodicWork(
             empty_batches=EmptyBatches(context, stamps=self.stamps),
             stall=self.stall,
@@ -275,6 +283,7 @@ class Member:
             cut_off=IsolationMonitor(context, self.stall, self.hub),
             token_uses=TokenUsage(context, self.proposals, self.hub),
             format_level=FormatLevel(context),
+            cluster_uid=ClusterUid(context, propose=uid_writes.write),
             full_store=FullStore(context),
             sender=SnapshotSender(context, request_snapshot=self._taker.request_snapshot),
             roles=roles,
@@ -289,6 +298,7 @@ class Member:
         readiness = Readiness(
             context,
             awaits_revision=lambda: first_revision.is_awaited,
+            awaits_uid=lambda: self.periodic.cluster_uid.is_awaited,
             first_users=first_users,
             stall=self.stall,
             drain=drain,
@@ -315,6 +325,7 @@ class Member:
             users=users,
             first_users=first_users,
             first_revision=first_revision,
+            cluster_uid=self.periodic.cluster_uid,
             changes=self.membership_changes,
             handover=self.handover,
             backups=self._backups,

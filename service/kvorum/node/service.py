@@ -13,6 +13,7 @@ from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions
 from kvorum.node.audit import Audit, Auditor
 from kvorum.node.auth.admin import STILL_UPGRADING, AdminContext, AuthAdmin, upgrade_blocker
+from kvorum.node.cluster_uid import ClusterUid
 from kvorum.node.context import NodeContext
 from kvorum.node.health import Drain, FirstUsers, Readiness
 from kvorum.node.housekeeping import FirstRevision
@@ -57,6 +58,7 @@ class Components:
     users: AdminContext
     first_users: FirstUsers
     first_revision: FirstRevision
+    cluster_uid: ClusterUid
     changes: MembershipChanges
     handover: LeadershipTransfer
     backups: Backups
@@ -113,6 +115,7 @@ class KvService:
         self._no_leader = Leadership(False, "")
         self.drain = components.drain
         self.first_revision = components.first_revision
+        self.cluster_uid = components.cluster_uid
         self.overviews = Overviews(components.reports, self.members)
         self.readiness = components.readiness
         self._offer(writes, reads, components.lock_queues)

@@ -24,6 +24,12 @@ ADDRESS: Final[ContextVar[str | None]] = ContextVar("kvorum.address", default=No
 It is None for the node's own work, such as rechecking pending requests.
 """
 
+ATTEMPT: Final[ContextVar[tuple[str, int] | None]] = ContextVar("kvorum.attempt", default=None)
+"""The current request's id, and a log index that its client knew before it first used that id.
+
+It is None unless the client sent both. See :mod:`kvorum.node.writes`.
+"""
+
 
 class Identity(Struct, frozen=True):
     """An authenticated user and the credential that was used."""

@@ -9,6 +9,12 @@ There are two rules for choosing it:
   can vouch only for what it has applied.
 - A generated id is new, so it can use the highest index known to be committed. The applied index
   would be correct too, but would make the writes of a lagging node fail needlessly.
+
+The first rule assumes that an attempt arrives while the outcome of any other is still retained. A
+proxy or a kernel can deliver an abandoned attempt much later. A client can therefore send a log
+index that precedes all of its attempts (:data:`~kvorum.node.types.ATTEMPT`). If outcomes after that
+index were evicted, the attempt is rejected with a newer index. A client that is still waiting
+retries with it, and an abandoned attempt has no client to do so.
 """
 
 import re
@@ -19,7 +25,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from kvorum.errors import Conflict, Forbidden, InvalidRequest, TooLarge
+from kvorum.errors import AttemptTooOld, Conflict, Forbidden, InvalidRequest, TooLarge
 from kvorum.mvcc.commands import (
     REPEATABLE,
     Change,
@@ -52,7 +58,7 @@ from kvorum.node.context import NodeContext
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions
 from kvorum.node.proposals import Proposals
 from kvorum.node.txn_results import Get, Transaction, TxnOp, TxnReads, TxnResult, revision_before
-from kvorum.node.types import Waiter
+from kvorum.node.types import ATTEMPT, Waiter
 
 WriteRequest = (
     Put
@@ -316,17 +322,33 @@ class WriteService:
         encoded = encode_command(command)
         if txn is not None or type(command) is EtcdTxn:  # Others are far below the limit.
             self._checks.check_command_size(encoded)
+        # A repeatable command, such as a keep-alive, must run even if its id was used before.
+        first: Outcome | None = None
+        if may_repeat and type(command) not in REPEATABLE:
+            first = machine.outcome(request_id)
+            if first is None:
+                self._check_attempt(request.request_id)
         if self._auditor is not None:
             waiter = self._auditor.follow_write(command, txn, waiter)
 
-        # A repeatable command, such as a keep-alive, must run even if its id was used before.
-        if may_repeat and type(command) not in REPEATABLE:
-            first = machine.outcome(request_id)
-            if first is not None:
-                waiter.set_result(Repeated.of(replace(first, request_id=request.request_id)))
-                return
+        if first is not None:
+            waiter.set_result(Repeated.of(replace(first, request_id=request.request_id)))
+            return
         weight = 1 if type(command) in _UNIT_WEIGHT else weight_of(command, machine)
         self._proposals.submit(request_id, encoded, waiter, weight, permissions)
+
+    def _check_attempt(self, request_id: str) -> None:
+        """Raise ``AttemptTooOld`` if another attempt's outcome may have been evicted."""
+        attempt, machine = ATTEMPT.get(), self._machine
+        if attempt is None or attempt[0] != request_id:  # A request may cause further writes.
+            return
+        if attempt[1] < machine.forgotten_index:
+            raise AttemptTooOld(
+                f"this attempt dates from log index {attempt[1]}, and outcomes up to index "
+                f"{machine.forgotten_index} have been evicted. It was not applied; send it again "
+                f"with index {machine.applied_index}",
+                index=machine.applied_index,
+            )
 
     def _future(self, request: WriteRequest) -> "Future[Outcome]":
         future = self._futures.new()

@@ -14,6 +14,7 @@ from kvorum.rest.middleware import (
     AuthMiddleware,
     Backend,
     BrowserMiddleware,
+    ClusterMiddleware,
     HttpApp,
     MetricsMiddleware,
     RequestContext,
@@ -55,7 +56,7 @@ class RestApp:
         self._backend = backend
         api = create_api()
         self._find_route = route_finder(api)
-        stack: HttpApp = BrowserMiddleware(AuthMiddleware(api))
+        stack: HttpApp = ClusterMiddleware(BrowserMiddleware(AuthMiddleware(api)))
         if observer is not None:
             stack = MetricsMiddleware(stack, observer)
         self._stack = stack if spans is None else TracingMiddleware(stack, spans)

@@ -88,9 +88,17 @@ USER_CHANGE_REJECTED = _define(
 )
 COMPACTED = _define(410, "compacted", "The revision has been compacted; see `oldestRevision`.")
 PRECONDITION_FAILED = _define(412, "precondition-failed", "If-Match or If-None-Match is false.")
+ATTEMPT_TOO_OLD = _define(
+    412,
+    "attempt-too-old",
+    "Outcomes after X-Kvorum-After-Index were evicted. Retry with the response's Kvorum-Index.",
+)
 TOO_LARGE = _define(413, "too-large", "A name, a key, a value or the body exceeds its limit.")
 UNSUPPORTED_MEDIA_TYPE = _define(
     415, "unsupported-media-type", "The body's Content-Type or Content-Encoding is not supported."
+)
+WRONG_CLUSTER = _define(
+    421, "wrong-cluster", "X-Kvorum-Cluster is not this node's Kvorum-Cluster. Try another node."
 )
 OVERLOADED = _define(429, "overloaded", "The node has reached a limit. It is safe to retry.")
 INTERNAL = _define(500, "internal-error", "An unexpected error occurred; see the node's log.")
@@ -133,6 +141,7 @@ _BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
     errors.Conflict: CONFLICT,
     errors.UserChangeRefused: USER_CHANGE_REJECTED,
     errors.Compacted: COMPACTED,
+    errors.AttemptTooOld: ATTEMPT_TOO_OLD,
     errors.TooLarge: TOO_LARGE,
     errors.Overloaded: OVERLOADED,
     errors.Rejected: REJECTED,
@@ -227,6 +236,8 @@ def _translate(error: Exception) -> RequestFailed:
         headers.append((b"retry-after", b"%d" % max(1, math.ceil(error.retry_after_s))))
         if problem_type is REJECTED:  # A load balancer picks another node only on reconnection.
             headers.append(CLOSE)
+    elif isinstance(error, errors.AttemptTooOld):
+        headers.append((b"kvorum-index", b"%d" % error.index))
     elif isinstance(error, errors.UsersCountNow):
         headers += RETRY_SOON
     elif isinstance(error, errors.Unauthenticated):

@@ -43,12 +43,16 @@ from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
 from kvorum.node.txn_results import Transaction, is_cheap_branch
-from kvorum.node.types import KeyQuery, ReadResult, Staleness
+from kvorum.node.types import ATTEMPT, KeyQuery, ReadResult, Staleness
 from kvorum.rest.errors import ErrorContext, problem_response
 from kvorum.rest.headers import (
+    AFTER_INDEX,
+    CLUSTER,
+    EXPECTED_CLUSTER,
     REVISION_MAX,
     check_json_type,
     is_raw,
+    parse_after_index,
     parse_idempotency_key,
     parse_media_type,
     preconditions,
@@ -106,19 +110,20 @@ _METHODS: Final = {name.encode(): name for name in ("GET", "PUT", "POST", "PATCH
 _HEADER: Final = re.compile(rb"([A-Za-z-]+): ?([\x21-\x7e](?:[\x20-\x7e]*[\x21-\x7e])?)")
 _VARIABLE_HEADER: Final = re.compile(
     rb"\n(authorization|idempotency-key|if-match|if-none-match"
-    rb"|x-[a-z0-9-]+|forwarded|via|traceparent|tracestate): ?"
+    rb"|x-(?!kvorum-cluster:)[a-z0-9-]+|forwarded|via|traceparent|tracestate): ?"
     rb"([\x21-\x7e][\x20-\x7e]*+)(?<! )\r(?=\n)",
     re.IGNORECASE,
 )
 """Headers that differ between users or requests, which are removed before the cache lookup.
 
-The second group is added by proxies and tracing libraries, and means nothing to this API.
+Apart from X-Kvorum-After-Index, the second group is added by proxies and tracing libraries, and
+means nothing to this API.
 """
 _UNCACHEABLE: Final = re.compile(rb"authorization|idempotency-key|traceparent", re.IGNORECASE)
 _LENGTH: Final = re.compile(rb"0|[1-9][0-9]{0,8}")
 _CONSTANT_HEADERS: Final = frozenset(
     b"accept accept-encoding accept-language cache-control connection content-length content-type "
-    b"host pragma user-agent".split()
+    b"host pragma user-agent x-kvorum-cluster".split()
 )
 _UNSUPPORTED: Final = ParsedHead(-1)
 _SUCCESS: Final = Status.SUCCESS
@@ -208,6 +213,8 @@ class RequestParser:
             values.get(b"idempotency-key", b""),
             values.get(b"if-match", b""),
             values.get(b"if-none-match", b""),
+            head.cluster,
+            values.get(AFTER_INDEX, b""),
         )
         # A token may be cached, but a password would stay in memory for as long as the node runs.
         if len(values) == 1 and head.authorization.startswith(b"Bearer "):
@@ -245,6 +252,7 @@ class RequestParser:
             int(length),
             b"" if content_type == JSON_TYPE else content_type,
             b"" if accept in (JSON_TYPE, b"*/*") else accept,
+            cluster=values.get(EXPECTED_CLUSTER, b""),
         )
 
 
@@ -252,23 +260,32 @@ class RequestParser:
 
 
 class ResponseTemplates:
-    """A formatter that caches what responses share: status line, date and leader."""
+    """A formatter that caches what responses share: status line, date, cluster and leader."""
 
-    __slots__ = ("_body", "_default_headers", "_head", "_leadership")
+    __slots__ = ("_body", "_default_headers", "_head", "_leadership", "_tag")
 
     def __init__(self) -> None:
         self._default_headers: Sequence[tuple[bytes, bytes]] = ()
         self._leadership: Leadership | None = None
-        self._head = self._body = b""
+        self._head = self._body = self._tag = b""
 
     def refresh(
-        self, default_headers: Sequence[tuple[bytes, bytes]], leadership: Leadership
+        self, default_headers: Sequence[tuple[bytes, bytes]], leadership: Leadership, tag: bytes
     ) -> None:
-        """Rebuild the cached response prefixes if the default headers or the leader changed."""
-        if default_headers is self._default_headers and leadership is self._leadership:
+        """Rebuild the cached response prefixes if one of the arguments changed."""
+        if (
+            default_headers is self._default_headers
+            and leadership is self._leadership
+            and tag is self._tag
+        ):
             return
-        self._default_headers, self._leadership = default_headers, leadership
-        headers = [*default_headers, (b"content-type", JSON_TYPE), (b"cache-control", NO_STORE)]
+        self._default_headers, self._leadership, self._tag = default_headers, leadership, tag
+        headers = [
+            *default_headers,
+            (CLUSTER, tag),
+            (b"content-type", JSON_TYPE),
+            (b"cache-control", NO_STORE),
+        ]
         self._head = b"HTTP/1.1 200 OK\r\n" + _header_lines(headers) + b"content-length: "
         leader = NodeResponse(is_leader=leadership.is_leader, leader_id=leadership.leader_id)
         self._body = encode_json(leader)[:-1] + b',"requestId":'
@@ -313,7 +330,7 @@ class ResponseTemplates:
         """Serialize a response as HTTP/1.1 bytes. ``last`` adds ``Connection: close``."""
         if response.status == 200 and not response.headers and not last:  # Always JSON.
             return b"%s%d\r\n\r\n%s" % (self._head, len(response.body), response.body)
-        headers = [*self._default_headers, *response.all_headers()]
+        headers = [*self._default_headers, (CLUSTER, self._tag), *response.all_headers()]
         if last and CLOSE not in response.headers:
             headers.append(CLOSE)
         return b"HTTP/1.1 %d %s\r\n%s\r\n%s" % (
@@ -348,6 +365,7 @@ class FastRequest(ABC):
     """
 
     __slots__ = (
+        "_after_index",
         "_on_done",
         "connection",
         "error",
@@ -364,6 +382,8 @@ class FastRequest(ABC):
         self.method, self.route, self.raw_key = parsed.method, parsed.route, parsed.key
         key = parsed.head.idempotency_key
         self.request_id = parse_idempotency_key(key) if key else ""
+        after_index = parsed.head.after_index
+        self._after_index = parse_after_index(after_index) if after_index else None
         self.result: Any = None
         self.error: Exception | None = None
 
@@ -379,10 +399,15 @@ class FastRequest(ABC):
         is_retryable = bool(self.request_id)
         if not is_retryable:
             self.request_id = kv.new_request_id()
+        token = None
+        if is_retryable and self._after_index is not None:
+            token = ATTEMPT.set((self.request_id, self._after_index))
         try:
             self._submit(kv, is_retryable=is_retryable)
         except Exception as error:  # noqa: BLE001 - every error becomes a problem document
             self.set_exception(error)
+        if token is not None:
+            ATTEMPT.reset(token)
 
     def done(self) -> bool:
         """Return whether the request has completed. A client disconnect does not cancel it."""
@@ -643,6 +668,7 @@ class FastPath:
         It declines the requests that ``spans`` samples for tracing.
         """
         self._auth = auth
+        self._cluster_tag = auth.internal.cluster_uid.tag
         self._options = options
         self._observer = observer
         self._call_soon = call_soon
@@ -656,7 +682,7 @@ class FastPath:
     def take(self, data: bytes, connection: Connection) -> bool:
         """Start serving the raw HTTP request in ``data``. Return False if it is declined."""
         parsed = self._parser.parse(data)
-        if parsed is None:
+        if parsed is None or (parsed.head.cluster and parsed.head.cluster != self._cluster_tag()):
             return False
         try:
             request = prepare_request(parsed, self._options)
@@ -690,10 +716,10 @@ class FastPath:
     def _respond_to_all(self) -> None:
         finished, self._finished = self._finished, []
         templates, leadership = self._templates, self._auth.internal.leadership()
-        observe = self._observer.request
+        observe, tag = self._observer.request, self._cluster_tag()
         for request in finished:
             connection, status = request.connection, 200
-            templates.refresh(connection.default_headers, leadership)
+            templates.refresh(connection.default_headers, leadership, tag)
             last = not connection.keep_alive
             raw = b"" if last or request.error is not None else request.from_template(templates)
             if not raw:

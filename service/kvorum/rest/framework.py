@@ -37,11 +37,14 @@ from kvorum.asgi import (
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.types import KeyRange
 from kvorum.node.service import KvService
+from kvorum.node.types import ATTEMPT
 from kvorum.rest.headers import (
+    AFTER_INDEX,
     REVISION_MAX,
     check_encoding,
     check_json_type,
     is_raw,
+    parse_after_index,
     parse_content_length,
     parse_idempotency_key,
 )
@@ -369,4 +372,6 @@ async def provide_request_id(
         context.request_id = kv.new_request_id()
     else:
         context.request_id = parse_idempotency_key(idempotency_key.encode("latin-1"))
+        after_index = request.header(AFTER_INDEX)
+        ATTEMPT.set((context.request_id, parse_after_index(after_index)) if after_index else None)
     return context.request_id

@@ -2,12 +2,21 @@
 
 import re
 from collections.abc import Iterable, Iterator
+from typing import Final
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import Compare, Field, Relation
 from kvorum.rest.errors import UNKNOWN_CODING, UNSUPPORTED_MEDIA_TYPE, RequestFailed
 
 REVISION_MAX = (1 << 63) - 1
+
+CLUSTER: Final = b"kvorum-cluster"
+"""The response header with the cluster's tag (:mod:`kvorum.node.cluster_uid`)."""
+# These two start with x-, because earlier releases serve no other unknown header on the fast path.
+EXPECTED_CLUSTER: Final = b"x-kvorum-cluster"
+"""The request header with the tag of the only cluster that may serve the request."""
+AFTER_INDEX: Final = b"x-kvorum-after-index"
+"""The request header with a log index that precedes all attempts (:mod:`kvorum.node.writes`)."""
 
 _LIST_MARK = re.compile(rb'\\.|"|,', re.DOTALL)
 _SF_STRING = re.compile(rb'"((?:[\x20-\x21\x23-\x5b\x5d-\x7e]|\\["\\])*)"')
@@ -182,6 +191,16 @@ def parse_idempotency_key(field: bytes) -> str:
             )
         text = re.sub(rb"\\(.)", rb"\1", match[1])
     return parse_request_id(text, "Idempotency-Key")
+
+
+def parse_after_index(field: bytes) -> int:
+    """Parse the log index in an X-Kvorum-After-Index header."""
+    if not field.isdigit() or len(field) > 19:
+        raise InvalidRequest(
+            f"X-Kvorum-After-Index {_excerpt(field)!r} is not a log index; send 0, or the "
+            "Kvorum-Index of an earlier response"
+        )
+    return int(field)
 
 
 def parse_request_id(text: bytes, name: str) -> str:

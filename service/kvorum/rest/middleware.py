@@ -1,4 +1,4 @@
-"""ASGI middleware: tracing, metrics, browser rules and authentication.
+"""ASGI middleware: tracing, metrics, the cluster check, browser rules and authentication.
 
 It wraps the Litestar application instead of being registered with it, because Litestar runs its
 middleware after routing. Unauthenticated clients must not learn which routes exist, and requests
@@ -21,7 +21,8 @@ from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
 from kvorum.node.watches.feed import FrameCache, ProgressNotifier
 from kvorum.rest.browser import cookie_token
-from kvorum.rest.errors import ErrorContext, problem_response
+from kvorum.rest.errors import WRONG_CLUSTER, ErrorContext, RequestFailed, problem_response
+from kvorum.rest.headers import CLUSTER, EXPECTED_CLUSTER
 from kvorum.rest.probes import PROBE_PATHS, Probes
 from kvorum.rest.types import RestOptions
 from kvorum.telemetry.spans import Admission, Attributes, RequestSpans
@@ -108,6 +109,32 @@ def _on_start(send: Send, action: Callable[[int, list[tuple[bytes, bytes]]], Non
         await send(message)
 
     return wrapped
+
+
+# --- The cluster's identity ------------------------------------------------------------
+
+
+class ClusterMiddleware(Struct):
+    """Name the cluster in every response, and respond with 421 if the client expects another.
+
+    This precedes authentication, because the credentials are meant for the other cluster too.
+    """
+
+    app: HttpApp
+
+    async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        tag = context_of(scope).backend.auth.internal.cluster_uid.tag
+        send = _on_start(send, lambda _, sent: sent.insert(0, (CLUSTER, tag())))
+        for name, value in scope["headers"]:
+            if name == EXPECTED_CLUSTER and value.strip() != tag():
+                error = RequestFailed(
+                    WRONG_CLUSTER,
+                    f"the request is for cluster {value[:100].decode('latin-1')}, but this node's "
+                    f"is {tag().decode()}; nothing was applied, check the endpoint",
+                )
+                await error_response(scope, error)(scope, receive, send)
+                return
+        await self.app(scope, receive, send)
 
 
 # --- Authentication --------------------------------------------------------------------

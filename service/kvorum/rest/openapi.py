@@ -51,6 +51,13 @@ Every 4xx, 503 and 507 means that the write was **not applied**. After a 504, a 
 connection its outcome is unknown. Look it up at `/command/{id}`, or retry with the same
 `Idempotency-Key`, which applies it at most once.
 
+Every response names its cluster in the header `Kvorum-Cluster`. Send that value as
+`X-Kvorum-Cluster`, and any other cluster responds with 421.
+
+An abandoned attempt can arrive after its outcome was evicted. To have it rejected, send
+`X-Kvorum-After-Index` with the `Idempotency-Key`: 0 at first, and then the `Kvorum-Index` of the
+last `attempt-too-old` error. Retry at once after that error.
+
 Errors are RFC 9457 problem documents with an additional field `error`. An operation lists one
 problem type for each status; these are all of them:
 

@@ -36,6 +36,8 @@ class ParsedHead(Struct, frozen=True, gc=False):
     idempotency_key: bytes = b""
     if_match: bytes = b""
     if_none_match: bytes = b""
+    cluster: bytes = b""
+    after_index: bytes = b""
 
 
 class ParsedRequest(Struct, frozen=True, gc=False):

@@ -123,6 +123,9 @@ class Settings(BaseSettings):
     other_nodes: PeerAddresses = Field((), examples=["localhost:8002,localhost:8003"])
     """Comma-separated SELF_ADDRESS of the other nodes, used at the first start. Empty for a single
     node."""
+    initial_cluster_uid: str = Field("", pattern=r"^[A-Za-z0-9_-]{0,64}$", examples=["ci-cluster"])
+    """UID that a new cluster takes, up to 64 letters, digits, dashes or underscores. Set it on
+    all nodes if clients should accept the cluster after it was created again. Empty: random."""
     read_replica: bool = Field(False, examples=["true"])
     """If true, this node joins the running cluster of OTHER_NODES automatically, serves reads and
     watches, and does not vote. Do not list it in OTHER_NODES of the other nodes."""

@@ -74,9 +74,10 @@ class Identity(
 
     ``member_id`` is the member's ID in the Raft log. ``uid`` identifies this directory, so that a
     re-created one can be detected. ``members`` is the initial membership, and is empty if the node
-    joined an existing cluster.
+    joined an existing cluster. ``inherited_uid`` is the cluster UID that a restore or ``kvorum
+    recover`` carried over, for the new cluster to propose if its state has none.
 
-    The last three fields mark an operation in progress: ``rescue`` a ``kvorum recover``,
+    Three fields mark an operation in progress: ``rescue`` a ``kvorum recover``,
     ``restoring`` a restore from a backup (nothing in the directory is valid yet), and
     ``putting_aside`` the archiving of a former member's data.
     """
@@ -90,6 +91,7 @@ class Identity(
     rescue: PendingRecovery | None = None
     restoring: bool = False
     putting_aside: PendingArchive | None = None
+    inherited_uid: str = ""
 
 
 class FormerIdentity(Struct, frozen=True, gc=False):

@@ -15,6 +15,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
+from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
 from kvorum.raft.membership import Membership, address_of, encode_membership, new_member_id
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
@@ -140,12 +141,14 @@ class _SurvivingData:
         """
         identity, last = self._identity, self._last_id()
         term, index = max(self._log.hard_state.term, last.term) + 1, Index(last.index + 1)
+        has_uid = identity.format_version >= CLUSTER_UID_LEVEL  # The log then keeps it.
         return replace(
             identity,
             member_id=new_member_id(address_of(NodeId(identity.member_id)), index),
             uid=uid,
             cluster_id=cluster_id,
             members=(),
+            inherited_uid=identity.inherited_uid or ("" if has_uid else identity.cluster_id),
             rescue=PendingRecovery(identity.cluster_id, term, index),
         )
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import secrets
 import socket
 import subprocess
 import sys
@@ -54,7 +55,9 @@ class LocalCluster:
         self.endpoints: list[str] = []
         self.etcd_endpoints: list[str] = []
         self._size = size
-        self._common = {**(_SINGLE_NODE if size == 1 else {}), **(settings or {})}
+        # A fixed UID lets clients keep working when reset() creates the cluster again.
+        uid = {"INITIAL_CLUSTER_UID": secrets.token_hex(8)}
+        self._common = {**uid, **(_SINGLE_NODE if size == 1 else {}), **(settings or {})}
         self._settings: dict[str, dict[str, str]] = {}
         self._processes: dict[str, subprocess.Popen[bytes]] = {}
         self._initial: object = None

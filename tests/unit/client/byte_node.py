@@ -28,6 +28,7 @@ class ByteNode:
         self.pause_s = 0.0
         """The delay before each piece."""
         self.connections = 0
+        self.resets = 0
         self._open: socket.socket | None = None
         self.requests: list[bytes] = []
         self.asked = threading.Event()
@@ -45,8 +46,11 @@ class ByteNode:
             self.connections += 1
             self._open = connection
             with connection:
-                while self._answer(connection):
-                    pass
+                try:
+                    while self._answer(connection):
+                        pass
+                except ConnectionResetError:
+                    self.resets += 1
             self.ended.set()
 
     def _answer(self, connection: socket.socket) -> bool:

@@ -411,6 +411,7 @@ _ORDINARY = {
     "content-length",
     "connection",
     "content-security-policy",
+    "kvorum-cluster",  # The description of the API documents it once.
     "vary",
 }
 

@@ -87,6 +87,11 @@ def add_connection_options(parser: Arguments, *, default: str | None, timeout: s
         type=endpoints,
     )
     add(
+        "--cluster-uid UID",
+        "use only the cluster with this UID, which `kvorum status -o json` shows (default: "
+        "KVORUM_CLUSTER_UID, or the first cluster reached)",
+    )
+    add(
         "--cacert FILE",
         "PEM file with the CA of https endpoints (default: KVORUM_CACERT, SSL_CERT_FILE, or the "
         "public CAs)",

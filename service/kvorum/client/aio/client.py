@@ -84,6 +84,8 @@ class AsyncClient(BaseClient):
             return "" or raise ``OSError``.
         socket_file: The admin socket in a node's data directory. If given, the client connects to
             it instead of using TCP, and needs no credentials.
+        cluster_uid: The UID of the only cluster to use, as ``kvorum status -o json`` shows it. By
+            default, the client stays with the cluster that it reaches first.
 
     Attributes:
         leases: Operations on leases by ID, without automatic keep-alives.
@@ -110,6 +112,7 @@ class AsyncClient(BaseClient):
         token: str = "",
         renew_token: RenewToken | None = None,
         socket_file: str | Path | None = None,
+        cluster_uid: str = "",
     ) -> None:
         urls = parse_endpoints(endpoints)
         limits = Limits(
@@ -117,7 +120,9 @@ class AsyncClient(BaseClient):
         )
         identity = Identity(authorization(user, password, token), renew_token)
         tls = tls_context(urls, ca_file, cert_file, key_file)
-        config = Config(urls, limits, identity, tls, transport, socket_file, tracer_provider)
+        config = Config(
+            urls, limits, identity, tls, transport, socket_file, tracer_provider, cluster_uid
+        )
         self._shell = shell_of(self)
         Shell.__init__(self._shell, config)
         self.leases = Leases(self._shell)
@@ -131,9 +136,9 @@ class AsyncClient(BaseClient):
     def from_env(cls, **options: Unpack[ClientOptions]) -> Self:
         """Create a client from the ``KVORUM_…`` variables that the CLI reads.
 
-        They are KVORUM_ENDPOINT, KVORUM_CACERT, KVORUM_CERT and KVORUM_KEY, and either
-        KVORUM_TOKEN_FILE, which is read again after a 401, or KVORUM_USER and KVORUM_PASSWORD_FILE.
-        ``options`` are arguments of the constructor, and take precedence.
+        They are KVORUM_ENDPOINT, KVORUM_CLUSTER_UID, KVORUM_CACERT, KVORUM_CERT and KVORUM_KEY, and
+        either KVORUM_TOKEN_FILE, which is read again after a 401, or KVORUM_USER and
+        KVORUM_PASSWORD_FILE. ``options`` are constructor arguments, and take precedence.
         """
         return cls(**Environment(os.environ).options(options))
 

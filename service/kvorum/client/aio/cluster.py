@@ -6,7 +6,6 @@ from kvorum.client.aio.shell import Namespace
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Duration, Members, NodeStatus
 from kvorum.client.request import to_seconds
-from kvorum.client.retry import single_endpoint_router
 
 
 class Cluster(Namespace):
@@ -29,7 +28,7 @@ class Cluster(Namespace):
 
         async def query(endpoint: str) -> NodeStatus:
             try:
-                router = single_endpoint_router(endpoint)
+                router = self._shell.status_router(endpoint)
                 return await self._run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)

@@ -248,9 +248,12 @@ class _Connection(asyncio.Protocol):
         )
 
     def close(self) -> None:
-        """Abort the connection without waiting for the peer."""
-        if self._transport is not None:
-            self._transport.abort()
+        """Close the connection without waiting for the peer. Reset it if a request is pending."""
+        if self._transport is None:
+            return
+        if self._reader is not None and not self._transport.is_closing():
+            http.reset_on_close(self._transport.get_extra_info("socket"))
+        self._transport.abort()
 
     # --- asyncio.Protocol callbacks ----------------------------------------------------------
 

@@ -67,9 +67,11 @@ class Shell(Connections):
             for response in streams:
                 await self.finish(response.aclose)
             raise
+        for foreign in streams[:-1]:  # Opened before the client knew its cluster.
+            await self.finish(foreign.aclose)
         from kvorum.client.aio.httpx_adapter import OpenStream  # noqa: PLC0415  # already loaded
 
-        return OpenStream(head, streams[0])
+        return OpenStream(head, streams[-1])
 
     async def follow(self, flow: Flow[T]) -> T:
         """Perform the calls and pauses that the generator ``flow`` yields; return its result."""

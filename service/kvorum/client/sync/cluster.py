@@ -5,7 +5,6 @@ from kvorum.client import calls
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Duration, Members, NodeStatus
 from kvorum.client.request import to_seconds
-from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.backup import Backup
 from kvorum.client.sync.shell import Namespace
 
@@ -30,7 +29,7 @@ class Cluster(Namespace):
 
         def query(endpoint: str) -> NodeStatus:
             try:
-                router = single_endpoint_router(endpoint)
+                router = self._shell.status_router(endpoint)
                 return self._run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)

@@ -102,6 +102,8 @@ class ConnectionPool:
         except OSError as error:
             return http.read_failure(error)
         finally:
+            if not (reader.is_complete or reader.is_reusable):
+                http.reset_on_close(connection)
             self._release(host_pool, connection, is_reusable=reader.is_reusable)
         return reader.response(step.endpoint)
 

@@ -68,9 +68,11 @@ class Shell(Connections):
             for response in streams:
                 self.finish(response.close)
             raise
+        for foreign in streams[:-1]:  # Opened before the client knew its cluster.
+            self.finish(foreign.close)
         from kvorum.client.sync.httpx_adapter import OpenStream  # noqa: PLC0415  # already loaded
 
-        return OpenStream(head, streams[0])
+        return OpenStream(head, streams[-1])
 
     def follow(self, flow: Flow[T]) -> T:
         """Perform the calls and pauses that the generator ``flow`` yields; return its result."""

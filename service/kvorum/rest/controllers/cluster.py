@@ -33,6 +33,14 @@ DRAIN_S_MAX = 3600
 _T = TypeVar("_T")
 
 ClusterId = Annotated[str, doc("Id of the cluster.", "5f0c2a9e3b7d1846")]
+ClusterUid = Annotated[
+    str,
+    doc(
+        "Random id, which differs if the cluster is created again, and survives a restore. Empty "
+        "below format version 9.",
+        "c41d7e09a2b65f38",
+    ),
+]
 OwnName = Annotated[str, doc("SELF_ID of the responding node.", "Node-1")]
 IsJoint = Annotated[bool, doc("Whether the voters are changing, under joint consensus.", False)]
 
@@ -53,6 +61,7 @@ class NodeInfo(Model, frozen=True, kw_only=True):
 
     node_id: OwnName
     cluster_id: ClusterId
+    cluster_uid: ClusterUid
     role: Annotated[str, doc("`follower`, `pre-candidate`, `candidate` or `leader`.", "leader")]
     current_term: member_status.Term
     commit_index: Annotated[int, doc("Last committed log index.", 118)]
@@ -111,6 +120,7 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
 
     node_id: OwnName
     cluster_id: ClusterId
+    cluster_uid: ClusterUid
     term: member_status.Term
     last_contact_ms: Annotated[
         int | None,
@@ -141,6 +151,7 @@ class ClusterController(Controller):
             **leader_fields(kv),
             node_id=kv.node_id,
             cluster_id=overview.membership.cluster_id,
+            cluster_uid=kv.cluster_uid.value,
             term=kv.term,
             last_contact_ms=kv.staleness().last_contact_ms,
             is_joint=overview.membership.is_joint,
@@ -162,6 +173,7 @@ class ClusterController(Controller):
         node = NodeInfo(
             node_id=info.node_id,
             cluster_id=info.cluster_id,
+            cluster_uid=kv.cluster_uid.value,
             role=info.role,
             current_term=info.current_term,
             commit_index=info.commit_index,
