@@ -35,7 +35,8 @@ from kvorum.client.fields import Fields
 from kvorum.client.leasing import lease_clock
 from kvorum.client.model import MISSING, Change, Duration, KeyValue
 from kvorum.client.request import Call, to_seconds, whole_seconds
-from kvorum.client.values import decode
+from kvorum.client.unknown_fields import with_unknown_fields
+from kvorum.client.values import decode, difference
 
 T = TypeVar("T")
 
@@ -87,8 +88,10 @@ class Update:
         self._key = key
         self._default = default
         self._kind = type(default) if kind is None and type(default) not in _PLAIN else kind
+        self._is_mapping = self._kind is type(default) and isinstance(default, dict)
         self._deadline_s = lease_clock() + to_seconds(timeout_s)
         self._found: KeyValue | None = None
+        self._argument: Any = None  # What the function was called with.
         self._conflicts = 0
         self._read_s = 0.0
 
@@ -96,27 +99,38 @@ class Update:
         """Build the read of the current value, whose result is the default if there is none."""
         get, self._read_s = calls.get(self._key), lease_clock()
 
-        def found(item: KeyValue) -> Any:
+        def found(item: KeyValue | None) -> Any:
             self._found = item
-            if self._kind is not type(self._default) or not isinstance(self._default, dict):
-                return decode(item, self._kind)
-            mapping = copy(self._default)  # msgspec cannot build a Counter or a defaultdict.
-            mapping.clear()
-            mapping.update(decode(item, dict))
-            return mapping
+            self._argument = self._old_value()
+            return self._argument
 
         def missing(error: ClientError) -> Any:
             if not isinstance(error, NotFound) or self._default is MISSING:
                 raise error
-            self._found = None
-            return deepcopy(self._default)
+            return found(None)
 
         return replace(get, read=lambda response: found(get.read(response)), on_error=missing)
 
+    def _old_value(self) -> Any:
+        """Return a new copy of the value that was read."""
+        if self._found is None:
+            return deepcopy(self._default)
+        if not self._is_mapping:
+            return decode(self._found, self._kind)
+        mapping = copy(self._default)  # msgspec cannot build a Counter or a defaultdict.
+        mapping.clear()
+        mapping.update(decode(self._found, dict))
+        return mapping
+
     def write(self, value: object) -> Call[Any]:
         """Build the conditional write, whose result is false if the key changed after the read."""
+        if value is None:
+            self._check_none()
         old = self._found or KeyValue(self._key, b"", 0, 0, 0)
         content_type = old.content_type if isinstance(value, bytes) and not old.is_json else ""
+        is_typed = self._found is not None and self._kind is not None and not self._is_mapping
+        if is_typed and type(value) is type(self._argument) and not isinstance(value, str | bytes):
+            value = with_unknown_fields(old, self._kind, value)
         put = calls.put(
             self._key,
             value,
@@ -125,6 +139,16 @@ class Update:
             if_revision=old.mod_revision,
         )
         return replace(put, takes_request_id=False, on_error=_none_if_outdated)
+
+    def _check_none(self) -> None:
+        """Reject a result of None that comes from a missing ``return``."""
+        advice = f"{self._key!r} was not updated: return the new value from the function"
+        if difference(self._old_value(), self._argument) is not None:
+            raise InvalidRequest(f"{advice}, which changed its argument and returned None")
+        try:
+            decode(KeyValue(self._key, b"null", 0, 0, 0), dict if self._is_mapping else self._kind)
+        except TypeMismatch:
+            raise InvalidRequest(f"{advice}; its type does not allow None") from None
 
     def backoff_s(self) -> float:
         """Return a random delay before the next attempt, or raise ``Conflict`` if time is up.
