@@ -14,8 +14,13 @@ from msgspec.structs import replace
 
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, usage_error
-from kvorum.cli.file_formats import UNSUPPORTED, Skipped, format_of
-from kvorum.cli.importing import INTERNAL_PREFIXES, LOCK_PREFIXES
+from kvorum.cli.file_formats import (
+    INTERNAL_PREFIXES,
+    LOCK_PREFIXES,
+    UNSUPPORTED,
+    Skipped,
+    format_of,
+)
 from kvorum.cli.keys import own_ranges
 from kvorum.cli.new_file import cannot_write, gathered, resolve_links, written
 from kvorum.cli.output import (

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from enum import Enum
+from functools import partial
 from itertools import takewhile
 from pathlib import PurePath
 from typing import Any, NamedTuple, TextIO
@@ -24,6 +25,11 @@ from kvorum.cli.errors import failed
 from kvorum.cli.values import BYTES_TYPE, as_string, json_text
 from kvorum.client.model import JSON_TYPE
 from kvorum.saved_text import assignments
+
+LOCK_PREFIXES = ("_locks/", "_elections/")
+"""Prefixes of lock and election keys. Imported without leases, they would be held forever."""
+INTERNAL_PREFIXES = ("_backups/", "_moves/")
+"""Prefixes of backup and migration records, which are valid only in their own cluster."""
 
 
 class Entry(NamedTuple):
@@ -43,6 +49,23 @@ class Entry(NamedTuple):
 
 class EtcdEntry(Entry):
     """An entry from etcd. If its value is a JSON string, the quotes are part of its bytes."""
+
+
+def flattened(entry: Entry) -> Iterator[Entry]:
+    """Split an entry whose value is a JSON object into one for each member, recursively.
+
+    An object stays whole if one of its names is empty or contains "/", which a key cannot express.
+    """
+    waiting = [entry]
+    while waiting:
+        part = waiting.pop()
+        is_object = part.content_type == JSON_TYPE and part.raw.startswith(b"{")
+        members = _members_of(part.raw) if is_object else {}
+        if not members or any("/" in name or not name for name in members):
+            yield part
+            continue
+        for name, raw in reversed(members.items()):
+            waiting.append(part._replace(key=f"{part.key}/{name}", raw=bytes(raw)))
 
 
 class InvalidEntry(NamedTuple):
@@ -84,8 +107,8 @@ class Unreadable(Exception):
 #
 # Objects may be one per line, span several lines, or form an array. This covers the output of
 # `kvorum export`, `ls -o json` and `get -o json` (also after `jq`); `consul kv export`, which has
-# ``flags`` and Base64 values; and `etcdctl get -w json`, which is one response with Base64 keys and
-# values.
+# ``flags`` and Base64 values; Consul's ``/v1/kv/?recurse``, which has the same in other names; and
+# `etcdctl get -w json`, which is one response with Base64 keys and values.
 
 LINE_CHARS_MAX = 16 << 20
 """The longest entry to read. No node accepts a value this large."""
@@ -106,6 +129,7 @@ _NO_VALUES = (
     "no key has a value; was this printed with --keys-only? To store empty values, use `kvorum "
     "put KEY ''`"
 )
+_OF_CONSUL = {"Key", "Flags", "Value", "ModifyIndex"}
 _HEADER_OF_ETCD = {"cluster_id", "revision"}
 
 
@@ -121,6 +145,14 @@ class _Fields(Struct, rename="camel"):
     ttl: Any = None
     ttl_seconds: Any = None
     of_etcd: Any = msgspec.field(default=None, name="mod_revision")
+
+
+class _ConsulPair(Struct, rename="pascal"):
+    """An entry in a response of Consul's HTTP API. An empty value is null."""
+
+    key: str
+    flags: int
+    value: Raw
 
 
 class _NodeResponse(Struct, rename="camel"):
@@ -142,6 +174,7 @@ class _EtcdResponse(Struct):
 
 
 _decode = msgspec.json.Decoder(_Fields).decode
+_decode_consul_pair = msgspec.json.Decoder(_ConsulPair).decode
 _decode_etcd_response = msgspec.json.Decoder(_EtcdResponse).decode
 _decode_node_response = msgspec.json.Decoder(_NodeResponse).decode
 
@@ -267,7 +300,7 @@ def content_of(text: str) -> Content:
         return Content.EITHER if first.keys() == _BARE else Content.KEYS
     header = first.get("header")
     is_of_etcd = isinstance(header, dict) and header.keys() >= _HEADER_OF_ETCD
-    return Content.ENTRIES if is_of_etcd else Content.KEYS
+    return Content.ENTRIES if is_of_etcd or first.keys() >= _OF_CONSUL else Content.KEYS
 
 
 def _is_entry(members: dict[str, object]) -> bool:
@@ -354,10 +387,7 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
     try:
         fields = _decode(text.encode())
     except (ValueError, RecursionError) as error:
-        with suppress(ValueError, RecursionError):
-            _decode_node_response(text)
-            raise Unreadable(line, API_RESPONSE_ERROR) from error
-        return InvalidEntry(line, f"invalid entry: {error}")
+        return _other_entry(line, text) or InvalidEntry(line, f"invalid entry: {error}")
     if fields.of_etcd is not None:
         return _entry_of_etcd(line, fields)
     if reason := _unsupported_reason(fields):
@@ -370,6 +400,17 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
     assert isinstance(fields.value_base64, bytes)
     raw = fields.value_base64
     return Entry(line, fields.key, raw, fields.content_type, had_lease=bool(fields.lease))
+
+
+def _other_entry(line: int, text: str) -> Entry | InvalidEntry | None:
+    """Parse an object of Consul's HTTP API. Raise :class:`Unreadable` for one of kvorum's."""
+    with suppress(ValueError, RecursionError):
+        pair = _decode_consul_pair(text)
+        return _entry_of_consul(line, pair.key, pair.value)
+    with suppress(ValueError, RecursionError):
+        _decode_node_response(text)
+        raise Unreadable(line, API_RESPONSE_ERROR)
+    return None
 
 
 def _exact(value: bytes, text: object) -> bytes:
@@ -411,7 +452,7 @@ def _entry_of_etcd(line: int, fields: _Fields) -> Entry | InvalidEntry:
 
 def _entry_of_consul(line: int, key: str, value: Raw) -> Entry | InvalidEntry:
     try:
-        raw = msgspec.json.decode(value, type=bytes)
+        raw = msgspec.json.decode(value, type=bytes | None) or b""
     except ValueError:
         reason = "an entry with flags is read as a Consul export, but its value is not Base64"
         return InvalidEntry(line, reason)
@@ -473,16 +514,19 @@ def format_of(name: str) -> str:
 
 
 def read_entries(
-    source: TextIO, form: str, warn: Warn = lambda *_: None
+    source: TextIO, form: str, warn: Warn = lambda *_: None, document: int | None = None
 ) -> Iterator[Entry | InvalidEntry]:
-    """Read the entries of a file in order. Raises :class:`Unreadable`."""
+    """Read the entries of a file in order. Raises :class:`Unreadable`.
+
+    ``document`` selects one of several YAML documents, counting from 1.
+    """
     match form:
         case "json":
             return _json_entries(source.read())
         case "env":
             return _env_entries(source.read(), warn)
         case "yaml":
-            return _YamlReader().entries(source.read())
+            return _YamlReader(warn).entries(source.read(), document)
         case "toml":
             return _toml_entries(source.read())
         case _:
@@ -547,15 +591,19 @@ def _unescaped(escape: re.Match[str]) -> str:
 # --- YAML and TOML ---------------------------------------------------------------------------
 
 _encode = msgspec.json.Encoder(decimal_format="number").encode
-members_of = msgspec.json.Decoder(dict[str, Raw]).decode
+_members_of = msgspec.json.Decoder(dict[str, Raw]).decode
 _decode_merged = msgspec.json.Decoder(dict[str, Raw] | list[dict[str, Raw]]).decode
 _TOML_NAME = re.compile(r"""[\s\[]*("[^"]*"|'[^']*'|[\w-]*)""")
 _YAML_TAG = "tag:yaml.org,2002:"
 _YAML_TYPES = ("str", "int", "float", "bool", "null", "timestamp", "map", "seq")
+_YAML_KINDS = {"bool": "a boolean", "int": "a number", "float": "a number", "null": "null"}
+_INDENTED = re.compile(r"[\r\n]( *)[^ \r\n]")
 _YAML_WORDS = re.compile("null|Null|NULL|true|True|TRUE|false|False|FALSE")
 _YAML_NUMBER = re.compile(
     r"[-+]?(?:(?:0|[1-9][0-9]*)(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]{1,3})?"
 )
+_TABBED_BLANK = re.compile(r"(?<![^\r\n])( *)\t[ \t]*(?=[#\r\n]|\Z)")
+"""The whitespace of a blank line or before a comment, if it has a tab."""
 _YAML_OTHER_BASE = re.compile("0x[0-9a-fA-F]{1,16}|0o[0-7]{1,22}")
 
 
@@ -582,28 +630,28 @@ class _YamlReader:
     round numbers, drop duplicate keys silently, and do not limit the expansion of aliases.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, warn: Warn) -> None:
+        self._warn = warn
         self._events: Iterator[Any] = iter(())
+        self._resolvers: dict[str, list[tuple[str, re.Pattern[str]]]] = {}
         self._anchors: dict[str, bytes] = {}
         self._aliased_bytes = 0
         self._line = 1
 
-    def entries(self, text: str) -> Iterator[Entry]:
+    def entries(self, text: str, document: int | None) -> Iterator[Entry]:
         try:
             import yaml  # noqa: PLC0415  # not in kvorum-client
         except ModuleNotFoundError as error:
             raise failed("reading YAML requires PyYAML: run `pip install pyyaml`") from error
-        self._events = yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))
-        found: dict[str, Entry] | None = None
-        event: Any
+        parse = partial(yaml.parse, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+        self._resolvers = yaml.SafeLoader.yaml_implicit_resolvers
         try:
-            for event in self._events:
-                line = event.start_mark.line + 1
-                if isinstance(event, yaml.MappingStartEvent) and found is None:
-                    found = self._members()
-                elif isinstance(event, yaml.NodeEvent) and self._value(event) != b"null":
-                    reason = "expected one document with a mapping of keys to values"
-                    raise Unreadable(line, reason)
+            try:
+                found = self._document(parse(text), document)
+            except yaml.MarkedYAMLError:
+                if not _TABBED_BLANK.search(text):
+                    raise
+                found = self._document(parse(_without_blank_tabs(text, parse)), document)
         except yaml.MarkedYAMLError as error:
             line = error.problem_mark.line + 1 if error.problem_mark else self._line
             has_tab = re.match(" *\t", "".join(text.splitlines()[line - 1 : line]))
@@ -611,7 +659,32 @@ class _YamlReader:
             raise Unreadable(line, "indent with spaces, not tabs" if has_tab else reason) from error
         except (yaml.YAMLError, RecursionError, msgspec.DecodeError) as error:
             raise Unreadable(self._line, str(error).partition("\n")[0]) from error
-        yield from (found or {}).values()
+        yield from found.values()
+
+    def _document(self, events: Iterator[Any], chosen: int | None) -> dict[str, Entry]:
+        """Consume the stream, and return the chosen document or the only one that is not empty."""
+        self._events, self._anchors, self._aliased_bytes = events, {}, 0
+        found: dict[str, Entry] | None = None
+        count = 0
+        for event in self._events:
+            kind, line = type(event).__name__, event.start_mark.line + 1
+            count += kind == "DocumentStartEvent"
+            if chosen not in (None, count) or not hasattr(event, "anchor"):
+                continue
+            if kind == "MappingStartEvent" and found is None:
+                found = self._members()
+            elif kind != "ScalarEvent" or self._value(event) != b"null":
+                reason = "expected one document with a mapping of keys to values"
+                if chosen is None and (count > 1 or self._has_more_documents()):
+                    reason += f"; this is document {count}. Choose one with --document N"
+                raise Unreadable(line, reason)
+        if chosen is not None and chosen > count:
+            reason = f"there is no document {chosen}: the file has {count}"
+            raise Unreadable(1, reason)
+        return found or {}
+
+    def _has_more_documents(self) -> bool:
+        return any(type(event).__name__ == "DocumentStartEvent" for event in self._events)
 
     def _children(self) -> Iterator[Any]:
         return takewhile(lambda event: hasattr(event, "anchor"), self._events)  # until its end
@@ -624,7 +697,7 @@ class _YamlReader:
             line = event.start_mark.line + 1
             if not hasattr(event, "value"):
                 raise Unreadable(line, "a key must be text; put a value such as {{ x }} in quotes")
-            self._value(event)
+            self._value(event, is_key=True)
             key, raw = event.value, self._value(next(self._events))
             if key == "<<" and not event.style:
                 sources = _decode_merged(raw)
@@ -637,7 +710,7 @@ class _YamlReader:
                 own[key] = Entry(line, key, raw)
         return merged | own
 
-    def _value(self, event: Any) -> bytes:
+    def _value(self, event: Any, *, is_key: bool = False) -> bytes:
         """Consume the node that starts with ``event``, and return it as JSON text."""
         self._line, kind = event.start_mark.line + 1, type(event).__name__
         if kind == "AliasEvent":
@@ -657,9 +730,44 @@ class _YamlReader:
         else:
             is_string = tag == "str" or (event.style and not tag)
             raw = as_string(event.value) if is_string else _yaml_scalar(event.value)
+            if not (is_string or is_key):
+                self._compare_with_pyyaml(event.value, raw)
         if event.anchor:
             self._anchors[event.anchor] = raw
         return raw
+
+    def _compare_with_pyyaml(self, text: str, raw: bytes) -> None:
+        """Warn about a plain scalar that is text in only one of YAML 1.1 and YAML 1.2."""
+        resolvers = self._resolvers.get(text[:1], ())
+        tag = next((tag for tag, pattern in resolvers if pattern.match(text)), "")
+        theirs = _YAML_KINDS.get(tag.removeprefix(_YAML_TAG), "text")
+        if (theirs == "text") != raw.startswith(b'"'):
+            ours = "a number" if theirs == "text" else "text"
+            self._warn(
+                self._line,
+                f"{text} is stored as {ours}, as in YAML 1.2, but PyYAML reads it as {theirs}. "
+                "Put text in quotes, and write other values as in JSON",
+            )
+
+
+def _without_blank_tabs(text: str, parse: Callable[[str], Iterator[Any]]) -> str:
+    """Replace the tabs of blank and comment lines, which YAML allows but PyYAML rejects.
+
+    A tab that follows the indentation of a block scalar is part of its value, and is kept.
+    """
+    spaced = _TABBED_BLANK.sub(lambda blank: " " * len(blank[0]), text)
+    blocks = [
+        (event.start_mark.index, event.end_mark.index)
+        for event in parse(spaced)
+        if getattr(event, "style", None) in ("|", ">")
+    ]
+    characters = list(spaced)
+    for start, end in blocks:
+        content = _INDENTED.search(spaced, start, end)
+        for blank in _TABBED_BLANK.finditer(text, start, end):
+            if content and len(blank[1]) >= len(content[1]):
+                characters[blank.start() : blank.end()] = blank[0]
+    return "".join(characters)
 
 
 def _yaml_scalar(text: str) -> bytes:

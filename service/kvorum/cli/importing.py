@@ -5,7 +5,7 @@ import re
 import time
 from argparse import Namespace
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -13,15 +13,18 @@ from io import BufferedIOBase, StringIO, TextIOWrapper
 from itertools import islice
 from pathlib import Path
 from shlex import quote
-from typing import NamedTuple, TextIO
+from typing import TextIO
 
 import msgspec
 from msgspec import Struct
 
+from kvorum.cli.batching import OPERATIONS_MAX, Batch, batches
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.file_formats import (
     API_RESPONSE_ERROR,
+    INTERNAL_PREFIXES,
+    LOCK_PREFIXES,
     UNSUPPORTED,
     Content,
     Entry,
@@ -30,8 +33,8 @@ from kvorum.cli.file_formats import (
     Skipped,
     Unreadable,
     content_of,
+    flattened,
     format_of,
-    members_of,
     named_format,
     read_entries,
 )
@@ -46,6 +49,7 @@ from kvorum.cli.output import (
     shortened,
 )
 from kvorum.cli.parsers.common import load
+from kvorum.cli.replacing import Entries, Replacement, difference, overlaps
 from kvorum.cli.session import access_of, reports_errors, timeout_of
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.values import BYTES_TYPE, STANDARD_INPUT
@@ -65,11 +69,6 @@ from kvorum.storage.fs import OsFileSystem
 
 # --- Input -----------------------------------------------------------------------------------
 
-LOCK_PREFIXES = ("_locks/", "_elections/")
-"""Prefixes of lock and election keys. Imported without leases, they would be held forever."""
-INTERNAL_PREFIXES = ("_backups/", "_moves/")
-"""Prefixes of backup and migration records, which are valid only in their own cluster."""
-
 READ_BYTES = 1 << 20
 """The read size. It is large because each read makes this thread wait for the writer threads."""
 
@@ -87,6 +86,8 @@ _START_BYTES = 64
 _EXPORTED = re.compile(r'\s*\{"key":.*,\s*"value|\s*\{"key":\s*"[^"]*$')
 """The start of JSON Lines, which `kvorum export` writes whatever the file's extension."""
 
+_VARIABLE = re.compile(rb'\$\{[A-Za-z_][^{}"\\]{0,80}\}')
+
 _OTHERS = "set the format with --format json, jsonl, env, yaml or toml"
 
 
@@ -101,8 +102,12 @@ class Source:
         self.name: str = name
         self.form: str = form or format_of(name)
         self.prefix: str = arguments.prefix
-        self.warnings: dict[int, str] = {}
-        """Warnings by line number, complete once the file has been read."""
+        self.warnings: set[tuple[int, str]] = set()
+        """Warnings with their line numbers, complete once the file has been read."""
+        self.is_settings = False
+        """Whether the file is a mapping of names to values. This is known once it has been read."""
+        self._document: int | None = arguments.document
+        self._kept: list[Entry | InvalidEntry] | None = None
         self._flattens: bool = arguments.flatten
         self._is_raw: bool = arguments.raw
         self.path = Path(name)
@@ -113,7 +118,14 @@ class Source:
         self._stdin = stdin
 
     def entries(self) -> Iterator[Entry | InvalidEntry]:
-        """Yield the entries with the prefix applied. Raises :class:`CommandFailed`."""
+        """Return the entries with the prefix applied. Raises :class:`CommandFailed`."""
+        return self._parse() if self._kept is None else iter(self._kept)
+
+    def keep(self) -> None:
+        """Read all entries into memory, so that those of a stream can be read again."""
+        self._kept = list(self.entries())
+
+    def _parse(self) -> Iterator[Entry | InvalidEntry]:
         with self._open() as raw:
             start = raw.read(_START_BYTES)
             self._check_format(start)
@@ -121,6 +133,8 @@ class Source:
             text = TextIOWrapper(stream, encoding=encoding_of(start), newline="")
             try:
                 entries = self._read(text)
+                if self.is_settings:
+                    entries = map(self._inspected, entries)
                 if self._flattens or self._is_raw:
                     entries = (part for entry in entries for part in self._converted(entry))
                 yield from map(self._placed, entries)
@@ -132,7 +146,8 @@ class Source:
     @property
     def conversion(self) -> str:
         """The format and the options that decide which entries the file has."""
-        return self.form + "+flatten" * self._flattens + "+raw" * self._is_raw
+        document = f"+{self._document}" if self._document else ""
+        return self.form + "+flatten" * self._flattens + "+raw" * self._is_raw + document
 
     def note(self, *, nothing_good: bool) -> str:
         """Return a hint that the file's format may have been guessed wrongly, or "".
@@ -149,24 +164,37 @@ class Source:
         return ""
 
     def _read(self, text: TextIO) -> Iterator[Entry | InvalidEntry]:
+        if self._document and self.form != "yaml":
+            raise usage_error(f"--document requires YAML, but {self.name} is read as {self.form}")
         if self.form == "json":
             return self._by_content(text.read())
-        entries = read_entries(text, self.form, self.warnings.__setitem__)
+        self.is_settings = self.form != "jsonl"
+        entries = read_entries(text, self.form, self._warn, self._document)
         is_known = not self._is_guessed or self.is_stream or named_format(self.name)
         return entries if is_known else _first_is_valid(entries)
+
+    def _warn(self, line: int, text: str) -> None:
+        self.warnings.add((line, text))
+
+    def _inspected(self, entry: Entry | InvalidEntry) -> Entry | InvalidEntry:
+        """Warn about a setting that programs will not read as its author may expect."""
+        if isinstance(entry, InvalidEntry):
+            return entry
+        if variable := _VARIABLE.search(entry.raw):
+            name = variable[0].decode()
+            self._warn(entry.line, f"{name} in {entry.key} is stored literally, not expanded")
+        if self._flattens and ("/" in entry.key or not entry.key):
+            effect = "ignores it" if entry.key[-1:] in ("", "/") else "splits it at each /"
+            self._warn(entry.line, f"the name {entry.key!r} becomes a key, so a mirror {effect}")
+        return entry
 
     def _converted(self, entry: Entry | InvalidEntry) -> Iterator[Entry | InvalidEntry]:
         """Apply --flatten and --raw to an entry."""
         if isinstance(entry, InvalidEntry) or entry.content_type != JSON_TYPE:
             yield entry
             return
-        waiting = [entry]
-        while waiting:
-            part = waiting.pop()
-            if self._flattens and part.raw.startswith(b"{") and (members := members_of(part.raw)):
-                for name, raw in reversed(members.items()):
-                    waiting.append(part._replace(key=f"{part.key}/{name}", raw=bytes(raw)))
-            elif self._is_raw and part.raw.startswith(b'"') and not isinstance(part, EtcdEntry):
+        for part in flattened(entry) if self._flattens else (entry,):
+            if self._is_raw and part.raw.startswith(b'"') and not isinstance(part, EtcdEntry):
                 text = msgspec.json.decode(part.raw, type=str)
                 yield part._replace(raw=text.encode(), content_type=BYTES_TYPE)
             else:
@@ -178,6 +206,7 @@ class Source:
             raise Unreadable(1, API_RESPONSE_ERROR)
         self._is_doubtful = self._is_guessed and content is Content.EITHER
         is_object = content is Content.KEYS or not self._is_guessed
+        self.is_settings = is_object and not re.match(r"\s*\[", text)
         return read_entries(StringIO(text, newline=""), "json" if is_object else "jsonl")
 
     def _check_format(self, start: bytes) -> None:
@@ -337,38 +366,7 @@ def save_state(path: Path, state: ImportState) -> None:
 
 # --- Batches ---------------------------------------------------------------------------------
 
-BATCH_BYTES_MAX = 512 << 10
-"""The size limit of a batch of several entries: a third of a node's default request limit."""
 SAVE_EVERY_S = 1.0
-
-
-class Batch(NamedTuple):
-    """Entries with distinct keys. ``first`` is the zero-based position of the first in the file."""
-
-    first: int
-    entries: tuple[Entry, ...]
-    keys: frozenset[str]
-
-
-def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Batch]:
-    """Group entries into batches. A repeated key starts a new batch, so its last value wins."""
-    waiting: list[Entry] = []
-    keys: set[str] = set()
-    first = size_bytes = 0
-    for number, entry in entries:
-        # An upper bound on the encoded size. Base64 adds a third.
-        entry_bytes = len(entry.key) * 4 + len(entry.raw) * 4 // 3 + 100
-        is_full = len(waiting) == count_max or size_bytes + entry_bytes > BATCH_BYTES_MAX
-        if waiting and (is_full or entry.key in keys):
-            yield Batch(first, tuple(waiting), frozenset(keys))
-            waiting, keys, size_bytes = [], set(), 0
-        if not waiting:
-            first = number
-        waiting.append(entry)
-        keys.add(entry.key)
-        size_bytes += entry_bytes
-    if waiting:
-        yield Batch(first, tuple(waiting), frozenset(keys))
 
 
 @dataclass
@@ -448,7 +446,6 @@ class Importer:
         return []
 
 
-OPERATIONS_MAX = 512
 PARALLEL_MAX = 64
 LAST_KEYS = 100
 """How many keys before the saved position are checked. If all are gone, the import restarts."""
@@ -458,13 +455,18 @@ LAST_KEYS = 100
 def run_import(arguments: Namespace, console: Console) -> int:
     """Import keys. Exit with code 1 if any entry failed."""
     if arguments.etcd:
-        if arguments.flatten:
-            raise usage_error("--flatten requires a FILE")
+        if arguments.flatten or arguments.document:
+            raise usage_error(f"--{'flatten' if arguments.flatten else 'document'} requires a FILE")
         return load(".migration:run_from_etcd")(arguments, console)
     if not arguments.file:
         raise usage_error("give a FILE, - for standard input, or --from-etcd HOST:PORT")
-    if arguments.only is not None or arguments.once or arguments.replace:
-        raise usage_error("--only, --once and --replace require --from-etcd")
+    if arguments.only is not None or arguments.once:
+        raise usage_error("--only and --once require --from-etcd")
+    if arguments.replace and (not arguments.prefix or arguments.prefix[-1].isalnum()):
+        raise usage_error(
+            "--replace deletes all other keys that start with the prefix, so it requires a "
+            "--prefix that ends in a separator, such as app/"
+        )
     return _Import(arguments, console).run()
 
 
@@ -487,13 +489,79 @@ class _Import:
             raise usage_error(
                 f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
             )
+        if arguments.replace:
+            return self._replace()
         if arguments.dry_run:
             return self._check()
+        if self._source.is_stream and self._source.form != "jsonl":
+            self._source.keep()
         # Read the whole file first, so that nothing is written if it has a fatal error.
         total = None if self._source.is_stream else sum(1 for _ in self._source.entries())
-        client = Client(arguments.endpoint, timeout_s=timeout_of(arguments), **access_of(arguments))
-        with client, graceful_termination():
+        with self._client() as client, graceful_termination():
+            if self._source.is_settings and (arguments.flatten or arguments.prefix):
+                self._check_overlaps(client)
             return self._load(client, total)
+
+    def _client(self) -> Client:
+        arguments = self._arguments
+        return Client(arguments.endpoint, timeout_s=timeout_of(arguments), **access_of(arguments))
+
+    def _check_overlaps(self, client: Client) -> None:
+        """Look for keys of an earlier import that a mirror would show instead of the new ones.
+
+        Keys may be nested on purpose, so this is an error only with --flatten.
+        """
+        entries = {one.key: one for one in self._source.entries() if isinstance(one, Entry)}
+        try:
+            found = next(overlaps(client, self._source.prefix, entries), None)
+        except Refused:  # an invalid key, which the import reports, or a write-only user
+            return
+        if found is None:
+            return
+        text = printable(
+            f"the stored key {found.stored} conflicts with {found.imported}, so a mirror would "
+            "fail or show old values"
+        )
+        hint = "Delete the key, or use --replace to make the --prefix equal to the file."
+        if self._arguments.flatten:
+            raise failed(f"{text}. Nothing was imported", hint=hint)
+        self._source.warnings.add((entries[found.imported].line, f"{text}. {hint}"))
+
+    def _replace(self) -> int:
+        entries, prefix = self._complete_entries(), self._source.prefix
+        with self._client() as client, graceful_termination():
+            if self._arguments.dry_run:
+                found = difference(client, prefix, entries)
+                verb, deleted, revision = "would import", len(found.deletes), found.revision
+                outcome = f"; would change {len(found.puts)} and delete {deleted}"
+            else:
+                replacement = Replacement(client, prefix, entries)
+                verb, revision = "imported", replacement.run()
+                deleted, writes = replacement.deleted, len(replacement.revisions)
+                when = f"at revision {revision}" if writes == 1 else f"in {writes} transactions"
+                outcome = f"; deleted {deleted}, {when}" if writes else "; nothing changed"
+        fields = {"deleted": deleted, "revision": revision}
+        return self._conclude(verb, len(entries), 0, [], outcome=(outcome, fields))
+
+    def _complete_entries(self) -> Entries:
+        """Read the file for --replace, which would delete the key of any line that is lost."""
+        entries: dict[str, Entry] = {}
+        invalid = 0
+        for entry in self._source.entries():
+            if isinstance(entry, InvalidEntry):
+                invalid += 1
+                self._report_failure(Failure(entry.line, entry.reason))
+            elif not self._should_skip(entry):
+                entries[entry.key] = entry
+        self._failures.finish()
+        name = printable(self._source.name)
+        if invalid:
+            hint = self._source.note(nothing_good=not entries)
+            raise failed(f"{name} has invalid entries; nothing was changed", hint=hint)
+        if not entries:
+            hint = "To delete all keys of a prefix, use `kvorum del --prefix`."
+            raise failed(f"{name} has no keys; nothing was changed", hint=hint)
+        return entries
 
     def _check(self) -> int:
         good = failed = 0
@@ -610,20 +678,34 @@ class _Import:
         key = f" {shortened(printable(failure.key), 80)}:" if failure.key else ""
         self._failures.add(failure, f"line {failure.line}:{key} {printable(failure.error)}")
 
-    def _conclude(self, verb: str, good: int, failed: int, failures: list[Failure]) -> int:
-        self._failures.finish()
+    def _report_warnings(self) -> None:
         warnings = FailureReporter(self._console, as_json=self._arguments.output == "json")
-        for line, text in self._source.warnings.items():
+        if (prefix := self._source.prefix) and not prefix.endswith("/"):
+            text = f"--prefix does not end in /, so a key such as port is stored as {prefix}port"
+            warnings.add({"warning": text}, printable(text))
+        for line, text in sorted(self._source.warnings):
             warnings.add({"line": line, "warning": text}, f"line {line}: {printable(text)}")
         warnings.finish()
+
+    def _conclude(
+        self,
+        verb: str,
+        good: int,
+        failed: int,
+        failures: list[Failure],
+        outcome: tuple[str, Mapping[str, int]] = ("", {}),
+    ) -> int:
+        """Print the result. ``outcome`` has more text, and more fields for JSON output."""
+        self._failures.finish()
+        self._report_warnings()
         if self._arguments.output == "json":
             payload = {"imported": good, "failed": failed, "failures": failures}
             more = {"leftOut": self._left_out.count, "dryRun": self._arguments.dry_run}
-            self._console.say(json_block(payload | more))
+            self._console.say(json_block({**payload, **more, **outcome[1]}))
         else:
             if note := self._source.note(nothing_good=failed > 0 and not good):
                 self._console.warn(f"kvorum: {note}")
             but = self._left_out.words + (f"; {failed} failed" if failed else "")
             name = printable(self._source.name)
-            self._console.say(f"{verb} {counted(good, 'key')} from {name}{but}")
+            self._console.say(f"{verb} {counted(good, 'key')} from {name}{outcome[0]}{but}")
         return Exit.FAILED if failed else Exit.DONE

@@ -17,7 +17,7 @@ from uuid import uuid4
 
 from msgspec import Struct
 
-from kvorum.cli.importing import INTERNAL_PREFIXES, LOCK_PREFIXES
+from kvorum.cli.file_formats import INTERNAL_PREFIXES, LOCK_PREFIXES
 from kvorum.cli.output import Progress
 from kvorum.etcd.remote import (
     Change,

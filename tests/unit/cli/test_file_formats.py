@@ -341,6 +341,18 @@ def texts(text: str, form: str) -> dict[str, str]:
     return {entry.key: entry.raw.decode() for entry in entries(read(text, form))}
 
 
+@pytest.mark.parametrize("form", ["json", "jsonl"])
+def test_a_response_of_consuls_http_api_is_read(form: str) -> None:
+    values = {"app/": None, "app/a": "MQ==", "app/b": "/w=="}
+    pairs = [{"Key": key, "Flags": 0, "Value": values[key], "ModifyIndex": 1} for key in values]
+    assert read(json.dumps(pairs), form) == [
+        Entry(1, "app/", b'""'),
+        Entry(1, "app/a", b'"1"'),
+        Entry(1, "app/b", b"\xff", "application/octet-stream"),
+    ]
+    assert content_of(json.dumps(pairs[1])) is Content.ENTRIES
+
+
 class TestYaml:
     @pytest.mark.parametrize("word", ["no", "on", "1:30", "010", "1_000", "2026-01-31", ".inf"])
     def test_the_surprises_of_version_1_1_are_strings(self, word: str) -> None:
@@ -354,6 +366,42 @@ class TestYaml:
             Entry(3, "c", b'"x\\ny\\n"'),
             Entry(6, "80", b'{"d":[]}'),
         ]
+
+    @pytest.mark.parametrize(
+        ("value", "warning"),
+        [
+            ("no", "no is stored as text, as in YAML 1.2, but PyYAML reads it as a boolean"),
+            ("[0644]", "0644 is stored as text, as in YAML 1.2, but PyYAML reads it as a number"),
+            ("12e3", "12e3 is stored as a number, as in YAML 1.2, but PyYAML reads it as text"),
+            *((same, "") for same in ("'no'", "false", "1.5e+3", "0x1F", "2026-01-31", "", "~")),
+        ],
+    )
+    def test_a_value_that_pyyaml_reads_differently_is_reported(
+        self, value: str, warning: str
+    ) -> None:
+        said: list[str] = []
+        list(read_entries(io.StringIO(f"on: {value}"), "yaml", lambda _, text: said.append(text)))
+        assert [text.partition(". ")[0] for text in said] == [warning] * bool(warning)
+
+    @pytest.mark.parametrize("end", ["\n", "\r\n"])
+    @pytest.mark.parametrize("blank", ["\t", " \t ", "\t# note"])
+    def test_a_blank_line_may_have_a_tab(self, blank: str, end: str) -> None:
+        block = ["make: |", "  all:", "  \t# kept", "  \t", "  \tcc"]
+        lines = [blank, "ключ: " + "я" * 40, blank, *block, "db:", "  a: 1", blank, "  b: 2", blank]
+        found = {key: json.loads(raw) for key, raw in texts(end.join(lines), "yaml").items()}
+        make = "all:\n\t# kept\n\t\n\tcc\n"
+        assert found == {"ключ": "я" * 40, "make": make, "db": {"a": 1, "b": 2}}
+
+    def test_one_of_several_documents_can_be_chosen(self) -> None:
+        def document(number: int | None) -> list[Entry | InvalidEntry]:
+            text = "---\n- !custom {x: 1}\n---\nb: 2\n---\nc: 3\n"
+            return list(read_entries(io.StringIO(text), "yaml", document=number))
+
+        assert (document(2), document(3)) == ([Entry(4, "b", b"2")], [Entry(6, "c", b"3")])
+        with pytest.raises(Unreadable, match="Choose one with --document N"):
+            document(None)
+        with pytest.raises(Unreadable, match="there is no document 4: the file has 3"):
+            document(4)
 
     def test_aliases_and_merges(self) -> None:
         text = "a: &a {x: 1, y: 1}\nb: &b {x: 2, z: 2}\nc: {y: 3, <<: [*a, *b]}\n"

@@ -9,16 +9,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kvorum.cli.batching import BATCH_BYTES_MAX, Batch, batches
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.file_formats import Entry
 from kvorum.cli.importing import (
-    BATCH_BYTES_MAX,
-    Batch,
     Failure,
     Importer,
     ImportState,
     Job,
-    batches,
     load_state,
     save_state,
 )

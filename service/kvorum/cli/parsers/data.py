@@ -424,17 +424,24 @@ IMPORT = """\
 Import keys from a file, in batches. The format is detected from the file name, or set by --format:
 
   json    one object: {"key": value, ...}; a *.json file may also contain the output of
-          `kvorum export`, `ls -o json`, `get -o json`, `consul kv export` or
-          `etcdctl get -w json`
+          `kvorum export`, `ls -o json`, `get -o json`, `consul kv export`, Consul's
+          `/v1/kv/?recurse` or `etcdctl get -w json`
   jsonl   one object per key: {"key": ..., "value": ...}, or for bytes
           {"key": ..., "valueBase64": ..., "contentType": ...}
-  env     KEY=value lines; values are strings
+  env     KEY=value lines; values are strings, and ${NAME} is not expanded
   yaml    one mapping, read as YAML 1.2: `no`, `1:30` and `010` are strings
   toml    one table; dates and times become strings
 
 Invalid lines and rejected keys are reported with their line numbers, and the rest is imported.
 To resume an interrupted import, run the same command again: its position is saved in
 FILE.kvorum-import. If the most recently imported keys have since been deleted, it starts over.
+
+With --replace, the keys under --prefix become equal to the file: changed keys are written, and the
+others, also those with a lease, are deleted. This is one transaction if at most 512 keys differ and
+they fit in one request. If the file has an invalid line or no keys, nothing is changed.
+
+--flatten keeps a mapping in one key if one of its names contains `/`. It fails if a stored key,
+such as `cache`, conflicts with a new one, such as `cache/size`; use --replace then.
 
 With --from-etcd, copy the keys of a running etcd cluster and then mirror its changes until Ctrl-C,
 so that applications can migrate without downtime.
@@ -443,6 +450,7 @@ examples:
   kvorum import config.json
   kvorum import settings.env --prefix app/
   kvorum import app.yaml --flatten          # db: {port: 5432} becomes db/port
+  kvorum import app.yaml --flatten --prefix app/ --replace
   consul kv export | kvorum import - --raw  # for programs that use the etcd API
   kvorum import users.jsonl --dry-run       # only check the file
   zcat users.jsonl.gz | kvorum import -
@@ -500,6 +508,12 @@ def _add_import(commands: Commands) -> None:
     load.flag(
         "--raw", "store strings as raw bytes, so that etcd clients read them without JSON quotes"
     )
+    load.flag(
+        "--replace",
+        "delete the keys under --prefix that the file lacks; with --from-etcd, overwrite or delete "
+        "the keys that already exist in kvorum",
+    )
+    load.add("--document N", "read the Nth of several YAML documents, from 1", type=COUNT)
     load.flag("--dry-run", "validate the file without importing it")
     load.flag("--again", "start from the beginning instead of resuming")
     summary = "keys per batch, at most 512; 500 is faster for small values (default: 100)"
@@ -513,7 +527,8 @@ def _add_export(commands: Commands) -> None:
     )
     save.add("[FILE]", "output file (default or `-`: standard output)", type=_target, default="-")
     save.add("--format", _FORMAT, choices=EXPORT_FORMATS)
-    _add_move(save, "--to-etcd", "copy the keys to this etcd cluster, then mirror changes")
+    moving = _add_move(save, "--to-etcd", "copy the keys to this etcd cluster, then mirror changes")
+    moving.flag("--replace", "overwrite or delete keys that already exist in the target")
     save.add("--prefix PREFIX", "export only keys that start with PREFIX", default=Everything())
     save.flag("--strip", "remove PREFIX from the keys")
     save.flag("--leased", "include keys with a lease")
@@ -524,7 +539,7 @@ def _add_export(commands: Commands) -> None:
     save.parser.set_defaults(latest_users=False)
 
 
-def _add_move(parser: Arguments, name: str, summary: str) -> None:
+def _add_move(parser: Arguments, name: str, summary: str) -> Arguments:
     moving = parser.section("etcd migration options")
     summary += "; addresses are tried in order"
     moving.add(f"{name} HOST:PORT,…", summary, dest="etcd", type=_addresses)
@@ -540,7 +555,7 @@ def _add_move(parser: Arguments, name: str, summary: str) -> None:
     )
     moving.add("--etcd-password-file FILE", "file with the password of that user")
     moving.flag("--once", "exit after the initial copy")
-    moving.flag("--replace", "overwrite or delete keys that already exist in the target")
+    return moving
 
 
 class EtcdAddresses(NamedTuple):

@@ -30,7 +30,7 @@ def keys(kvorum: CommandLine, prefix: str) -> dict[str, object]:
 FILES: dict[str, tuple[str, dict[str, object]]] = {
     "a.json": ('{"a": 1, "b": {"c": "d"}}', {"a": 1, "b": {"c": "d"}}),
     "a.jsonl": ('{"key": "a", "value": 1}\n{"key": "b", "value": null}\n', {"a": 1, "b": None}),
-    "a.yml": ("a: 1\nb:\n  c: no\n", {"a": 1, "b": {"c": "no"}}),
+    "a.yml": ("a: 1\nb:\n  c: d\n", {"a": 1, "b": {"c": "d"}}),
     "a.toml": ('a = 1\n[b]\nc = "d"\n', {"a": 1, "b": {"c": "d"}}),
     ".env": ("A=1\nexport B='x y'\n", {"A": "1", "B": "x y"}),
 }

@@ -1,0 +1,40 @@
+"""Group the entries of an import into batches that each fit in one request."""
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from kvorum.cli.file_formats import Entry
+
+OPERATIONS_MAX = 512
+"""The most operations and comparisons in a transaction."""
+BATCH_BYTES_MAX = 512 << 10
+"""The size limit of a batch of several entries: a third of a node's default request limit."""
+
+
+class Batch(NamedTuple):
+    """Entries with distinct keys. ``first`` is the zero-based position of the first in the file."""
+
+    first: int
+    entries: tuple[Entry, ...]
+    keys: frozenset[str]
+
+
+def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Batch]:
+    """Group entries into batches. A repeated key starts a new batch, so its last value wins."""
+    waiting: list[Entry] = []
+    keys: set[str] = set()
+    first = size_bytes = 0
+    for number, entry in entries:
+        # An upper bound on the encoded size. Base64 adds a third.
+        entry_bytes = len(entry.key) * 4 + len(entry.raw) * 4 // 3 + 100
+        is_full = len(waiting) == count_max or size_bytes + entry_bytes > BATCH_BYTES_MAX
+        if waiting and (is_full or entry.key in keys):
+            yield Batch(first, tuple(waiting), frozenset(keys))
+            waiting, keys, size_bytes = [], set(), 0
+        if not waiting:
+            first = number
+        waiting.append(entry)
+        keys.add(entry.key)
+        size_bytes += entry_bytes
+    if waiting:
+        yield Batch(first, tuple(waiting), frozenset(keys))

@@ -1,0 +1,271 @@
+"""Imported settings have the values that the file's own library reads."""
+
+import tomllib
+from dataclasses import dataclass, field
+from datetime import date, datetime
+from enum import Enum
+from io import StringIO
+from pathlib import Path
+from typing import Annotated, Any, Literal, NotRequired, TypedDict
+
+import attrs
+import msgspec
+import pytest
+import yaml
+from hypothesis import given
+from hypothesis import strategies as st
+from pydantic import AliasChoices, AliasPath, BaseModel, Field, Json, RootModel, SecretStr
+from pydantic_settings import BaseSettings, NoDecode
+
+from kvorum.cli.file_formats import Entry, flattened, read_entries
+from kvorum.client import TypeMismatch
+from kvorum.client.fields import Fields
+from kvorum.client.model import KeyValue
+from kvorum.client.settings import KvorumSettingsSource
+
+
+def imported(text: str, form: str = "env", *, flatten: bool = False) -> list[KeyValue]:
+    entries = [one for one in read_entries(StringIO(text), form) if isinstance(one, Entry)]
+    if flatten:
+        entries = [part for entry in entries for part in flattened(entry)]
+    return [KeyValue(f"app/{entry.key}", entry.raw, 1, 1, 1) for entry in entries]
+
+
+def fields_of(items: list[KeyValue]) -> Fields:
+    fields = Fields("app/")
+    for item in items:
+        fields.set(item.key, item)
+    return fields
+
+
+def from_source(kind: Any, items: list[KeyValue]) -> Any:
+    class Reader:
+        def range(self, prefix: str) -> list[KeyValue]:
+            return [item for item in items if item.key.startswith(prefix)]
+
+    class FromCluster(kind):
+        @classmethod
+        def settings_customise_sources(cls, settings_cls: Any, **_others: Any) -> Any:
+            return (KvorumSettingsSource(settings_cls, "app/", Reader()),)
+
+    return FromCluster()
+
+
+class Colour(Enum):
+    RED = "r"
+    BLUE = "b"
+
+
+class Pool(BaseModel):
+    max_size: int = 1
+    tags: set[str] = set()
+
+
+class Database(BaseModel):
+    host: str = "localhost"
+    port: int = 5432
+    pool: Pool = Pool()
+
+
+class Cat(BaseModel):
+    kind: Literal["cat"]
+    lives: int = 9
+
+
+class Dog(BaseModel):
+    kind: Literal["dog"]
+    tricks: list[str] = []
+
+
+class Settings(BaseSettings, extra="ignore"):
+    database_url: str = "sqlite://"
+    debug: bool = False
+    workers: int | None = 1
+    hosts: list[str] = []
+    ports: tuple[int, ...] | None = None
+    limits: dict[str, int] = {}
+    db: Database = Database()
+    replicas: list[Database] = []
+    pet: Cat | Dog | None = None
+    origins: RootModel[list[str]] | None = None
+    one_or_many: str | list[str] = ""
+    template: str = ""
+    secret: SecretStr | None = None
+    colour: Colour = Colour.RED
+    undecoded: Annotated[list[str] | str, NoDecode] = ""
+    parsed: Json[list[int]] | None = None
+    pool_size: int = Field(1, alias="poolSize")
+    redis: str = Field("", validation_alias=AliasChoices("redis_dsn", "CACHE_URL"))
+    first_admin: str = Field("", validation_alias=AliasPath("admins", 0))
+
+
+NESTED = {"env_nested_delimiter": "__"}
+
+
+@pytest.mark.parametrize(
+    ("text", "config"),
+    [
+        ("DATABASE_URL=postgres://db\nDebug=yes\nexport WORKERS=08\nUNKNOWN=1\nSECRET=123", {}),
+        ('HOSTS=["a", "b"]\nPORTS=[1, "2"]\nLIMITS={"Ann": 1}\nORIGINS=["x"]', {}),
+        ('DB={"HOST": "a", "Pool": {"MAX_SIZE": 3}}\nREPLICAS=[{"host": "b"}]', {}),
+        ('TEMPLATE={"a": 1}\nONE_OR_MANY=["a"]\nUNDECODED=["a"]', {}),
+        ("ONE_OR_MANY=a,b\nCOLOUR=b", {}),
+        ('POOLSIZE=8\nCACHE_URL=b\nADMINS=["ann", "bob"]', {}),
+        ("CACHE_URL=b\nREDIS_DSN=a\npool_size=8\nREDIS=c", {}),
+        ("POOL_SIZE=8\nREDIS=c", {"populate_by_name": True}),
+        ("DB__HOST=a", {}),
+        ('DB__HOST=a\nDB={"host": "b", "port": 1}\nDB__POOL__TAGS=["x"]\nLIMITS__ANN=2', NESTED),
+        ('PET__KIND=dog\nPET__TRICKS=["sit"]\nDB__POOL={"max_size": 2}\nDEBUG__X=1', NESTED),
+        ("DB_HOST=a\nLIMITS_PER_DAY=2", {"env_nested_delimiter": "_", "env_nested_max_split": 1}),
+        ("APP_WORKERS=2\nDEBUG=1\nAPP_DB__PORT=1\nPOOLSIZE=3", {"env_prefix": "APP_", **NESTED}),
+        ("DEBUG=1\nworkers=2\npoolsize=3", {"case_sensitive": True}),
+        ("WORKERS=\nHOSTS=\nDB__PORT=", {"env_ignore_empty": True, **NESTED}),
+        ("WORKERS=none\nPORTS=none", {"env_parse_none_str": "none"}),
+        ("COLOUR=BLUE", {"env_parse_enums": True}),
+        ('ONE_OR_MANY=["a"]', {"enable_decoding": False}),
+    ],
+)
+def test_an_env_file_is_read_as_by_pydantic_settings(
+    text: str, config: dict[str, Any], tmp_path: Path
+) -> None:
+    class Configured(Settings, **config):
+        pass
+
+    (tmp_path / ".env").write_text(text)
+    expected = Configured(_env_file=tmp_path / ".env").model_dump()
+    assert fields_of(imported(text)).value(Configured).model_dump() == expected
+    assert from_source(Configured, imported(text)).model_dump() == expected
+
+
+def test_a_strict_settings_class_reads_numbers_and_booleans() -> None:
+    class Strict(BaseSettings, strict=True):
+        workers: int
+        debug: bool
+
+    assert from_source(Strict, imported("WORKERS=2\nDEBUG=true")).workers == 2
+
+
+def test_a_json_field_is_parsed_only_once() -> None:
+    assert from_source(Settings, imported("PARSED=[1]")).parsed == [1]
+
+
+def test_unknown_keys_are_kept_only_if_the_settings_class_allows_them() -> None:
+    class Closed(BaseSettings):
+        debug: bool = False
+
+    class Open(Closed, extra="allow"):
+        pass
+
+    items = imported("DEBUG=1\nLater=2")
+    assert fields_of(items).value(Closed).model_dump() == {"debug": True}
+    assert from_source(Open, items).model_dump() == {"debug": True, "Later": "2"}
+
+
+@dataclass
+class PlainDatabase:
+    host: str
+    port: int = 5432
+
+
+@dataclass
+class AsDataclass:
+    db: PlainDatabase
+    debug: bool = False
+    hosts: list[str] = field(default_factory=list)
+
+
+class AsStruct(msgspec.Struct):
+    db: PlainDatabase
+    debug: bool = False
+    hosts: list[str] = []
+
+
+@attrs.define
+class AsAttrs:
+    db: PlainDatabase
+    debug: bool = False
+    hosts: list[str] = attrs.Factory(list)
+
+
+class AsTypedDict(TypedDict):
+    db: PlainDatabase
+    debug: NotRequired[bool]
+    hosts: NotRequired[list[str]]
+
+
+class AsModel(BaseModel):
+    db: PlainDatabase
+    debug: bool = False
+    hosts: list[str] = []
+
+
+@pytest.mark.parametrize("kind", [AsDataclass, AsStruct, AsAttrs, AsTypedDict, AsModel])
+@pytest.mark.parametrize("is_raw", [False, True])
+def test_every_kind_of_type_reads_an_env_file(kind: Any, is_raw: bool) -> None:
+    items = imported('DB/HOST=1\nDB__PORT=6432\nDEBUG=On\nHOSTS=["a"]')
+    if is_raw:
+        items = [
+            msgspec.structs.replace(
+                item, raw=item.value.encode(), content_type="application/octet-stream"
+            )
+            for item in items
+        ]
+    assert fields_of(items).value(kind) == kind(
+        db=PlainDatabase("1", 6432), debug=True, hosts=["a"]
+    )
+
+
+def test_the_exact_name_wins_with_one_warning(caplog: pytest.LogCaptureFixture) -> None:
+    fields = fields_of(imported("DEBUG=1\ndebug=0\nDB/PORT=1\ndb/host=a"))
+    for _ in range(2):
+        assert fields.value(AsDataclass) == AsDataclass(PlainDatabase("a", 1), debug=False)
+    assert caplog.messages == ["below 'app/', 'debug' overrides 'DEBUG', which differs"]
+
+
+@pytest.mark.parametrize("kind", [AsDataclass, AsModel])
+@pytest.mark.parametrize("name", ["DB__PORT", "DB/PORT", "Hosts"])
+def test_an_error_names_the_key_as_it_is_stored(kind: Any, name: str) -> None:
+    with pytest.raises(TypeMismatch) as caught:
+        fields_of(imported(f"DB/HOST=a\n{name}=[oops")).value(kind)
+    assert caught.value.key == f"app/{name}"
+
+
+def test_names_and_text_are_unchanged_without_a_type() -> None:
+    assert fields_of(imported("DB__HOST=[1]")).value(None) == {"DB__HOST": "[1]"}
+
+
+def test_an_empty_section_can_be_filled_in() -> None:
+    items = imported("cache:", "yaml") + imported("cache: {size: 7}", "yaml", flatten=True)
+    assert fields_of(items).value(None) == {"cache": {"size": 7}}
+
+
+SECTIONS = st.recursive(
+    st.none() | st.booleans() | st.integers() | st.text("ab/: no"),
+    lambda inner: st.lists(inner, max_size=2) | st.dictionaries(st.text("aA/.", max_size=3), inner),
+    max_leaves=8,
+)
+
+
+@given(st.dictionaries(st.text("aA.", min_size=1, max_size=2), SECTIONS), st.booleans())
+def test_yaml_is_read_as_by_pyyaml(settings: dict[str, Any], flatten: bool) -> None:
+    text = yaml.safe_dump(settings)
+    assert fields_of(imported(text, "yaml", flatten=flatten)).value(None) == yaml.safe_load(text)
+
+
+@pytest.mark.parametrize("flatten", [False, True])
+def test_toml_is_read_as_by_tomllib(flatten: bool) -> None:
+    class Release(BaseModel):
+        day: date
+        at: datetime
+        routes: dict[str, str]
+        servers: list[Database]
+
+    text = """
+        day = 2026-01-02
+        at = 2026-01-02T03:04:05+01:00
+        routes = { "/" = "home", "/api/" = "api" }
+        [[servers]]
+        pool.max_size = 0x10
+    """
+    found = fields_of(imported(text, "toml", flatten=flatten)).value(Release)
+    assert found == Release(**tomllib.loads(text))
