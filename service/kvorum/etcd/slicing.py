@@ -129,7 +129,8 @@ class _Budget:
 class Scheduler:
     """Builds large responses in time slices, so that they do not block the event loop."""
 
-    def __init__(self) -> None:
+    def __init__(self, slice_s: float = TIME_SLICE_S) -> None:
+        self._slice_s = slice_s
         self._runnable: deque[_Work] = deque()
         self._paused: list[_Work] = []  # waiting for memory
         self._budgets: dict[ResponseMemory, _Budget] = {}
@@ -164,7 +165,7 @@ class Scheduler:
 
     def _run(self) -> None:
         loop = asyncio.get_running_loop()
-        until_s = loop.time() + TIME_SLICE_S
+        until_s = loop.time() + self._slice_s
         while self._runnable:
             work = self._runnable.popleft()
             if self._advance(work):

@@ -211,7 +211,7 @@ class Invariants:
             self._elected(node)
         if now.commit > seen.commit:
             self._committed(node, seen)
-        if now.applied != seen.applied:
+        if now.applied != seen.applied and not machine.is_applying:  # It has no hash then.
             self._same_state(node)
         self._seen[node.id] = now
 

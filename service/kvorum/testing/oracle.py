@@ -23,6 +23,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import WHOLE_LEASES_LEVEL, decode_level
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import Status, prefix_range
 from kvorum.raft.types import Entry, EntryKind
 from kvorum.testing.history import ANSWERS, History, WrongAnswer
@@ -45,12 +46,12 @@ class _Kept(Struct, frozen=True):
 
 
 class Oracle:
-    def __init__(self, log: Iterable[Entry]) -> None:
+    def __init__(self, log: Iterable[Entry], thresholds: Thresholds = THRESHOLDS) -> None:
         """Build the expected state by replaying the committed ``log`` on a reference model.
 
         The log must start at index 1. Raises :class:`WrongAnswer`.
         """
-        self.store = PlainStore()
+        self.store = PlainStore(thresholds)
         self.users = PlainUsers()
         self.made_by: list[int] = [0]
         """The index of the log entry that created each revision."""
@@ -79,11 +80,14 @@ class Oracle:
 
     def _apply(self, entry: Entry) -> None:
         stamp, commands = decode_batch(entry.data)
+        self.store.index = entry.index
         self.store.begin(stamp)
+        self.users.now_ms = self.store.now_ms
         if not self.users.is_outdated(entry.data):
             for command in commands:
                 self._execute_once(command, entry.index)
         self.store.end()
+        self.users.expire_tokens(entry.index)
         self.made_by += [entry.index] * (self.revision + 1 - len(self.made_by))
         self._forget(stamp)
 
@@ -111,6 +115,7 @@ class Oracle:
     def _execute(self, command: Command, index: int) -> Status:
         try:
             if isinstance(command, ChangeUsers):
+                self.users.has_keys = bool(self.store.keys)
                 return self.users.change(command.change, index)
             return self.store.execute(command)
         except ValueError as error:
@@ -153,19 +158,26 @@ def check_state(oracle: Oracle, machine: StateMachine, node: str) -> None:
     if machine.revision != oracle.revision:
         raise WrongAnswer(f"{node} is at revision {machine.revision}, not {oracle.revision}")
     page = machine.range(prefix_range(b""), limit=1 << 20, bytes_max=1 << 40)
+    records = dict(page.items)
     found = {
-        key: Kept(at.value, at.create_revision, at.mod_revision, at.version, at.lease)
+        key: Kept(
+            at.value, at.create_revision, at.mod_revision, at.version, at.lease, at.content_type
+        )
         for key, at in page.items
     }
     for key in sorted({*found, *store.keys}):
-        if found.get(key) != store.keys.get(key) or machine.get(key) != dict(page.items).get(key):
+        if found.get(key) != store.keys.get(key) or machine.get(key) != records.get(key):
             raise WrongAnswer(f"{node} holds {found.get(key)} under {key!r}: {store.keys.get(key)}")
     if machine.compacted_revision != store.compacted:
         raise WrongAnswer(
             f"{node} is compacted at {machine.compacted_revision}, not {store.compacted}"
         )
-    if machine.is_full is not store.is_full:
+    if frozenset(machine.alarms) != store.alarms:
+        raise WrongAnswer(f"{node} has the alarms {machine.alarms}, not {store.alarms}")
+    if not store.alarms and machine.is_full is not store.is_full:
         raise WrongAnswer(f"{node} has is_full {machine.is_full}, not {store.is_full}")
+    if difference := oracle.users.difference_from(machine.users):
+        raise WrongAnswer(f"the auth table of {node} has {difference}")
     leases = {lease.id: lease.deadline_ms for lease in machine.leases("", 1 << 20)}
     expected = {id_: lease.deadline_ms for id_, lease in store.leases.items()}
     if leases != expected:

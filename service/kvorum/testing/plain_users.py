@@ -1,9 +1,11 @@
-"""A reference model of users and permissions, limited to what the simulator uses."""
+"""A reference model of users, roles and tokens. It has no size limits."""
 
 from bisect import bisect_left, bisect_right
+from math import inf
 
 from msgspec import Struct
 
+from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -13,18 +15,27 @@ from kvorum.mvcc.commands import (
     Command,
     CompareAndSet,
     Delete,
+    DeleteRole,
+    DeleteUser,
     GrantPermission,
     GrantRole,
     Mode,
     Put,
+    RehashPassword,
     RevokeAllTokens,
     RevokePermission,
     RevokeRole,
+    RevokeTokens,
+    RotateToken,
     SetMode,
+    SetPassword,
+    SetUp,
     UseTokens,
     checked_index_of,
 )
 from kvorum.mvcc.types import KeyRange, Status
+
+_BUILT_IN_ROLES = ("root", "kvorum:operator", "kvorum:backup")
 
 
 class _State(Struct):
@@ -42,18 +53,38 @@ class _State(Struct):
         return "root" in roles or any(
             key in keys and given in (access, Access.BOTH)
             for role in roles
-            for keys, given in self.permissions[role].items()
+            for keys, given in self.permissions.get(role, {}).items()
         )
+
+
+class _Token(Struct):
+    user: str
+    name: str
+    digests: list[bytes]  # the newest first
+    end_ms: float
+    idle_ms: int  # 0 for a service token
+    used_ms: int
+    overlap_end_ms: float = inf
+
+
+def _require(holds: object) -> None:
+    if not holds:
+        raise KeyError
 
 
 class PlainUsers:
     def __init__(self) -> None:
+        self.now_ms = 0
+        self.has_keys = False  # Whether the store has keys, which decides the mode of a SetUp.
         self._mode = Mode.OFF
-        self._names: list[str] = []
-        self._tokens: dict[str, int] = {}  # The token count per user.
+        self._names: list[str] = []  # by user number
+        self._passwords: dict[str, tuple[str, int]] = {}  # each user's hash, and its log index
+        self._tokens: dict[str, _Token] = {}
         self._revoked_index = 0
         self._states = [_State()]
         self._made_by = [0]  # The log index that created each state.
+
+    # --- Queries ---
 
     def is_outdated(self, batch: bytes) -> bool:
         """Return whether a batch was authorized before the last revocation, so must be skipped."""
@@ -67,12 +98,14 @@ class PlainUsers:
     def may_do(self, command: Command, index: int) -> bool:
         """Return whether the sender of a command was permitted to execute it at ``index``.
 
-        Nodes may execute anything. Simulated users only write single keys.
+        Nodes and ``root`` may execute anything. Other simulated users only write single keys.
         """
         owner, space, _ = command.request_id.partition(" ")
         if not space:
             return True
         user = self._names[int(owner.removeprefix("@")) - 1]
+        if user == "root":
+            return True
         if not isinstance(command, Put | CompareAndSet | Delete):
             return False
         is_read = isinstance(command, CompareAndSet)
@@ -80,11 +113,30 @@ class PlainUsers:
             not is_read or self.may(user, Access.READ, command.key, index)
         )
 
+    def difference_from(self, table: UsersTable) -> str:
+        """Describe how a node's auth table differs from the model, or return ""."""
+        state, users = self._states[-1], table.users.values()
+        found = (
+            table.mode,
+            {user.name: frozenset(user.roles) for user in users},
+            {user.name: (user.password_hash, user.generation) for user in users},
+            {
+                role.name: {each.keys: each.access for each in role.permissions}
+                for role in table.roles.values()
+            },
+            {id_: [each.digest for each in one.secrets] for id_, one in table.tokens.by_id.items()},
+        )
+        digests = {id_: token.digests for id_, token in self._tokens.items()}
+        expected = self._mode, state.roles, self._passwords, state.permissions, digests
+        return next((f"{a}, not {b}" for a, b in zip(found, expected, strict=True) if a != b), "")
+
+    # --- Changes ---
+
     def change(self, change: Change, index: int) -> Status:
-        """Apply a user or role change. Raises ``ValueError`` if the model does not support it."""
+        """Apply a change to users, roles or tokens from the log entry ``index``."""
         state = self._states[-1].copy()
         try:
-            revokes = self._change(state, change)
+            revokes = self._change(state, change, index)
         except KeyError:
             return Status.USERS_REFUSED
         if revokes:
@@ -93,41 +145,134 @@ class PlainUsers:
         self._made_by.append(index)
         return Status.SUCCESS
 
-    def _change(self, state: _State, change: Change) -> bool:
+    def expire_tokens(self, index: int) -> None:
+        """Remove the tokens and former secrets that have expired, at the end of a batch."""
+        for id_, token in list(self._tokens.items()):
+            idle_end_ms = token.used_ms + token.idle_ms if token.idle_ms else inf
+            if min(token.end_ms, idle_end_ms) <= self.now_ms:
+                del self._tokens[id_]
+            elif token.overlap_end_ms <= self.now_ms:
+                token.digests, token.overlap_end_ms = token.digests[:1], inf
+            else:
+                continue
+            if not token.idle_ms:
+                self._revoked_index = index
+
+    def _change(self, state: _State, change: Change, index: int) -> bool:
         """Apply a change and return whether it revokes access. Raises ``KeyError`` to reject it."""
         match change:
-            case UseTokens():
-                return False
             case SetMode(mode):
+                _require(mode is Mode.OFF or "root" in state.roles["root"])
                 former, self._mode = self._mode, mode
-                return mode is not former
-            case RevokeAllTokens(user):
-                return self._tokens.pop(user, 0) > 0
-            case RevokePermission(role, keys):
-                del state.permissions[role][keys]
+                return mode > former
+            case SetUp(users, roles, permissions):  # The simulator sends only consistent ones.
+                _require(not any(each.roles or each.permissions for each in self._states))
+                mode = Mode.OPTIONAL if self.has_keys else Mode.ON
+                steps: list[Change] = [*map(AddRole, roles), *permissions, *users, SetMode(mode)]
+                for step in steps:
+                    self._change(state, step, index)
                 return True
-            case RevokeRole(user, role):
-                roles = set(state.roles[user])
-                roles.remove(role)
-                state.roles[user] = frozenset(roles)
-                return True
-        self._give(state, change)
+            case AddRole() | DeleteRole() | GrantPermission() | RevokePermission():
+                return self._change_role(state, change)
+            case AddToken() | RotateToken() | RevokeTokens() | RevokeAllTokens() | UseTokens():
+                return self._change_tokens(state, change)
+            case AddUser() | DeleteUser() | GrantRole() | RevokeRole():
+                return self._change_user(state, change, index)
+            case _:
+                return self._change_password(change, index)
+
+    def _change_user(
+        self, state: _State, change: AddUser | DeleteUser | GrantRole | RevokeRole, index: int
+    ) -> bool:
+        known, is_off = {*_BUILT_IN_ROLES, *state.permissions}, self._mode is Mode.OFF
+        match change:
+            case AddUser(name, password_hash, roles):
+                _require(name and name not in state.roles and known.issuperset(roles))
+                self._names.append(name)
+                state.roles[name], self._passwords[name] = frozenset(roles), (password_hash, index)
+            case DeleteUser(name):
+                _require(is_off or name != "root")
+                del state.roles[name], self._passwords[name]
+                self._revoke_tokens_of(name)
+            case GrantRole(name, role):
+                _require(role in known)
+                state.roles[name] |= {role}
+            case RevokeRole(name, role):
+                _require(role in state.roles[name] and (is_off or not name == role == "root"))
+                state.roles[name] -= {role}
+        return isinstance(change, DeleteUser | RevokeRole)
+
+    def _change_password(self, change: SetPassword | RehashPassword, index: int) -> bool:
+        if isinstance(change, SetPassword):
+            _require(change.name in self._passwords)
+            self._passwords[change.name] = change.password_hash, index
+            self._revoke_tokens_of(change.name)
+            return True
+        former, generation = self._passwords.get(change.name, ("", 0))
+        if former.startswith("$2") and generation == change.generation:
+            self._passwords[change.name] = change.password_hash, generation
         return False
 
-    def _give(self, state: _State, change: Change) -> None:
+    def _change_role(
+        self, state: _State, change: AddRole | DeleteRole | GrantPermission | RevokePermission
+    ) -> bool:
         match change:
-            case AddToken(user=user):
-                self._tokens[user] = self._tokens.get(user, 0) + 1
-            case AddRole(role) if role not in state.permissions:
-                state.permissions[role] = {}
-            case AddUser(user, _, roles) if user not in state.roles:
-                self._names.append(user)
-                state.roles[user] = frozenset(roles)
-            case GrantPermission(role, permission):
-                state.permissions[role][permission.keys] = permission.access
-            case GrantRole(user, role):
-                state.roles[user] |= {role}
-            case AddRole() | AddUser():
-                raise KeyError(change.name)
-            case _:
-                raise ValueError(f"the reference model does not support {change}")
+            case AddRole(name):
+                _require(name and name not in state.permissions and not name.startswith("kvorum:"))
+                state.permissions[name] = {}
+                return False
+            case GrantPermission(name, permission):
+                former = state.permissions[name].get(permission.keys, permission.access)
+                state.permissions[name][permission.keys] = permission.access
+                return permission.access not in (former, Access.BOTH)
+            case DeleteRole(name):
+                _require(name != "root" or self._mode is Mode.OFF)
+                del state.permissions[name]
+                state.roles = {user: roles - {name} for user, roles in state.roles.items()}
+            case RevokePermission(name, keys):
+                del state.permissions[name][keys]
+        return True
+
+    def _change_tokens(
+        self,
+        state: _State,
+        change: AddToken | RotateToken | RevokeTokens | RevokeAllTokens | UseTokens,
+    ) -> bool:
+        now_ms, tokens = self.now_ms, self._tokens
+        match change:
+            case AddToken():
+                self._add_token(change)
+            case RotateToken(id_, digest, overlap_ms, lasts_ms):
+                token = tokens[id_]
+                _require(not token.idle_ms)
+                token.digests = [digest, token.digests[0]] if overlap_ms else [digest]
+                token.overlap_end_ms = now_ms + (overlap_ms or inf)
+                token.end_ms = now_ms + lasts_ms if lasts_ms else token.end_ms
+                return True
+            case RevokeTokens(ids):
+                self._tokens = {id_: token for id_, token in tokens.items() if id_ not in ids}
+                return len(self._tokens) < len(tokens)
+            case RevokeAllTokens(""):
+                self._tokens = {}
+                return bool(tokens)
+            case RevokeAllTokens(user):
+                _require(user in state.roles)
+                return self._revoke_tokens_of(user)
+            case UseTokens(ids):
+                for id_ in tokens.keys() & ids:
+                    tokens[id_].used_ms = now_ms
+        return False
+
+    def _add_token(self, add: AddToken) -> None:
+        _require(add.generation in (0, self._passwords[add.user][1]) and add.id not in self._tokens)
+        taken = [(each.user, each.name) for each in self._tokens.values() if not each.idle_ms]
+        _require(add.idle_ms or (add.user, add.name) not in taken)
+        end_ms = self.now_ms + (add.lasts_ms or inf)
+        token = _Token(add.user, add.name, [add.digest], end_ms, add.idle_ms, self.now_ms)
+        self._tokens[add.id] = token
+
+    def _revoke_tokens_of(self, user: str) -> bool:
+        """Remove a user's tokens, and return whether there were any."""
+        count = len(self._tokens)
+        self._tokens = {id_: token for id_, token in self._tokens.items() if token.user != user}
+        return len(self._tokens) < count

@@ -76,10 +76,16 @@ class ClientOptions(Struct, frozen=True, kw_only=True):
     probe: float = 0.5  # The probability of a read right after an acknowledged write.
     both: float = 0.05  # The fraction of writes sent to two nodes at once.
     delay_s: tuple[float, float] = (0.0001, 0.002)  # One-way latency between client and node.
+    late: float = 0.0  # The fraction of requests that arrive long after their sender gave up.
+    late_s: float = 8.0  # The longest time from the sender's timeout to their arrival.
 
 
 class Line:
-    """The connection between clients and nodes. It adds latency but loses no messages."""
+    """The connection between clients and nodes. It loses no messages, but some arrive late.
+
+    A kernel keeps retransmitting a request after its sender has timed out and closed the socket,
+    and a proxy can hold one for as long.
+    """
 
     def __init__(self, loop: AbstractEventLoop, random: Random, options: ClientOptions) -> None:
         self._loop = loop
@@ -99,12 +105,22 @@ class Line:
             raise Unreachable(f"{machine.name} is not up")
         response: Future[T] = self._loop.create_future()
         process.when_gone(lambda: self._later(_fail, response, _lost()))
-        process.gate.call_soon(self._serve, process, ask, response)
+        if held_s := self.held_s(self._options.patience_s):
+            process.gate.call_later(held_s, self._serve, process, ask, response)
+        else:
+            process.gate.call_soon(self._serve, process, ask, response)
         try:
             async with asyncio.timeout(self._options.patience_s):
                 return await response
         except TimeoutError:
             raise _lost() from None
+
+    def held_s(self, timeout_s: float) -> float:
+        """Return how long the network holds the next request: usually 0, or beyond its timeout."""
+        options = self._options
+        if options.late and self._random.random() < options.late:
+            return timeout_s + self._random.random() * options.late_s
+        return 0.0
 
     def _serve(self, process: Process, ask: Ask[T], response: "Future[T]") -> None:
         """Handle a request inside the node's process."""

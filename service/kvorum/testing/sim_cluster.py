@@ -22,6 +22,7 @@ from kvorum.testing.sim_disk import PowerCut
 from kvorum.testing.sim_network import NetworkOptions, SimulatedNetwork
 from kvorum.testing.sim_node import NodeProcess, RunningNode, SimulatedMachine
 from kvorum.testing.sim_transport import SimulatedTransport
+from kvorum.testing.sim_watchers import Watcher
 from kvorum.testing.trace import Trace
 
 TICK_S = 0.025
@@ -67,6 +68,8 @@ class ClusterOptions(Struct, frozen=True, kw_only=True):
     network: NetworkOptions = NetworkOptions()
     clients: ClientOptions = ClientOptions()
     homes: int = 0  # The number of machines with a dedicated watcher.
+    step_s: float = 0.0  # How long a loop iteration takes in which a node runs.
+    apply_step_s: float = 0.0  # The same, while an entry is partly applied.
 
 
 class SimulatedCluster:
@@ -97,6 +100,8 @@ class SimulatedCluster:
         self.saver = crowd.saver()
         self.newcomers = crowd.newcomers()
         self.watchers = crowd.watchers()
+        self.actors: list[Actor] = []  # Further clients, which stop with the others.
+        self.observers: list[Actor] = []  # Further clients, which run until the end.
         self.lost: list[NodeId] = []  # Members whose disk is permanently lost.
         self._decided: tuple[int, Membership] = (0, EMPTY_MEMBERSHIP)
         self._client_tasks: list[asyncio.Task[None]] = []
@@ -117,7 +122,7 @@ class SimulatedCluster:
                 self._failure = self._failure or failure
 
     def _machine(self, name: str, members: Sequence[str]) -> SimulatedMachine:
-        return SimulatedMachine(
+        machine = SimulatedMachine(
             Tenant(name, self.new_uid(), tuple(members), len(members) == self.options.nodes),
             self.options.node,
             network=self.network,
@@ -126,6 +131,8 @@ class SimulatedCluster:
             trace=self.trace,
             restart=self.start,
         )
+        machine.step_s, machine.apply_step_s = self.options.step_s, self.options.apply_step_s
+        return machine
 
     def new_uid(self) -> str:
         return f"{self.random.getrandbits(64):016x}"
@@ -135,12 +142,13 @@ class SimulatedCluster:
     @property
     def _all_clients(self) -> list[Actor]:
         writers: list[Actor] = [*self.clients, *self.coordinators, *self.contenders, *self.users]
-        return [*writers, self.saver, *self.newcomers]
+        return [*writers, self.saver, *self.newcomers, *self.actors]
 
     def start_clients(self) -> None:
         runs = [client.run() for client in self._all_clients]
         self._client_tasks = [asyncio.ensure_future(run) for run in runs]
-        self._watcher_tasks = [asyncio.ensure_future(each.run()) for each in self.watchers]
+        observers: list[Watcher | Actor] = [*self.watchers, *self.observers]
+        self._watcher_tasks = [asyncio.ensure_future(each.run()) for each in observers]
 
     async def stop_clients(self) -> None:
         """Stop the clients and wait for their current calls to finish."""

@@ -5,6 +5,8 @@ from collections.abc import Sequence
 from functools import partial
 from random import Random
 
+from msgspec.structs import replace
+
 from kvorum.mvcc.types import prefix_range, single_key
 from kvorum.node.watches.feed import Selector
 from kvorum.testing.history import History
@@ -69,7 +71,9 @@ class Crowd:
         """Create simulated clients that share a user, and an admin who revokes its access."""
         if not self._options.guests:
             return []
-        machines, line = self._machines, self._line
+        # A late grant of access would end a ban without the admin knowing.
+        punctual = replace(self._options, late=0.0)
+        machines, line = self._machines, Line(asyncio.get_running_loop(), self._random, punctual)
         warden = Warden(machines, line, self.visits, random=self._random, trace=self._trace)
         make = partial(Guest, visits=self.visits, told=self.told, random=self._random)
         numbers = range(1, self._options.guests + 1)

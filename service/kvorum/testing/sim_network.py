@@ -66,6 +66,8 @@ class SimulatedNetwork(Generic[P]):
         self._lossy: dict[tuple[str, str], float] = {}
         self._context = copy_context()
         self.options = options
+        self.moved: dict[str, str] = {}
+        """The address at which each moved machine listens, instead of its name."""
 
     # --- Nodes ---
 
@@ -76,6 +78,11 @@ class SimulatedNetwork(Generic[P]):
         place = self._places.pop(address, None)
         if place is not None:
             place.close()
+
+    def resolve(self, address: str) -> str | None:
+        """Return the name of the machine that listens at a dialled address, if any."""
+        name = next((name for name, at in self.moved.items() if at == address), address)
+        return name if self.moved.get(name, name) == address else None
 
     # --- Faults ---
 

@@ -121,12 +121,14 @@ class SimulatedMachine:
         self.process: NodeProcess | None = None
         self.node: RunningNode | None = None
         self.buried: list[NodeProcess] = []
+        self.options = options  # A change takes effect at the next start.
+        self.step_s = 0.0  # How long a loop iteration takes in which the node runs.
+        self.apply_step_s = 0.0  # The same, while an entry is partly applied.
         self.is_damaged = False  # Whether its files were corrupted.
         self.is_vacant = False  # Whether no node is meant to run here.
         self._loop = loop
         self._restart = restart  # Starts the node under a new member ID.
         self._context = copy_context()
-        self._options = options
         self._network = network
         self._invariants = invariants
         self._random = random
@@ -154,11 +156,16 @@ class SimulatedMachine:
         member = self._member(booted, transport)
         node = self.node = RunningNode(process, member, durable)
         self._invariants.started(node)
-        process.gate.after = lambda: self._invariants.look(node)
+        process.gate.after = lambda: self._after_callback(node)
         transport.attach(member)
         self.disk.power_lasts = None
         self._trace.tell(self.name, "starts as", node.id, "with", durable)
         await member.run()
+
+    def _after_callback(self, node: RunningNode) -> None:
+        self._invariants.look(node)
+        if step_s := self.apply_step_s if node.machine.is_applying else self.step_s:
+            self._loop.spend(step_s)
 
     def _transport(
         self, process: NodeProcess, identity: Identity, origin: Origin
@@ -171,7 +178,9 @@ class SimulatedMachine:
             uid=identity.uid,
             cluster_id=identity.cluster_id,
             members=origin.membership.members,
-            executed_commands_key=self._options.internal_key.decode(),
+            executed_commands_key=self.options.internal_key.decode(),
+            level_max=self.options.level_max,
+            asks_to_join=self.options.is_read_replica,
         )
 
         def assigned(assignment: Assignment) -> None:
@@ -198,7 +207,7 @@ class SimulatedMachine:
     def _member(self, booted: Booted, transport: SimulatedTransport) -> Member:
         identity = booted.identity
         options = replace(
-            self._options,
+            self.options,
             node_id=self.name,
             cluster_id=identity.cluster_id,
             member=NodeId(identity.member_id),

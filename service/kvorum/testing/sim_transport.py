@@ -173,7 +173,9 @@ class SimulatedTransport:
         link.attempt += 1
         hello = self._handshake.hello(link.peer, link.address)
         connect = partial(self._call, hello, link, link.attempt)
-        self._network.dial(self.address, link.address, connect)
+        listener = self._network.resolve(self._known.peer_address(link.peer))
+        if listener is not None:
+            self._network.dial(self.address, listener, connect)
 
     def _call(self, hello: Hello, link: Link, attempt: int, callee: "SimulatedTransport") -> None:
         callee.gate.call_soon(callee.answer, hello, self, link, attempt)
@@ -194,6 +196,7 @@ class SimulatedTransport:
 
     def _accept(self, hello: Hello, caller: "SimulatedTransport") -> Connection:
         self._names.learn(hello.member, hello.node_id)
+        self._known.note_address(hello)
         former = self._callers.get(hello.sender_address)
         if former is not None:
             former.close()

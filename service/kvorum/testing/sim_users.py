@@ -83,6 +83,8 @@ class Warden(_Caller):
         super().__init__("warden", machines, line, random)
         self.token = b""
         """The user's current API token. It is empty until the first one is created."""
+        self.root_token = b""
+        """A token of ``root``, which exists before authentication is enabled."""
         self._visits = visits
         self._trace = trace
 
@@ -93,9 +95,10 @@ class Warden(_Caller):
             AddRole(_ROLE),
             _ALLOWED,
             AddUser(USER, "", (_ROLE,)),
-            SetMode(Mode.ON),
         ):
             await self._apply_change(change)
+        self.root_token = (await self._new_token("root"))[1]
+        await self._apply_change(SetMode(Mode.ON))
         await self._give_token()
         while not self.stopping:
             await asyncio.sleep(self._random.random() * 4)
@@ -120,12 +123,16 @@ class Warden(_Caller):
         await give()
 
     async def _give_token(self) -> int:
+        index, token = await self._new_token(USER)
+        self.token = token or self.token
+        return index
+
+    async def _new_token(self, user: str) -> tuple[int, bytes]:
+        """Create a token, and return its log index and its text. Both are empty if stopped."""
         token_id = self._random.randbytes(ID_BYTES).hex()
         secret = self._random.randbytes(SECRET_BYTES)
-        index = await self._apply_change(AddToken(token_id, USER, digest_of(secret), token_id))
-        if index:
-            self.token = token_text(token_id, index, secret).encode()
-        return index
+        index = await self._apply_change(AddToken(token_id, user, digest_of(secret), token_id))
+        return index, token_text(token_id, index, secret).encode() if index else b""
 
     async def _apply_change(self, change: Change) -> int:
         """Retry a user or role change until it is applied. Return 0 only if stopped first."""

@@ -4,6 +4,8 @@ The seed determines everything, so the same seed produces the same trace, byte f
 """
 
 import asyncio
+from collections import Counter
+from collections.abc import Callable, Sequence
 from random import Random
 
 from msgspec import Struct
@@ -20,7 +22,7 @@ from kvorum.testing.sim_clients import ClientOptions
 from kvorum.testing.sim_clock import LoopClock
 from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
 from kvorum.testing.sim_coordination import TTL_MS_MAX
-from kvorum.testing.sim_faults import Action, Faults, draw
+from kvorum.testing.sim_faults import Action, FaultOptions, Faults, draw
 from kvorum.testing.sim_machine_faults import ClockFaults, DiskFaults, ProcessFaults
 from kvorum.testing.sim_network import NetworkOptions
 from kvorum.testing.sim_network_faults import NetworkFaults
@@ -32,6 +34,10 @@ from kvorum.testing.told import check_seen, check_told
 from kvorum.testing.trace import Trace, WriteLine
 from kvorum.testing.virtual_time import VirtualTimeLoop
 from kvorum.testing.visits import check_visits
+from kvorum.testing.workloads.base import Workload
+from kvorum.testing.workloads.catalogue import workloads_of
+from kvorum.testing.workloads.command_types import count_commands
+from kvorum.testing.workloads.thresholds import with_small_thresholds
 
 ELECTION_TIMEOUTS_MAX = 40
 """Once all faults are healed, the cluster must recover within this many election timeouts."""
@@ -51,6 +57,8 @@ class Report(Struct, frozen=True):
     faults: dict[str, int]
     told: dict[str, int]
     """Counts of client responses by kind, which show that the checks had input."""
+    commands: dict[str, int] = {}
+    """Counts of the committed commands, operations and auth changes by type."""
 
 
 class Failed(Exception):
@@ -65,14 +73,27 @@ class Failed(Exception):
         return f"seed {self.seed}: {self.what}"
 
 
-def run_seed(seed: int, *, seconds: float = 60.0, write: WriteLine | None = None) -> Report:
+class Focus(Struct, frozen=True, kw_only=True):
+    """Choices that replace a seed's own, so that a test reaches one mechanism in few seeds."""
+
+    workloads: Sequence[type[Workload]] | None = None
+    faults: FaultOptions | None = None
+    configure: Callable[[ClusterOptions], ClusterOptions] | None = None  # Has the last word.
+
+
+_UNFOCUSED = Focus()
+
+
+def run_seed(
+    seed: int, *, seconds: float = 60.0, write: WriteLine | None = None, focus: Focus = _UNFOCUSED
+) -> Report:
     """Run one seed for ``seconds`` of virtual time. Raises :class:`Failed` on a violation.
 
     ``write``, if given, receives each line of the trace.
     """
     loop = VirtualTimeLoop()
     trace = Trace(LoopClock(loop), write)
-    simulation = _Simulation(seed, seconds, trace)
+    simulation = _Simulation(seed, seconds, trace, focus)
     loop.set_exception_handler(simulation.on_loop_error)
     with trace.with_logs():
         try:
@@ -100,7 +121,9 @@ async def _all(tasks: list["asyncio.Task[object]"]) -> None:
 
 
 class _Simulation:
-    def __init__(self, seed: int, seconds: float, trace: Trace) -> None:
+    def __init__(self, seed: int, seconds: float, trace: Trace, focus: Focus) -> None:
+        self._focus = focus
+        self._workloads: list[Workload] = []
         self._seed = seed
         self._seconds = seconds
         self._trace = trace
@@ -116,17 +139,24 @@ class _Simulation:
     def close(self) -> None:
         if self._cluster is not None:
             self._cluster.close()
+        for workload in self._workloads:
+            workload.close()
 
     async def run(self) -> Report:
-        random = self._random
-        options = _options(random)
-        if self._seed % 2 == 0:
-            options = replace(options, clients=replace(options.clients, guests=2))
-        cluster = self._cluster = SimulatedCluster(options, random, self._trace)
+        random, focus = self._random, self._focus
+        types = workloads_of(self._seed) if focus.workloads is None else focus.workloads
+        cluster = self._cluster = SimulatedCluster(self._options(types), random, self._trace)
         faults, operator = Faults(cluster, random), Operator(cluster, random)
         kinds = _kinds(faults, operator)
-        chosen = draw(random, list(kinds))
-        self._trace.tell("all", "options", cluster.options, chosen)
+        self._workloads = [
+            each(faults, operator, self._random_for(each.__name__)) for each in types
+        ]
+        for workload in self._workloads:
+            kinds |= workload.fault_kinds()
+        chosen = focus.faults or draw(self._random_for("faults"), list(kinds))
+        self._trace.tell("all", "workloads", *(each.__name__ for each in types), chosen)
+        for part in (cluster.options.clients, cluster.options.node, cluster.options):
+            self._trace.tell("all", "options", part)
         until_s = asyncio.get_running_loop().time() + self._seconds
         reconciling = asyncio.ensure_future(operator.run())
         for machine in cluster.machines:
@@ -137,13 +167,29 @@ class _Simulation:
         await self._recover(cluster, operator)
         reconciling.cancel()
         self._check_results(cluster)
+        for workload in self._workloads:
+            await workload.epilogue()
         return self._report(cluster)
+
+    def _random_for(self, purpose: str) -> Random:
+        """Return a generator whose draws do not shift when other parts of the simulator change."""
+        return Random(f"{self._seed} {purpose}")  # noqa: S311 - runs must be reproducible
+
+    def _options(self, workloads: Sequence[type[Workload]]) -> ClusterOptions:
+        options = with_small_thresholds(_options(self._random), self._random_for("thresholds"))
+        if self._seed % 2 == 0:
+            options = replace(options, clients=replace(options.clients, guests=2))
+        for workload in workloads:
+            options = workload.configure(options, self._random_for(f"{workload.__name__} options"))
+        return options if self._focus.configure is None else self._focus.configure(options)
 
     async def _recover(self, cluster: SimulatedCluster, operator: Operator) -> None:
         """Restart all nodes without faults, and require the cluster to recover in time."""
         await cluster.stop_clients()
         cluster.network.options = NetworkOptions()
         timeout_s = ELECTION_TIMEOUTS_MAX * NODE_OPTIONS.election_timeout_s_max
+        for workload in self._workloads:
+            workload.heal()
         cluster.trace.tell("all", "restart")
         for machine in cluster.machines:
             if machine.process is not None:
@@ -152,6 +198,9 @@ class _Simulation:
         await cluster.until(lambda: cluster.leader is not None, timeout_s, "a leader")
         await cluster.until(operator.is_at_rest, 2 * timeout_s, "a stable membership")
         await cluster.until(lambda: _is_caught_up(cluster), timeout_s, "all nodes caught up")
+        async with asyncio.timeout(timeout_s):
+            for workload in self._workloads:
+                await workload.finish()
         for node in cluster.running:
             await self._progress(node)
         await check_slow_cluster_serves(cluster, self._random)
@@ -160,6 +209,10 @@ class _Simulation:
         await cluster.until(lambda: _is_caught_up(cluster), timeout_s, "all nodes caught up again")
         back_s = 4 * AWAY_S_MAX  # Watchers may disconnect again.
         await cluster.until(lambda: _all_seen(cluster), timeout_s + back_s, "watchers caught up")
+        for workload in self._workloads:
+            await cluster.until(
+                workload.is_settled, timeout_s, f"{type(workload).__name__} settled"
+            )
 
     async def _progress(self, node: RunningNode) -> None:
         """Check that a node accepts a write and reads it back."""
@@ -179,24 +232,28 @@ class _Simulation:
             raise WrongAnswer(str(violation))
         others = [each.operations for each in cluster.coordinators]
         others += [each.operations for each in cluster.contenders]
+        others += [each.operations for each in self._workloads]
         coordinated = [operation for operations in others for operation in operations]
         check_revisions([*history.operations, *coordinated])
         if not CLOCK_FAULTS & cluster.trace.faults.keys():
             invariants = cluster.invariants
             check_log_clock(stamps_of(invariants.decided, invariants.born_s))
-        oracle = Oracle(log_of(cluster.invariants.decided))
+        oracle = Oracle(log_of(cluster.invariants.decided), cluster.options.node.thresholds)
         check_answers(oracle, history)
         check_told(oracle, cluster.told)
         check_visits(oracle, cluster.visits)
         check_saved(oracle, cluster.saver.saved)
         for watcher in cluster.watchers:
             check_seen(oracle, watcher.wanted, watcher.seen, watcher.gaps)
+        for workload in self._workloads:
+            workload.check(oracle)
         for node in cluster.running:
             check_state(oracle, node.machine, node.id)
             require(node.member.fence.reason is None, "members serve", node.member.fence.reason)
 
     def _report(self, cluster: SimulatedCluster) -> Report:
         operations = cluster.history.operations
+        counts = sum((each.counts for each in self._workloads), Counter[str]())
         return Report(
             seed=self._seed,
             seconds=self._seconds,
@@ -207,7 +264,8 @@ class _Simulation:
             elections=len(cluster.invariants.leaders),
             steps=cluster.invariants.steps,
             faults=dict(sorted(cluster.trace.faults.items())),
-            told=_response_counts(cluster),
+            told=_response_counts(cluster) | dict(counts),
+            commands=count_commands(log_of(cluster.invariants.decided)),
         )
 
 

@@ -128,6 +128,7 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
         self._due: deque[_Call] = deque()
         self._timers: list[tuple[float, int, _Call]] = []
         self._timer_count = 0
+        self._spent_s = 0.0
 
     def time(self) -> float:
         return self._now_s
@@ -173,6 +174,10 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
 
         return self.create_task(work())
 
+    def spend(self, seconds: float) -> None:
+        """Make the current loop iteration take at least ``seconds``, as if a CPU were busy."""
+        self._spent_s = max(self._spent_s, seconds)
+
     def put_first(self, calls: Sequence[_Call]) -> None:
         """Queue callbacks ahead of all others that are ready."""
         self._due.extendleft(reversed(calls))
@@ -180,6 +185,8 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
     def _run_once(self) -> None:
         """Run all callbacks that are due, first advancing the clock if there are none."""
         due, timers = self._due, self._timers
+        if self._spent_s:
+            self._now_s, self._spent_s = self._now_s + self._spent_s, 0.0
         if not due:
             self._advance()
         while timers and timers[0][0] <= self._now_s:
