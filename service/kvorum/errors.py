@@ -158,6 +158,17 @@ class SnapshotDamaged(KvorumError):
     """A snapshot file is corrupt. The message names the file."""
 
 
+class StateDamaged(KvorumError):
+    """Data in a node's memory has changed since it was written."""
+
+    def __init__(self, part: str) -> None:
+        super().__init__(f"the {part} in its memory are damaged")
+
+
+class DirectoryLost(DataDirectoryError):
+    """The data directory of a running node was deleted, replaced or unmounted."""
+
+
 class CorruptLog(DataDirectoryError):
     """A durable part of the write-ahead log is corrupt. It is never repaired by guessing."""
 

@@ -65,9 +65,10 @@ class MemoryMark:
 
     def __init__(self) -> None:
         self.wrong_at: Index | None = None
+        self.damage = ""
 
-    def keep(self, wrong_at: Index | None) -> "Future[None]":
-        self.wrong_at = wrong_at
+    def keep(self, wrong_at: Index | None, damage: str = "") -> "Future[None]":
+        self.wrong_at, self.damage = wrong_at, damage
         return done(None)
 
 

@@ -14,7 +14,7 @@ from kvorum.node.auth.login import Caller
 from kvorum.node.member import Member, Ports, register_member_metrics
 from kvorum.node.monitoring import labels_of
 from kvorum.node.options import NodeOptions
-from kvorum.node.ports import HostSample, LogStore, Origin, SnapshotStore, StateMark
+from kvorum.node.ports import DataFiles, HostSample, LogStore, Origin, SnapshotStore, StateMark
 from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.node.tracing import NodeTracing
 from kvorum.node.types import wait_until_caught_up
@@ -52,6 +52,7 @@ class Node:
         log: LogStore,
         snapshots: SnapshotStore,
         state_mark: StateMark | None = None,
+        files: DataFiles | None = None,
         metrics: ServiceMetrics,
         assigned: Callable[[Assignment], None],
         host: Callable[[], HostSample] = HostSample,
@@ -86,6 +87,7 @@ class Node:
                 log=log,
                 snapshots=snapshots,
                 state_mark=state_mark,
+                files=files,
                 peers=self.transport,
                 clock=SystemClock(time.monotonic),
                 boot_clock=SystemClock(partial(time.clock_gettime, _BOOT_TIME)),

@@ -70,6 +70,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         snapshot_bytes=settings.snapshot_bytes,
         snapshot_keep_entries=settings.snapshot_keep_entries,
         state_check_interval_s=settings.state_check_interval_s,
+        scrub_interval_s=settings.scrub_interval_s,
         token_ttl_s=settings.token_ttl_s,
         stale_rights_s_max=settings.stale_rights_s_max,
         user_requests_per_s_max=settings.user_requests_per_s_max,

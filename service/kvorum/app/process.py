@@ -309,6 +309,7 @@ class _Process:
             log=storage.log,
             snapshots=storage.snapshots,
             state_mark=storage.mark,
+            files=storage.files,
             metrics=self._metrics,
             assigned=self._on_assigned,
             host=host,

@@ -266,4 +266,9 @@ def _row(lease: Lease) -> LeaseRow:
 
 
 def _digest(lease: Lease) -> int:
-    return (crc32(lease.id.encode()) + 1) * (lease.ttl_ms * _TTL + lease.deadline_ms)
+    return lease_digest(lease.id, lease.ttl_ms, lease.deadline_ms)
+
+
+def lease_digest(lease_id: str, ttl_ms: int, deadline_ms: int) -> int:
+    """Return one lease's contribution to the state hash, which sums all of them."""
+    return (crc32(lease_id.encode()) + 1) * (ttl_ms * _TTL + deadline_ms)

@@ -99,8 +99,13 @@ class Introductions:
         self._update_digest()
 
     def _update_digest(self) -> None:
-        self.digest = crc32(_encode(list(self.stored.items())))
+        self.digest = self.compute_digest()
+
+    def compute_digest(self) -> int:
+        """Hash the metadata as it is now. ``digest`` is the result after the last change."""
+        digest = crc32(_encode(list(self.stored.items())))
         if self.etcd_addresses:  # Without addresses, the digest equals that of formats 3 to 6.
-            self.digest = crc32(_encode(sorted(self.etcd_addresses.items())), self.digest)
+            digest = crc32(_encode(sorted(self.etcd_addresses.items())), digest)
         if self.progress:
-            self.digest = crc32(_encode(sorted(self.progress.items())), self.digest)
+            digest = crc32(_encode(sorted(self.progress.items())), digest)
+        return digest

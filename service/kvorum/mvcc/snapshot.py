@@ -44,11 +44,20 @@ from msgspec import Meta
 
 from kvorum.mvcc.auth import Counters, Role, Token, User, UsersView
 from kvorum.mvcc.format_level import decode_level, encode_level
-from kvorum.mvcc.leases import LeaseRow, Leases, lease_rows
+from kvorum.mvcc.leases import Leases, lease_rows
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import Event, Outcome, Record, Result, Row, Status, StoreView
+from kvorum.mvcc.verification import (
+    Digests,
+    Records,
+    verified_events,
+    verified_leases,
+    verified_outcomes,
+    verified_records,
+    verified_users,
+)
 
 BLOCK_BYTES: Final = 256 << 10
 """The approximate size of the keys and values in a block. One large value can exceed it."""
@@ -171,9 +180,14 @@ class FrozenState:
     """The state at ``applied_index``, which stays readable while the state machine continues.
 
     Close it promptly: until then, the state machine saves the old value of whatever it changes.
+    Each part of it can be read only once, and raises ``StateDamaged`` at its end if it does not
+    match the state hash.
     """
 
-    __slots__ = ("_blocks", "_closed", "_head", "_leases", "_leases_view", "_store", "_view")
+    __slots__ = (
+        *("_closed", "_events", "_head", "_lease_rows", "_leases", "_leases_view", "_level"),
+        *("_outcomes", "_records", "_small_blocks", "_store", "_users", "_view"),
+    )
 
     def __init__(
         self,
@@ -186,18 +200,25 @@ class FrozenState:
         users: UsersView | None,
         alarms: Sequence[int],
         members: Introductions,
+        digests: Digests,
         with_past: bool,
     ) -> None:
+        self._level = level
         self._head = head
         self._leases = leases
         self._leases_view = leases.freeze()
         self._store = store
-        self._view = store.freeze(with_past=with_past)
-        first = chain(_first_blocks(users, alarms), _member_blocks(members))
-        rest = _blocks(outcomes, lease_rows(self._leases_view), self._view)
-        encoded_head = encode_level(level) + _encode(head)
-        self._blocks = chain((encoded_head,), map(_encode, chain(first, rest)))
+        self._view = view = store.freeze(with_past=with_past)
         self._closed = False
+        self._small_blocks = [*([AlarmBlock(alarms)] if alarms else ()), *_member_blocks(members)]
+        self._users = () if users is None else verified_users(_users_blocks(users), digests.users)
+        self._outcomes = verified_outcomes(_batched(outcomes), digests.outcomes)
+        rows = _batched(lease_rows(self._leases_view))
+        self._lease_rows = verified_leases(rows, digests.leases, head.lease_count)
+        self._records = verified_records(
+            _record_batches(view), digests.records, head.key_count, head.size_bytes
+        )
+        self._events = verified_events(view.events, digests.history)
 
     @property
     def applied_index(self) -> int:
@@ -208,10 +229,19 @@ class FrozenState:
         return self._head.state_hash
 
     def blocks(self) -> Iterator[bytes]:
-        """Encode and yield the snapshot's blocks lazily. They can be read only once."""
-        for block in self._blocks:
+        """Encode and yield the snapshot's blocks lazily. Discard them all if this raises."""
+        encoded_head = encode_level(self._level) + _encode(self._head)
+        for block in chain((encoded_head,), map(_encode, self._blocks())):
             yield block
             assert not self._closed, "a closed state cannot be read to its end"
+
+    def verify_current(self) -> Iterator[object]:
+        """Verify the users, leases and records without encoding them, in block-sized steps."""
+        return chain(self._users, self._lease_rows, self._records)
+
+    def verify_past(self) -> Iterator[object]:
+        """Verify the outcomes and the history likewise. This can continue after :meth:`close`."""
+        return chain(self._outcomes, self._event_batches({}))
 
     def close(self) -> None:
         """Release the views of the store and the leases. This is idempotent."""
@@ -219,12 +249,22 @@ class FrozenState:
         self._leases.thaw(self._leases_view)
         self._store.thaw(self._view)
 
+    def _blocks(self) -> Iterator[Block]:
+        yield from self._users
+        yield from self._small_blocks
+        yield from map(_outcome_block, self._outcomes)
+        yield from map(LeaseBlock, self._lease_rows)
+        compacted_revision = self._view.compacted_revision
+        present: dict[bytes, Record] = {}
+        for keys, records in self._records:
+            # Remember the records that retained events wrote, so that those events can omit them.
+            items = zip(keys, records, strict=True)
+            present.update((k, r) for k, r in items if r.mod_revision > compacted_revision)
+            yield RecordBlock(keys, records)
+        yield from map(EventBlock, self._event_batches(present))
 
-def _first_blocks(users: UsersView | None, alarms: Sequence[int]) -> Iterator[Block]:
-    if users is not None:
-        yield from _users_blocks(users)
-    if alarms:
-        yield AlarmBlock(alarms)
+    def _event_batches(self, present: dict[bytes, Record]) -> Iterator[list[EventRow]]:
+        return _packed(_sized_events(self._events, present, self._view.compacted_revision))
 
 
 def _member_blocks(members: Introductions) -> list[Block]:
@@ -237,20 +277,14 @@ def _member_blocks(members: Introductions) -> list[Block]:
     return blocks
 
 
-def _blocks(
-    outcomes: Iterator[tuple[Outcome, int]], leases: Iterator[LeaseRow], view: StoreView
-) -> Iterator[Block]:
-    while some := list(islice(outcomes, BLOCK_ITEMS)):
-        yield _outcome_block(some)
-    while rows := list(islice(leases, BLOCK_ITEMS)):
-        yield LeaseBlock(rows)
-    present: dict[bytes, Record] = {}
+def _batched(items: Iterator[_T]) -> Iterator[list[_T]]:
+    while batch := list(islice(items, BLOCK_ITEMS)):
+        yield batch
+
+
+def _record_batches(view: StoreView) -> Iterator[Records]:
     for items in _packed(_sized_records(view)):
-        # Remember the records that retained events wrote, so that those events can omit them.
-        present.update((k, r) for k, r in items if r.mod_revision > view.compacted_revision)
-        yield RecordBlock([key for key, _ in items], [record for _, record in items])
-    for events in _packed(_sized_events(view, present)):
-        yield EventBlock(events)
+        yield [key for key, _ in items], [record for _, record in items]
 
 
 def _outcome_block(outcomes: Sequence[tuple[Outcome, int]]) -> OutcomeBlock | ResultBlock:
@@ -284,10 +318,11 @@ def _sized_records(view: StoreView) -> Iterator[tuple[tuple[bytes, Record], int]
             yield item, len(item[0]) + len(item[1].value)
 
 
-def _sized_events(view: StoreView, present: dict[bytes, Record]) -> Iterator[tuple[EventRow, int]]:
+def _sized_events(
+    events: Iterator[tuple[Event, int]], present: dict[bytes, Record], compacted_revision: int
+) -> Iterator[tuple[EventRow, int]]:
     """Yield each history event as a snapshot row, with its size in bytes."""
-    compacted_revision = view.compacted_revision
-    for event, time_ms in view.events:
+    for event, time_ms in events:
         row = _event_row(event, time_ms, present, compacted_revision)
         size_bytes = len(event.key)
         for record in row[4:]:

@@ -38,6 +38,7 @@ from kvorum.mvcc.snapshot import FrozenState, Head
 from kvorum.mvcc.store import Store, StoreReads
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EXPIRED_MESSAGE, Outcome, Repeated, Status
+from kvorum.mvcc.verification import Digests, verify_members
 
 
 class StateReads:
@@ -424,9 +425,11 @@ class StateMachine(StateReads):
 
         Without ``with_past``, history and outcomes are omitted, as :meth:`rebase` would drop them.
         Such a state uses the lowest format level that its users allow, for older releases to read.
-        The cost does not depend on the number of keys.
+        The cost does not depend on the number of keys. This and reading the view raise
+        ``StateDamaged`` if the data no longer matches the state hash.
         """
         assert self._steps is None, "a state is frozen between entries"
+        verify_members(self._members)
         level = self._level if with_past else self.users.least_level
         store, outcomes = self._store, self._outcomes if with_past else self._empty_outcomes()
         alarms = sorted(self._quota.alarms) if with_past else ()
@@ -447,6 +450,14 @@ class StateMachine(StateReads):
             members=self._members.stored,
         )
         users = None if self.users.is_untouched else self.users.view()
+        records_digest, history_digest = store.part_digests
+        digests = Digests(
+            records=records_digest,
+            history=history_digest if with_past else 0,
+            leases=self._leases.digest,
+            outcomes=outcomes.digest,
+            users=self.users.digest,
+        )
         return FrozenState(
             level,
             head,
@@ -456,6 +467,7 @@ class StateMachine(StateReads):
             users=users,
             alarms=alarms,
             members=members,
+            digests=digests,
             with_past=with_past,
         )
 

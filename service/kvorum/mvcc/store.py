@@ -515,6 +515,11 @@ class Store(StoreReads):
         return combine(self._sum % PRIME, history.digest, history.compacted_revision)
 
     @property
+    def part_digests(self) -> tuple[int, int]:
+        """The separate hashes of the records and of the history, from which ``digest`` is made."""
+        return self._sum % PRIME, self._history.digest
+
+    @property
     def records_only_digest(self) -> int:
         """The hash of the current records only: ``digest`` as if all history were compacted."""
         return combine(self._sum % PRIME, 0, self.revision)

@@ -2,7 +2,7 @@
 
 ``Availability`` decides whether etcd clients should stay connected, and ``Readiness`` decides the
 result of ``/readyz``. ``FullStore`` logs changes of the quota state. ``StateComparison`` detects
-replicas whose state machines have diverged.
+replicas whose state machines have diverged, and takes a node with damaged data out of service.
 """
 
 import logging
@@ -11,6 +11,7 @@ from collections.abc import Callable
 from enum import Enum
 from typing import Final
 
+from kvorum.errors import StateDamaged
 from kvorum.health_issues import LAG_MAX
 from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.format_level import USERS_LEVEL
@@ -192,6 +193,11 @@ def is_new(machine: StateMachine) -> bool:
     return machine.revision <= 1 and not len(machine.store)
 
 
+def is_sole_voter(core: Core) -> bool:
+    """Return whether this node alone is a quorum, so that no other must have its data."""
+    return {*core.membership.voters, *core.membership.outgoing} == {core.state.node}
+
+
 def levels_of_peers(core: Core, peers: Peers) -> dict[NodeId, int]:
     """Return the highest format version that each peer supports, or 0 if it is not connected."""
     others = core.membership.peers_of(core.state.node)
@@ -200,6 +206,7 @@ def levels_of_peers(core: Core, peers: Peers) -> dict[NodeId, int]:
 
 _READY = "a leader is known and this node is caught up"
 _DIVERGED = "differs from the majority's"
+_IN_DOUBT = "its data is in doubt"
 
 
 class Readiness:
@@ -235,8 +242,9 @@ class Readiness:
 
     @property
     def has_diverged(self) -> bool:
-        """Whether this node has stopped serving because its state differs from the majority's."""
-        return _DIVERGED in (self._fence.reason or "")
+        """Whether this node has stopped serving because its state has diverged or is damaged."""
+        reason = self._fence.reason or ""
+        return _DIVERGED in reason or _IN_DOUBT in reason
 
     def check(self) -> tuple[bool, str]:
         """Return whether this node is ready, and a human-readable reason."""
@@ -372,6 +380,9 @@ class StateComparison:
     A restart does not repair a divergence that has reached a snapshot. The node therefore records
     the mismatch on disk (``mark``), and only serves again once a later check succeeds.
 
+    A node that finds its own data damaged (:meth:`damaged`) is treated likewise. Its incremental
+    hash still matches the others', so only a check after a restart counts.
+
     The check interval must be the same on all nodes; 0 disables the check.
     """
 
@@ -382,7 +393,10 @@ class StateComparison:
         self._fence = context.fence
         self._mark = mark
         self._diverged_index = None if mark is None else mark.wrong_at
+        self._damage = "" if mark is None else mark.damage
+        self._found_damage = False  # in this process
         self._metrics = context.metrics.state
+        self._corruptions = context.metrics.scrub.corruptions
         self._name_of = context.name_of
         self._interval_ms = int(context.options.state_check_interval_s * 1000)
         self._period = 0
@@ -390,10 +404,46 @@ class StateComparison:
         self._reported: set[tuple[Index, NodeId, bool]] = set()  # the bool: there was a majority
         self.mismatches = 0  # since all voters last agreed
 
+    @property
+    def doubt(self) -> str | None:
+        """Why this node's data cannot be trusted, or None if there is no reason to doubt it."""
+        if self._diverged_index is None:
+            return None
+        if self._damage:
+            return f"{_IN_DOUBT}: {self._damage}. See docs/runbooks/damaged-data.md"
+        return _reason(self._diverged_index)
+
     def recall(self) -> None:
-        """Stop serving at startup if an earlier run recorded a state hash mismatch on disk."""
-        if self._diverged_index is not None:
-            self._fence.raise_for(_reason(self._diverged_index))
+        """Stop serving at startup if an earlier run recorded a mismatch or damage on disk.
+
+        A sole voter has no peer to compare with, and has just verified all the data that it loaded.
+        """
+        if self._damage and is_sole_voter(self._core):
+            _log.warning("the data was reloaded after damage", extra={"damage": self._damage})
+            self._persist_mark(None)
+        self._fence_if_in_doubt()
+
+    def damaged(self, what: str) -> None:
+        """Stop serving because this node found damage that it cannot repair by itself."""
+        if self._found_damage:
+            return
+        self._found_damage = True
+        self._metrics.mismatches.inc()
+        self.mismatches += 1
+        if self._diverged_index is None:
+            self._persist_mark(Index(self._machine.applied_index), what)
+            self._fence_if_in_doubt()
+
+    def memory_damaged(self, damage: StateDamaged) -> None:
+        """Count damaged memory, and stop serving."""
+        self._corruptions.inc("memory")
+        self.damaged(str(damage))
+
+    def _fence_if_in_doubt(self) -> None:
+        if (doubt := self.doubt) is not None:
+            # A backup is verified as it is written, and may be the last chance to save the data.
+            is_last_copy = self._found_damage and is_sole_voter(self._core)
+            self._fence.raise_for(doubt, allows_backup=is_last_copy)
 
     def applied(self, index: Index, _size_bytes: int) -> None:
         """Send the state hash to peers if entry ``index`` started a new check interval."""
@@ -456,7 +506,7 @@ class StateComparison:
             if own == right:
                 self._on_match(index)
         differed_at = max((each[0] for each in self._reported), default=0)
-        if values.count(right) == len(voters) and index > differed_at:
+        if values.count(right) == len(voters) and index > differed_at and not self._found_damage:
             self.mismatches = 0
         is_complete = len(values) == len(voters) or not awaits_others
         if not has_majority and (not is_complete or len(set(values)) == 1):
@@ -475,22 +525,28 @@ class StateComparison:
             extra={"peer": self._name_of(node), "index": index, "majority": has_majority},
         )
         if has_majority and node == self._core.state.node and self._diverged_index is None:
-            self._fence.raise_for(_reason(index))
             self._persist_mark(index)
+            self._fence_if_in_doubt()
 
     def _on_match(self, index: Index) -> None:
         """Clear a recorded divergence, now that this node's state hash at ``index`` matched.
 
         A late check from before the mismatch does not clear it.
         """
-        if self._diverged_index is not None and index > self._diverged_index:
-            self._fence.lower(_reason(self._diverged_index))
+        doubt, diverged_index = self.doubt, self._diverged_index
+        if (
+            doubt
+            and diverged_index is not None
+            and index > diverged_index
+            and not self._found_damage
+        ):
             self._persist_mark(None)
+            self._fence.lower(doubt)
 
-    def _persist_mark(self, wrong_at: Index | None) -> None:
-        self._diverged_index = wrong_at
+    def _persist_mark(self, wrong_at: Index | None, damage: str = "") -> None:
+        self._diverged_index, self._damage = wrong_at, damage
         if self._mark is not None:
-            self._mark.keep(wrong_at).add_done_callback(_log_failure)
+            self._mark.keep(wrong_at, damage).add_done_callback(_log_failure)
 
 
 def _reason(index: Index) -> str:

@@ -238,10 +238,11 @@ class Fence:
     and does not lead. The fence stays raised until it is lowered for the same reason.
     """
 
-    __slots__ = ("_on_lowered", "_on_raised", "reason")
+    __slots__ = ("_on_lowered", "_on_raised", "allows_backup", "reason")
 
     def __init__(self) -> None:
         self.reason: str | None = None
+        self.allows_backup = False
         self._on_raised: list[Callable[[], None]] = []
         self._on_lowered: list[Callable[[], None]] = []
 
@@ -251,11 +252,14 @@ class Fence:
     def when_lowered(self, action: Callable[[], None]) -> None:
         self._on_lowered.append(action)
 
-    def raise_for(self, reason: str) -> None:
-        """Make this node reject client requests with ``reason``, unless it is already fenced."""
+    def raise_for(self, reason: str, *, allows_backup: bool = False) -> None:
+        """Make this node reject client requests with ``reason``, unless it is already fenced.
+
+        ``allows_backup`` is for a sole voter, whose memory has every acknowledged write.
+        """
         if self.reason is not None:
             return
-        self.reason = reason
+        self.reason, self.allows_backup = reason, allows_backup
         _log.critical("this node stopped serving: %s", reason)
         for action in self._on_raised:
             action()
@@ -264,7 +268,7 @@ class Fence:
         """Let this node serve clients again, provided that it was fenced for this ``reason``."""
         if self.reason != reason:
             return
-        self.reason = None
+        self.reason, self.allows_backup = None, False
         _log.warning("this node is serving again")
         for action in self._on_lowered:
             action()

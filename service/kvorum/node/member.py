@@ -4,7 +4,6 @@ A member is everything but the front ends, the network and the disk. The process
 run the same class with different ``Ports``.
 """
 
-import asyncio
 import logging
 from asyncio import TaskGroup
 from collections.abc import Callable, Sequence
@@ -54,11 +53,27 @@ from kvorum.node.monitoring import (
 )
 from kvorum.node.options import NodeOptions
 from kvorum.node.overview import OwnReport, Reports, RoleHistory
-from kvorum.node.ports import Clock, HostSample, LogStore, Origin, Peers, SnapshotStore, StateMark
+from kvorum.node.ports import (
+    Clock,
+    DataFiles,
+    HostSample,
+    LogStore,
+    Origin,
+    Peers,
+    SnapshotStore,
+    StateMark,
+)
 from kvorum.node.proposals import Proposals
 from kvorum.node.reads import RecentReads
+from kvorum.node.scrub import Scrubber
 from kvorum.node.service import Components
-from kvorum.node.snapshots import Backups, SnapshotReceiver, SnapshotSender, SnapshotTaker
+from kvorum.node.snapshots import (
+    Backups,
+    SnapshotReceiver,
+    SnapshotSender,
+    SnapshotTaker,
+    StateLock,
+)
 from kvorum.node.tracing import NodeTracing
 from kvorum.node.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.raft.core import Core
@@ -87,6 +102,7 @@ class Ports(Struct, frozen=True):
     host: Callable[[], HostSample] = HostSample
     audit: Audit | None = None
     state_mark: StateMark | None = None  # without it, a restart forgets a divergence
+    files: DataFiles | None = None  # without it, only memory is scrubbed
     boot_clock: Clock | None = None  # also runs during system suspend; defaults to `clock`
 
 
@@ -166,10 +182,16 @@ class Member:
         self.handover = LeadershipTransfer(context)
 
         # Snapshots
-        self._state_lock = state_lock = asyncio.Lock()
+        self._state_lock = state_lock = StateLock()
         self._log_memory = LogMemory(context)
-        self._taker = SnapshotTaker(context, taken=self._on_snapshot, state_lock=state_lock)
-        self._backups = Backups(context, state_lock=state_lock)
+        damaged = self.state_check.memory_damaged
+        self._taker = taker = SnapshotTaker(
+            context, taken=self._on_snapshot, damaged=damaged, state_lock=state_lock
+        )
+        self._backups = Backups(context, damaged=damaged, state_lock=state_lock)
+        self._scrubber = Scrubber(
+            context, ports.files, state_check=self.state_check, taker=taker, state_lock=state_lock
+        )
         self._receiver = SnapshotReceiver(
             context,
             install=lambda *loaded: self.driver.install(*loaded),  # noqa: PLW0108 - created below
@@ -198,6 +220,7 @@ class Member:
             tasks.create_task(self.driver.run(), name="driver")
             tasks.create_task(self._taker.run(), name="snapshots")
             tasks.create_task(self._backups.run(), name="backups")
+            tasks.create_task(self._scrubber.run(), name="scrubs")
             tasks.create_task(self._receiver.run(), name="snapshot receiver")
             tasks.create_task(self.periodic.sender.run(), name="snapshot sender")
 

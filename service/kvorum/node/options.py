@@ -60,6 +60,7 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     snapshot_keep_entries: int  # entries kept before a snapshot, for lagging followers
     state_check_interval_s: float  # 0 disables the comparison of state hashes
     initial_cluster_uid: str = ""  # proposed instead of a random one, if the cluster has none
+    scrub_interval_s: float = 0  # the pause between passes over memory; 0 disables scrubbing
     is_read_replica: bool = False  # the node serves reads and does not vote
     level_max: int = NEWEST_LEVEL  # the newest format version that this release supports
     log_memory_bytes: int = 16 << 20  # the log's memory budget for a small store

@@ -9,6 +9,7 @@ from typing import Protocol
 
 from msgspec import Struct
 
+from kvorum.errors import CorruptLog
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
 from kvorum.raft.messages import Message, Snapshot
@@ -130,15 +131,40 @@ class SnapshotStore(Protocol):
         """Drop a snapshot that turned out to be corrupt."""
 
 
+class DataFiles(Protocol):
+    """The verification and repair of the files in the data directory."""
+
+    def is_in_place(self) -> "Future[bool]":
+        """Check that the directory has not been deleted, replaced or unmounted."""
+
+    def scrub(self) -> AsyncGenerator[Sequence[Entry], None]:
+        """Reread and verify the snapshots and the log, yielding the entries of each short step.
+
+        Raises ``SnapshotDamaged`` after dropping that snapshot from the store, ``CorruptLog``, or
+        ``OSError`` for a failure that does not indicate damage.
+        """
+
+    async def retire_segment(self, damage: CorruptLog) -> Index | None:
+        """Stop writing to a damaged part of the log, and store the hard state after it.
+
+        Return the index up to which the log must be released to remove the damage, or None if the
+        disk is full.
+        """
+
+
 class StateMark(Protocol):
-    """A durable record that this node's state has diverged from the majority's."""
+    """A durable record that this node's state has diverged from the majority's, or is damaged."""
 
     @property
     def wrong_at(self) -> Index | None:
         """The log index at which this node's state diverged, as read at start-up, or None."""
 
-    def keep(self, wrong_at: Index | None) -> "Future[None]":
-        """Durably set ``wrong_at``, or clear it with None. Fails with ``OSError``."""
+    @property
+    def damage(self) -> str:
+        """The damage that the node itself found, as read at start-up, or "" for a divergence."""
+
+    def keep(self, wrong_at: Index | None, damage: str = "") -> "Future[None]":
+        """Durably set both values, or clear them with None. Fails with ``OSError``."""
 
 
 class Peers(Protocol):

@@ -242,6 +242,8 @@ class KvService:
         action = Action("backup")
         with self._audited(action):
             self._permissions.check_role(BACKUP, action)
+            if self._fence.allows_backup:
+                return await self._backups.open()
             if stale:
                 self.check_age()
                 if not self._machine.applied_index:

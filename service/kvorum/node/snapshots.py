@@ -8,8 +8,8 @@ older of the two retained snapshots.
 A leader sends its snapshot in InstallSnapshot chunks to a follower that needs trimmed entries. The
 follower stores them, loads a second state machine, and installs it in one step.
 
-The components share a ``state_lock``, which is held while a frozen state is read or an old state is
-freed.
+The state is verified against its hash as it is serialized. If it is damaged, the file is discarded
+before it can replace an intact snapshot, and the node stops serving.
 """
 
 import asyncio
@@ -18,11 +18,11 @@ import logging
 from asyncio import Future
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import aclosing
-from typing import Final
+from typing import Final, Literal
 
 from msgspec import Struct
 
-from kvorum.errors import Rejected, SnapshotDamaged, Stopped
+from kvorum.errors import Rejected, SnapshotDamaged, StateDamaged, Stopped
 from kvorum.mvcc.changes import encode_batch
 from kvorum.mvcc.history import NOT_HELD
 from kvorum.mvcc.restore import Restore
@@ -49,6 +49,33 @@ SHARE: Final = 8
 """Serialization uses at most 1/``SHARE`` of a busy event loop's time."""
 IDLE_S: Final = 200e-6
 """The event loop counts as idle if one iteration takes less than this."""
+
+
+class StateLock(asyncio.Lock):
+    """The lock that is held while a frozen state is read or an old state is freed.
+
+    ``is_wanted`` is set while a task waits for it. ``verified`` counts the snapshots and backups
+    that its holders have completed, each of which has verified the current data.
+    """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.is_wanted = asyncio.Event()
+        self.verified = 0
+        self._waiting = 0
+
+    async def acquire(self) -> Literal[True]:
+        self._waiting += 1
+        self.is_wanted.set()
+        try:
+            return await super().acquire()
+        finally:
+            self._waiting -= 1
+            if not self._waiting:
+                self.is_wanted.clear()
+
+
+OnDamage = Callable[[StateDamaged], None]
 
 
 class _Component:
@@ -79,28 +106,36 @@ class SnapshotTaker(_Component):
     """
 
     def __init__(
-        self, context: NodeContext, *, taken: Callable[[Snapshot], None], state_lock: asyncio.Lock
+        self,
+        context: NodeContext,
+        *,
+        taken: Callable[[Snapshot], None],
+        damaged: OnDamage,
+        state_lock: StateLock,
     ) -> None:
         super().__init__(context)
         self._options = context.options
         self._taken = taken
+        self._damaged = damaged
+        self._scrub_metrics = context.metrics.scrub
+        self._is_stopped = False
         self._state_lock = state_lock
-        self._log_bytes = 0  # applied since the last snapshot
+        self.log_bytes = 0  # applied since the last snapshot
         self._retry_s = 0.0  # no snapshot starts before this time
         self._last_attempted = Index(0)  # the index of the last attempt, even if it failed
 
     def applied(self, index: Index, size_bytes: int) -> None:
         """Add an applied entry's size to the log size, and start a snapshot if one is due."""
-        self._log_bytes += size_bytes
+        self.log_bytes += size_bytes
         newest, options = self._store.newest, self._options
         entries = index - newest.last.index if newest else index
-        is_long = entries >= options.snapshot_entries or self._log_bytes >= options.snapshot_bytes
+        is_long = entries >= options.snapshot_entries or self.log_bytes >= options.snapshot_bytes
         if is_long and self._is_due():
             self._wake.set()
 
     def restored(self) -> None:
         """Reset the count of log bytes since the last snapshot, after installing the leader's."""
-        self._log_bytes = 0
+        self.log_bytes = 0
 
     def request_snapshot(self, min_index: Index) -> None:
         """Start a snapshot now, because one that covers ``min_index`` is needed.
@@ -128,19 +163,27 @@ class SnapshotTaker(_Component):
         state_bytes += OUTCOME_BYTES * machine.outcome_count
         bytes_max = max(self._options.snapshot_bytes, min(size_bytes, state_bytes))
         if early:
-            is_due = self._log_bytes * EARLY_SHARE >= bytes_max
+            is_due = self.log_bytes * EARLY_SHARE >= bytes_max
         else:
-            is_due = entries >= self._options.snapshot_entries or self._log_bytes >= bytes_max
+            is_due = entries >= self._options.snapshot_entries or self.log_bytes >= bytes_max
         return is_due and self._clock.monotonic_s() >= self._retry_s
 
     async def run(self) -> None:
         """Take snapshots as they become due, until cancelled."""
         while True:
             await self._until_due()
-            async with self._state_lock:
-                await _between_entries(self._machine)
-                await self._take()
+            await self.take()
             self._wake.clear()
+
+    async def take(self) -> bool:
+        """Take a snapshot now, and return whether that succeeded."""
+        async with self._state_lock:
+            await between_entries(self._machine)
+            return not self._is_stopped and await self._take()
+
+    def stop(self) -> None:
+        """Take no further snapshots."""
+        self._is_stopped = True
 
     async def _until_due(self) -> None:
         while not self._wake.is_set():
@@ -153,23 +196,31 @@ class SnapshotTaker(_Component):
                 if is_quiet and self._is_due(early=True):
                     return
 
-    async def _take(self) -> None:
+    async def _take(self) -> bool:
         last = last_applied(self._core, self._machine)
         self._last_attempted = last.index
-        started_s, log_bytes = self._clock.monotonic_s(), self._log_bytes
+        started_s, log_bytes = self._clock.monotonic_s(), self.log_bytes
         try:
             snapshot = await self._write(last)
         except OSError as error:
             self._retry_s = self._clock.monotonic_s() + RETRY_S
             message = "cannot write a snapshot; the log is not trimmed until one succeeds"
             self._failed(message, why=str(error), retry_s=RETRY_S)
-            return
+            return False
+        except StateDamaged as damage:
+            self.stop()
+            self._failed("discarded a snapshot of damaged data", why=str(damage))
+            self._damaged(damage)
+            return False
+        self._state_lock.verified += 1
+        self._scrub_metrics.completed("memory")
         seconds = self._clock.monotonic_s() - started_s
-        self._log_bytes -= min(log_bytes, self._log_bytes)
+        self.log_bytes -= min(log_bytes, self.log_bytes)
         self._metrics.snapshot_taken(seconds, snapshot.size_bytes)
         extra = {"index": last.index, "bytes": snapshot.size_bytes, "seconds": round(seconds, 3)}
         _log.info("took a snapshot", extra=extra)
         self._taken(snapshot)
+        return True
 
     async def _write(self, last: EntryId) -> Snapshot:
         frozen = self._machine.freeze()
@@ -177,7 +228,7 @@ class SnapshotTaker(_Component):
         return await write_state(frozen, sink, self._clock)
 
 
-async def _between_entries(machine: StateMachine) -> None:
+async def between_entries(machine: StateMachine) -> None:
     """Wait until no entry is partly applied, so that the state can be frozen."""
     while machine.is_applying:  # noqa: ASYNC110 - too rare to notify after every entry
         await asyncio.sleep(0.01)
@@ -192,11 +243,11 @@ def last_applied(core: Core, machine: StateMachine) -> EntryId:
 
 
 async def write_state(frozen: FrozenState, sink: SnapshotSink, clock: Clock) -> Snapshot:
-    """Write a frozen state to ``sink`` and close it. On ``OSError``, remove the partial file."""
+    """Write a frozen state to ``sink`` and close it. On an error, remove the partial file."""
     try:
         await write_paced(frozen.blocks(), sink, clock)
         return await sink.finish()
-    except OSError:
+    except (OSError, StateDamaged):
         await sink.abort()
         raise
     finally:
@@ -328,6 +379,10 @@ class SnapshotSender(_Component):
 # --- Installing snapshots ---------------------------------------------------------------------
 
 
+_UPGRADE = "upgrade this node to the leader's release"
+_BAD = "the leader's memory may be damaged, so move the leadership with `kvorum transfer`"
+
+
 async def load_state(snapshot: Snapshot, blocks: AsyncIterator[bytes]) -> StateMachine:
     """Build a state machine from a snapshot's blocks. Raise ``SnapshotDamaged`` if invalid."""
     restore = Restore()
@@ -360,10 +415,11 @@ class SnapshotReceiver(_Component):
         context: NodeContext,
         *,
         install: Callable[[Snapshot, StateMachine], Awaitable[None]],
-        state_lock: asyncio.Lock,
+        state_lock: StateLock,
     ) -> None:
         super().__init__(context)
         self._log = context.log
+        self._level_max = context.options.level_max
         self._install = install
         self._state_lock = state_lock
         self._unreadable: Snapshot | None = None  # intact, but this release cannot load it
@@ -470,8 +526,8 @@ class SnapshotReceiver(_Component):
             self._unreadable = snapshot
             self._retry_s = self._clock.monotonic_s() + RETRY_S
             self._failed(
-                "a snapshot from the leader is intact but cannot be loaded by this release; "
-                "upgrade this node to the leader's release",
+                "a snapshot from the leader arrived intact but cannot be loaded; "
+                + (_UPGRADE if self._peers.level_max_of(chunk.sender) > self._level_max else _BAD),
                 leader=chunk.sender,
                 index=snapshot.last.index,
                 why=str(error),
@@ -529,8 +585,9 @@ class Backups(_Component):
     history and request outcomes, which can be much larger than the data and are not restored.
     """
 
-    def __init__(self, context: NodeContext, *, state_lock: asyncio.Lock) -> None:
+    def __init__(self, context: NodeContext, *, damaged: OnDamage, state_lock: StateLock) -> None:
         super().__init__(context)
+        self._damaged = damaged
         self._state_lock = state_lock
         self._waiters: list[Future[_SharedFile]] = []
         self._is_stopped = False
@@ -546,7 +603,7 @@ class Backups(_Component):
         which are the ones that a restore needs most.
         """
         machine, holds = self._machine, self._holds
-        await _between_entries(machine)
+        await between_entries(machine)
         start = machine.revision if after is None else after
         frames = encode_batch(
             machine, start, users_index, cluster_id=self._cluster_id, now_ms=now_ms()
@@ -600,7 +657,7 @@ class Backups(_Component):
                 await self._wake.wait()
                 self._wake.clear()
                 async with self._state_lock:
-                    await _between_entries(self._machine)
+                    await between_entries(self._machine)
                     waiters, self._waiters = self._waiters, []  # later requests get the next backup
                     if not all(one.done() for one in waiters):
                         await self._make(waiters)
@@ -618,6 +675,11 @@ class Backups(_Component):
             reason = getattr(error, "strerror", None) or error
             _fail(waiters, Rejected(f"the node cannot write the backup to its disk: {reason}"))
             return
+        except StateDamaged as damage:
+            self._damaged(damage)
+            _fail(waiters, Stopped(f"this node cannot give a backup: {damage}; try another node"))
+            return
+        self._state_lock.verified += 1
         file = _SharedFile(self._store, snapshot)
         for one in waiters:
             if not one.done():

@@ -270,6 +270,9 @@ class Settings(BaseSettings):
     state_check_interval_s: int = Field(10, ge=0, le=86_400)
     """Interval in seconds at which nodes compare hashes of their state. 0: disabled. Use the same
     value on all nodes."""
+    scrub_interval_s: int = Field(10, ge=0, le=86_400)
+    """Pause in seconds between background verifications of the data in memory. The pause for the
+    files on disk is six times as long. 0: only verify snapshots and backups as they are taken."""
     log_level: LogLevel = "info"
     """Minimum log level: debug, info, warning or error."""
     log_format: LogFormat = "auto"

@@ -40,6 +40,7 @@ from kvorum.storage.layout import (
 )
 from kvorum.storage.recover_cluster import finish_cluster_recovery
 from kvorum.storage.recovery import Recovered, is_empty, recover, with_damage
+from kvorum.storage.scrub import StoredFiles
 from kvorum.storage.segment import SEGMENT_BYTES
 from kvorum.storage.snapshot_file import ForeignFile, Head
 from kvorum.storage.snapshot_store import SnapshotFiles, Snapshots, open_snapshots
@@ -397,6 +398,7 @@ class Storage(Struct, Generic[T], frozen=True):
     log: Wal
     snapshots: Snapshots
     mark: StateMark
+    files: StoredFiles
     snapshot: Snapshot | None
     state: T | None
     recovered: Recovered
@@ -467,7 +469,8 @@ async def open_storage(
             "members is healthy, start with an empty directory to replace this member."
         ) from error
     warnings = [*damage, *recovered.warnings]
-    return Storage(log, snapshots, mark, snapshot, state, recovered, warnings)
+    files = StoredFiles(fs, directory.path, log, snapshots, snapshot_worker)
+    return Storage(log, snapshots, mark, files, snapshot, state, recovered, warnings)
 
 
 async def _load_newest(

@@ -284,6 +284,9 @@ class File(Protocol):
         Later writes flush whole cached pages, so stale ones would reach the disk.
         """
 
+    def is_at(self, path: Path) -> bool:
+        """Return whether ``path`` leads to this file. Raises OSError if that is unknown."""
+
     def close(self) -> None: ...
 
 
@@ -392,6 +395,12 @@ class OsFile:
         starts = range(0, len(content), WINDOW_BYTES)
         parts = ((start, content[start : start + WINDOW_BYTES]) for start in starts)
         return all(os.pread(self._descriptor, len(part), start) == part for start, part in parts)
+
+    def is_at(self, path: Path) -> bool:
+        try:
+            return os.path.samestat(os.fstat(self._descriptor), path.stat())
+        except (FileNotFoundError, NotADirectoryError):
+            return False
 
     def close(self) -> None:
         os.close(self._descriptor)
@@ -615,6 +624,10 @@ class DryRunFile:
 
     def shows(self, content: Content) -> bool:
         del content
+        return True
+
+    def is_at(self, path: Path) -> bool:
+        del path
         return True
 
     write_durably = write

@@ -158,13 +158,14 @@ def remove_leftover(fs: FileSystem, path: Path) -> None:
 # --- mismatch.json ------------------------------------------------------------------------
 
 
-class _Mismatch(Struct, frozen=True, gc=False):
+class _Mismatch(Struct, frozen=True, gc=False, omit_defaults=True):
     member_id: str
     index: Index
+    damage: str = ""
 
 
 class StateMark:
-    """A marker file that records that this member's state diverged from the majority's.
+    """A marker file that records that this member's state diverged or was found damaged.
 
     The file names the member, so it does not apply to a later owner of the directory. Releases that
     do not know the file ignore it.
@@ -172,18 +173,20 @@ class StateMark:
 
     def __init__(self, fs: FileSystem, path: Path, member_id: str, worker: Worker) -> None:
         """Load the marker file, if any, from the data directory. Blocks; raises OSError."""
-        self.wrong_at = read_diverged_index(fs, path, member_id)
+        found = _read_mismatch(fs, path, member_id)
+        self.wrong_at = None if found is None else found.index
+        self.damage = "" if found is None else found.damage
         self._fs = fs
         self._file = path / MISMATCH
         self._member_id = member_id
         self._worker = worker
 
-    def keep(self, wrong_at: Index | None) -> "Future[None]":
-        return self._worker.submit(partial(self._write, wrong_at))
+    def keep(self, wrong_at: Index | None, damage: str = "") -> "Future[None]":
+        return self._worker.submit(partial(self._write, wrong_at, damage))
 
-    def _write(self, wrong_at: Index | None) -> None:
+    def _write(self, wrong_at: Index | None, damage: str) -> None:
         if wrong_at is not None:
-            mismatch = _Mismatch(self._member_id, wrong_at)
+            mismatch = _Mismatch(self._member_id, wrong_at, damage)
             write_file(self._fs, self._file, msgspec.json.encode(mismatch) + b"\n")
         elif self._fs.exists(self._file):
             self._fs.remove(self._file)
@@ -192,10 +195,15 @@ class StateMark:
 
 def read_diverged_index(fs: FileSystem, path: Path, member_id: str) -> Index | None:
     """Return the log index at which the member's state diverged, or None if none is recorded."""
+    found = _read_mismatch(fs, path, member_id)
+    return None if found is None else found.index
+
+
+def _read_mismatch(fs: FileSystem, path: Path, member_id: str) -> _Mismatch | None:
     try:
         mismatch = msgspec.json.decode(fs.read(path / MISMATCH), type=_Mismatch)
     except FileNotFoundError:  # a running node may remove it at any time
         return None
     except (msgspec.DecodeError, UnicodeDecodeError):
-        return Index(0)  # An unreadable mark still means that a mismatch was found.
-    return mismatch.index if mismatch.member_id == member_id else None
+        return _Mismatch(member_id, Index(0))  # An unreadable mark still means a mismatch.
+    return mismatch if mismatch.member_id == member_id else None

@@ -94,6 +94,14 @@ class SegmentUsage:
     def oldest(self) -> Path:
         return self._segments[0].path
 
+    @property
+    def paths(self) -> list[Path]:
+        return [segment.path for segment in self._segments]
+
+    def highest_through(self, path: Path) -> Index:
+        """Return the highest log index in the segment ``path`` and all earlier ones, or 0."""
+        return Index(max((one.highest for one in self._segments if one.path <= path), default=0))
+
     def start_segment(self, path: Path, size_bytes: int) -> None:
         """Track ``path`` as the current WAL segment, or update its size if it already is."""
         if not self._segments or self._segments[-1].path != path:

@@ -9,7 +9,7 @@ import asyncio
 import errno
 from asyncio import Future
 from collections.abc import Callable, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from time import perf_counter
@@ -17,7 +17,7 @@ from typing import TypeVar
 
 from kvorum.errors import KvorumError
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index
-from kvorum.storage.fs import File, FileSystem
+from kvorum.storage.fs import TEMPORARY_SUFFIX, File, FileSystem
 from kvorum.storage.recovery import Recovered, recover
 from kvorum.storage.segment import (
     ALIGNMENT,
@@ -28,6 +28,7 @@ from kvorum.storage.segment import (
     Frame,
     create_segment,
     encode,
+    first_sequence,
     seal_segment,
     segment_path,
 )
@@ -140,6 +141,8 @@ class LogWriter:
         self._usage = recovered.usage
         self._sequence = tail.sequence
         self._checksum = tail.checksum
+        self._written = tail.sequence, tail.checksum  # The same two, after the last write.
+        self.hard_state = recovered.hard_state  # the last one that was encoded
         self.path = tail.path
 
     @property
@@ -157,23 +160,57 @@ class LogWriter:
         frame = encode(self._sequence, self._checksum, hard_state, entries, base)
         self._sequence += 1
         self._checksum = frame.checksum
+        self.hard_state = hard_state or self.hard_state
         return frame
 
     def write(self, frame: Frame) -> None:
         """Write one encoded record to the WAL durably. Raises OSError."""
         size_bytes = frame.size_bytes
-        if self._offset + size_bytes > self._size_bytes:
-            self._roll(frame)
+        # Without its directory, the segment grows instead: failing would end a process that may
+        # hold the only copy of the data. The node stops serving within a second.
+        if self._offset + size_bytes > self._size_bytes and self.is_in_place():
+            self._roll(size_bytes)
         buffers = [frame.header, frame.payload]
         end = self._offset + size_bytes
         if end > self._zeroed:
             self._zeroed = end
             if size_bytes <= _SMALL_BYTES:
-                buffers.append(_ZEROS[: self._size_bytes - end])
+                buffers.append(_ZEROS[: max(0, self._size_bytes - end)])
                 self._zeroed += len(buffers[-1])
         self._file.write_durably(buffers, self._offset)
         self._offset = end
+        self._written = frame.sequence + 1, frame.checksum
         self._usage.note(frame.batch)
+
+    def is_in_place(self, *others: Path) -> bool:
+        """Return whether the open segment is still at its path, and the ``others`` exist."""
+        try:
+            return self._file.is_at(self.path) and all(map(self._fs.exists, others))
+        except OSError:  # For example, a stale NFS handle. A restart could not read them either.
+            return False
+
+    def segments(self) -> dict[Path, int]:
+        """Return each segment's path, and the sequence number after its last durable record."""
+        paths = self._usage.paths
+        ends = [first_sequence(path.name) or 0 for path in paths[1:]]
+        return dict(zip(paths, [*ends, self._written[0]], strict=True))
+
+    def retire(self, path: Path) -> Index | None:
+        """Start a new segment, and return the index that a snapshot must cover to release ``path``.
+
+        Return None if the disk is full. Raises OSError.
+        """
+        current = self.path
+        try:
+            self._roll(0)
+        except OSError as cause:
+            if cause.errno not in _DISK_FULL or self._fs.exists(self.path):
+                raise
+            unfinished, self.path = self.path.with_name(self.path.name + TEMPORARY_SUFFIX), current
+            if self._fs.exists(unfinished):
+                self._fs.remove(unfinished)
+            return None
+        return self._usage.highest_through(path)
 
     def release_one(self, index: Index) -> bool:
         """Remove the oldest segment if it has no entry after ``index``. Return whether it did.
@@ -181,9 +218,10 @@ class LogWriter:
         Each removal is synced before the next, so that a crash cannot leave a gap. Raises OSError.
         """
         path = self._usage.releasable(index)
-        if path is None:
+        if path is None or not self.is_in_place():
             return False
-        self._fs.remove(path)
+        with suppress(FileNotFoundError):  # It is obsolete, so its loss is harmless.
+            self._fs.remove(path)
         self._fs.sync_directory(self._directory)
         self._usage.released()
         return True
@@ -204,18 +242,19 @@ class LogWriter:
     def close(self) -> None:
         self._file.close()
 
-    def _roll(self, frame: Frame) -> None:
+    def _roll(self, record_bytes: int) -> None:
         """Switch to a new segment, and seal the old one after the new one is durable.
 
-        An empty segment that is too small for the frame has the same name and is replaced.
+        An empty segment that is too small for the next record has the same name and is replaced.
         """
-        size_bytes = max(self._segment_bytes, RECORDS_OFFSET + frame.size_bytes)
-        self.path = segment_path(self._directory, frame.sequence)
+        size_bytes = max(self._segment_bytes, RECORDS_OFFSET + record_bytes)
+        first, previous = self._written
+        self.path = segment_path(self._directory, first)
         create = partial(create_segment, self._fs, self._directory, size_bytes=size_bytes)
-        file = self.retry_if_full(partial(create, first=frame.sequence, previous=frame.previous))
+        file = self.retry_if_full(partial(create, first=first, previous=previous))
         full, self._file = self._file, file
         with closing(full):
-            seal_segment(full, frame.sequence)
+            seal_segment(full, first)
         self._offset = self._zeroed = RECORDS_OFFSET
         self._size_bytes = size_bytes
         self._usage.start_segment(self.path, size_bytes)
@@ -286,6 +325,25 @@ class Wal:
     def use_level(self, level: int) -> "Future[None]":
         """Record a format level in the data directory. The future fails with LogWriteError."""
         return self._submit(partial(self._writer.retry_if_full, partial(self._use_level, level)))
+
+    def is_in_place(self, *others: Path) -> "Future[bool]":
+        """Check that the segment being written is still at its path, and the ``others`` exist."""
+        return self._submit(partial(self._writer.is_in_place, *others))
+
+    def segments(self) -> "Future[dict[Path, int]]":
+        """List each segment's path, and the sequence number after its last durable record."""
+        return self._submit(self._writer.segments)
+
+    async def retire(self, path: Path) -> Index | None:
+        """Make the segment ``path`` releasable, even if it is the one being written.
+
+        Return the index to pass to :meth:`release` once a snapshot covers it, or None if the disk
+        has no space for a new segment. Raises LogWriteError.
+        """
+        highest = await self._submit(partial(self._writer.retire, path))
+        if highest is not None:
+            await self.append(self._writer.hard_state, ())
+        return highest
 
     def _submit(self, job: Callable[[], T]) -> "Future[T]":
         if self._closing is not None:

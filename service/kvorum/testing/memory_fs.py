@@ -162,6 +162,9 @@ class MemoryFile:
             raise OSError(errno.EIO, "Input/output error", str(self._content.path))
         return self._content.data.startswith(content[:])
 
+    def is_at(self, path: Path) -> bool:
+        return self._content.path == path and self._fs.exists(path)
+
     def close(self) -> None:
         if self._locks:
             self._fs.locked.discard(self._content.path)

@@ -208,7 +208,7 @@ async def test_the_node_is_fenced_even_if_the_mark_cannot_be_saved(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     class FullDisk(MemoryMark):
-        def keep(self, _diverged_index: Index | None) -> "Future[None]":
+        def keep(self, _diverged_index: Index | None, _damage: str = "") -> "Future[None]":
             failed: Future[None] = asyncio.get_running_loop().create_future()
             failed.set_exception(OSError("No space left on device"))
             return failed

@@ -26,6 +26,7 @@ from kvorum.node.snapshots import (
     Backups,
     SnapshotReceiver,
     SnapshotSender,
+    StateLock,
     load_state,
     write_paced,
 )
@@ -146,7 +147,7 @@ class Bench:
             peers=self.peers,
             clock=self.clock,
         )
-        self.collector = SnapshotReceiver(context, install=self._install, state_lock=asyncio.Lock())
+        self.collector = SnapshotReceiver(context, install=self._install, state_lock=StateLock())
 
     def _install(self, snapshot: Snapshot, _machine: StateMachine) -> "Future[None]":
         self.installed.append((snapshot, list(self.store.kept)))

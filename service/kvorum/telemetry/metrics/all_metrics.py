@@ -21,7 +21,13 @@ from kvorum.telemetry.metrics.process import (
 )
 from kvorum.telemetry.metrics.raft import NodeMetrics, PeerMetrics, RaftMetrics, ReplicationMetrics
 from kvorum.telemetry.metrics.requests import ClientMetrics, GrpcMetrics, RestMetrics, UserMetrics
-from kvorum.telemetry.metrics.store import DiskMetrics, StateMetrics, StoreMetrics, WatchMetrics
+from kvorum.telemetry.metrics.store import (
+    DiskMetrics,
+    ScrubMetrics,
+    StateMetrics,
+    StoreMetrics,
+    WatchMetrics,
+)
 
 
 class MemberMetrics:
@@ -35,10 +41,11 @@ class MemberMetrics:
         self.watches = WatchMetrics(registry)
         self.users = UserMetrics(registry)
         self.state = StateMetrics(registry)
+        self.scrub = ScrubMetrics(registry)
 
     @property
     def topics(self) -> tuple[Topic, ...]:
-        store = self.store, self.watches, self.users, self.state
+        store = self.store, self.watches, self.users, self.state, self.scrub
         return self.node, self.raft, self.replication, *store
 
 

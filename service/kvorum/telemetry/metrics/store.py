@@ -1,10 +1,11 @@
 """Metrics of stored data: the store, backups, snapshots, state checks, the disk and watches."""
 
+import time
 from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from kvorum.telemetry.metrics.meters import SampledTopic, Topic
+from kvorum.telemetry.metrics.meters import Label, SampledTopic, Topic
 from kvorum.telemetry.metrics.raft import BATCH_BUCKETS
 
 # --- Store and backups -----------------------------------------------------------------------
@@ -157,6 +158,51 @@ class StateMetrics(Topic):
     def snapshot_taken(self, seconds: float, size_bytes: int) -> None:
         self._snapshot_seconds.observe(seconds)
         self._snapshot_bytes = size_bytes
+
+
+# --- Scrubbing -------------------------------------------------------------------------------
+
+
+class ScrubMetrics(Topic):
+    title = "Scrubbing"
+
+    def _declare(self) -> None:
+        self._completed_s: dict[str, float] = {}
+        self._worked_s: dict[str, float] = {}
+        target = Label("target", "`memory`, `disk`")
+        self.add(
+            "gauge",
+            "kvorum_scrub_last_pass_timestamp_seconds",
+            "Unix time at which this node last verified all of its data. 0 before the first "
+            "complete pass; absent if SCRUB_INTERVAL_S is 0.",
+            lambda: [((name,), at_s) for name, at_s in self._completed_s.items()],
+            target,
+        )
+        self.add(
+            "counter",
+            "kvorum_scrub_seconds_total",
+            "Time spent scrubbing, including waits for the disk. Its rate stays below 0.01.",
+            lambda: [((name,), seconds) for name, seconds in self._worked_s.items()],
+            target,
+        )
+        self.corruptions = self.counters_by(
+            "kvorum_corruptions_total",
+            "Damage that this node found in its own data; normally 0. It replaces a damaged "
+            "snapshot or log file from memory, and stops serving otherwise. Check the hardware.",
+            "location",
+            ("memory", "snapshot", "log", "directory"),
+        )
+
+    def enable(self, target: str) -> None:
+        self._completed_s[target] = self._worked_s[target] = 0.0
+
+    def worked(self, target: str, seconds: float) -> None:
+        self._worked_s[target] += seconds
+
+    def completed(self, target: str) -> None:
+        """Record that all data in ``target`` has just been verified, if it is being scrubbed."""
+        if target in self._completed_s:
+            self._completed_s[target] = time.time()
 
 
 # --- Disk ------------------------------------------------------------------------------------
