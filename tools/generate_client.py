@@ -1,6 +1,6 @@
 """Generate the synchronous client's modules from the asynchronous ones by text replacement.
 
-Modules that differ in more than syntax (connections, pool, httpx_adapter) are maintained
+Modules that differ in more than syntax (connections, pool, httpx_adapter, runtime) are maintained
 separately in both packages. `--check` writes nothing, and fails if a file is out of date.
 """
 
@@ -13,13 +13,14 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 CLIENT = ROOT / "service" / "kvorum" / "client"
 MODULES = (
-    *("backup", "claims", "client", "cluster", "lease", "leases", "recipes", "shell"),
-    *("streams", "users"),
+    *("backup", "claims", "client", "cluster", "lease", "leases", "lifecycle", "recipes"),
+    *("shell", "streams", "users"),
 )
 
 _REPLACEMENTS = (
     (r"\basync (def|with|for)\b", r"\1"),
     (r"\bawait ", ""),
+    (r" \| Awaitable\[T\]", ""),
     (r"\b__a(enter|exit|iter|next)__\b", r"__\1__"),
     (r"\bkvorum\.client\.aio\b", "kvorum.client.sync"),
     (r"\bAsyncClient\b", "Client"),
@@ -42,7 +43,7 @@ def derived(module: str) -> str:
     for pattern, replacement in _REPLACEMENTS:
         text = re.sub(pattern, replacement, text)
     text = f"# Generated from ../aio/{module}.py by tools/generate_client.py.\n{text}"
-    for command in (["check", "--select=I", "--fix-only", "--quiet"], ["format", "--quiet"]):
+    for command in (["check", "--select=I,F401", "--fix-only", "--quiet"], ["format", "--quiet"]):
         text = _ruff(command, text, CLIENT / "sync" / f"{module}.py")
     return text
 

@@ -26,7 +26,8 @@ _INTRODUCTION = """\
 This page lists the signatures of `kvorum.client`. See [Python client](python.md) for examples, and
 `help()` on any class or method for its arguments and exceptions. `AsyncClient` has the same methods
 as `Client`, for use with `await`, `async with` and `async for`. Signatures omit `self`.
-A `Duration` is a number of seconds or a `timedelta`.
+A `Duration` is a number of seconds or a `timedelta`. Every type can be imported from
+`kvorum.client`; those of `AsyncClient` start with `Async`, such as `AsyncMirror`.
 
 Generated from the source by `make generate`; do not edit.
 """
@@ -48,6 +49,7 @@ _CLASSES: dict[str, type] = {
     "Semaphore": claims.Semaphore,
     "Mirror": recipes.Mirror,
     "Registration": recipes.Registration,
+    "LeaderJob": recipes.LeaderJob,
     "Backup": backup.Backup,
 }
 

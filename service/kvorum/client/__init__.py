@@ -8,8 +8,8 @@
         client.put("colour", "green")
         print(client.value("colour"))
 
-The exceptions of :mod:`kvorum.client.errors` can also be imported from here. Result types are in
-:mod:`kvorum.client.model`, and transaction builders in :mod:`kvorum.client.txn`.
+All exceptions, and every type in a public signature, can be imported from here. The types that
+belong to ``AsyncClient`` start with ``Async``. :mod:`kvorum.client.txn` builds transactions.
 
 Internally, a core without I/O builds requests (``request``, ``calls``), decides on retries
 (``retry``) and tracks streams and leases (``feeds``, ``leasing``, ``recipes``). The packages
@@ -35,6 +35,7 @@ from kvorum.client.errors import (
     OutcomeUnknown,
     PermissionDenied,
     PreconditionFailed,
+    Problem,
     Refused,
     ServerFault,
     Taken,
@@ -49,39 +50,198 @@ from kvorum.client.errors import (
 )
 
 if TYPE_CHECKING:
+    from kvorum.client.aio.backup import Backup as AsyncBackup
+    from kvorum.client.aio.claims import Elections as AsyncElections
+    from kvorum.client.aio.claims import Leadership as AsyncLeadership
+    from kvorum.client.aio.claims import Lock as AsyncLock
+    from kvorum.client.aio.claims import Locks as AsyncLocks
+    from kvorum.client.aio.claims import Semaphore as AsyncSemaphore
     from kvorum.client.aio.client import AsyncClient
+    from kvorum.client.aio.cluster import Cluster as AsyncCluster
+    from kvorum.client.aio.connections import Job as AsyncJob
+    from kvorum.client.aio.connections import Lost as AsyncLost
+    from kvorum.client.aio.lease import Lease as AsyncLease
+    from kvorum.client.aio.leases import Leases as AsyncLeases
+    from kvorum.client.aio.recipes import LeaderJob as AsyncLeaderJob
+    from kvorum.client.aio.recipes import Mirror as AsyncMirror
+    from kvorum.client.aio.recipes import Registration as AsyncRegistration
+    from kvorum.client.aio.streams import Items as AsyncItems
+    from kvorum.client.aio.streams import RangeItems as AsyncRangeItems
+    from kvorum.client.aio.streams import Stream as AsyncStream
+    from kvorum.client.aio.streams import Watch as AsyncWatch
+    from kvorum.client.aio.users import Roles as AsyncRoles
+    from kvorum.client.aio.users import Tokens as AsyncTokens
+    from kvorum.client.aio.users import Users as AsyncUsers
+    from kvorum.client.calls import ReadOptions
+    from kvorum.client.environment import ClientOptions
+    from kvorum.client.feeds import BackupHead
+    from kvorum.client.http import RenewToken
+    from kvorum.client.model import (
+        Access,
+        BatchResult,
+        Change,
+        Claim,
+        ClaimQueue,
+        Duration,
+        Event,
+        Json,
+        KeyValue,
+        Leased,
+        LeaseInfo,
+        Me,
+        Member,
+        Members,
+        NewToken,
+        NodeStatus,
+        Observation,
+        OpResult,
+        Outcome,
+        Permission,
+        RangeDeleted,
+        Role,
+        Token,
+        TxnResult,
+        User,
+        UserChange,
+        UsersMode,
+        UsersModeName,
+        Visitor,
+        Written,
+    )
+    from kvorum.client.recipes import Tick
+    from kvorum.client.sync.backup import Backup
+    from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
     from kvorum.client.sync.client import Client
+    from kvorum.client.sync.cluster import Cluster
+    from kvorum.client.sync.connections import Job, Lost
+    from kvorum.client.sync.lease import Lease, OnLost
+    from kvorum.client.sync.leases import Leases
+    from kvorum.client.sync.recipes import LeaderJob, Mirror, Registration
+    from kvorum.client.sync.streams import Items, RangeItems, Stream, Watch
+    from kvorum.client.sync.users import Roles, Tokens, Users
+    from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Subject, Subjects, Write
 
 __all__ = [
+    "Access",
+    "AsyncBackup",
     "AsyncClient",
+    "AsyncCluster",
+    "AsyncElections",
+    "AsyncItems",
+    "AsyncJob",
+    "AsyncLeaderJob",
+    "AsyncLeadership",
+    "AsyncLease",
+    "AsyncLeases",
+    "AsyncLock",
+    "AsyncLocks",
+    "AsyncLost",
+    "AsyncMirror",
+    "AsyncRangeItems",
+    "AsyncRegistration",
+    "AsyncRoles",
+    "AsyncSemaphore",
+    "AsyncStream",
+    "AsyncTokens",
+    "AsyncUsers",
+    "AsyncWatch",
+    "Backup",
+    "BackupHead",
+    "BatchResult",
+    "Change",
+    "Claim",
+    "ClaimQueue",
     "Client",
     "ClientClosed",
     "ClientError",
+    "ClientOptions",
+    "Cluster",
     "Compacted",
+    "Comparison",
     "Conflict",
     "DeadlineExceeded",
+    "Delete",
+    "Duration",
+    "Elections",
+    "Event",
     "Forbidden",
     "Full",
     "FutureRevision",
+    "Get",
     "InvalidRequest",
+    "Items",
+    "Job",
+    "Json",
+    "KeyValue",
+    "LeaderJob",
+    "Leadership",
+    "Lease",
+    "LeaseInfo",
     "LeaseNotFound",
+    "Leased",
+    "Leases",
+    "Lock",
+    "Locks",
+    "Lost",
+    "Me",
+    "Member",
+    "Members",
+    "Mirror",
+    "NewToken",
+    "NodeStatus",
     "NotFound",
     "NotSignedIn",
+    "Observation",
+    "OnLost",
+    "OpResult",
+    "Operation",
+    "Outcome",
     "OutcomeUnknown",
+    "Permission",
     "PermissionDenied",
     "PreconditionFailed",
+    "Problem",
+    "Put",
+    "RangeDeleted",
+    "RangeItems",
+    "ReadOptions",
     "Refused",
+    "Registration",
+    "RenewToken",
+    "Role",
+    "Roles",
+    "Semaphore",
     "ServerFault",
+    "Stream",
+    "Subject",
+    "Subjects",
     "Taken",
+    "Tick",
+    "Token",
+    "Tokens",
     "TooLarge",
+    "TxnResult",
     "TypeMismatch",
     "Unavailable",
     "UnexpectedAnswer",
+    "User",
+    "UserChange",
+    "Users",
+    "UsersMode",
+    "UsersModeName",
     "ValueMismatch",
+    "Visitor",
+    "Watch",
+    "Write",
     "WriteCutOff",
     "WriteUnconfirmed",
+    "Written",
     "WrongCluster",
 ]
+
+_SHARED = ("model", "txn", "calls", "environment", "feeds", "http", "recipes")
+_PER_CLIENT = ("client", "backup", "connections", "streams", "users")
+"""The modules in which the names are found. ``client`` imports most of those in its package."""
 
 
 def __dir__() -> list[str]:
@@ -89,7 +249,11 @@ def __dir__() -> list[str]:
 
 
 def __getattr__(name: str) -> Any:
-    """Import a client class on first use, so that the CLI does not pay for both at start-up."""
-    if package := {"Client": "sync", "AsyncClient": "aio"}.get(name):
-        return getattr(import_module(f"{__name__}.{package}.client"), name)
+    """Import a type on first use, so that the CLI does not pay for both clients at start-up."""
+    if name in __all__:
+        package = "aio" if name.startswith("Async") else "sync"
+        defined = name if name == "AsyncClient" else name.removeprefix("Async")
+        for module in (*_SHARED, *(f"{package}.{one}" for one in _PER_CLIENT)):
+            if (found := getattr(import_module(f"{__name__}.{module}"), defined, None)) is not None:
+                return found
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

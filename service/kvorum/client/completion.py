@@ -10,7 +10,7 @@ INTERNAL = frozenset(
         *("adopt", "check_open", "clock", "disown", "each", "enter", "finish", "follow"),
         *("follow_last", "limits", "open", "places", "router", "run", "run_or_undo", "settled"),
         *("keep", "owe", "tell", "tell_no_more", "has_lost_lease", "is_over", "waits"),
-        "status_router",
+        *("outage", "run_on_exit", "status_router"),
     )
 )
 

@@ -156,9 +156,10 @@ class FileContext(ssl.SSLContext):
                 raise InvalidRequest(f"SSL_CERT_FILE {named} cannot be read: {error}") from error
         return context
 
-    def _versions(self) -> list[tuple[int, int, int] | None]:
+    def _versions(self) -> list[object]:
+        """Return what the context was built from. gevent's patch replaces its class."""
         ca_file, *own = self._files
-        return [_version(name) for name in (ca_file or os.environ.get("SSL_CERT_FILE"), *own)]
+        return [ssl.SSLContext, *map(_version, (ca_file or os.environ.get("SSL_CERT_FILE"), *own))]
 
     # --- SSLContext overrides ----------------------------------------------------------------
 

@@ -15,6 +15,7 @@ each other within one client.
 import logging
 import math
 import os
+import platform
 import time
 from collections.abc import Callable, Generator, Hashable, Iterator
 from contextlib import suppress
@@ -114,6 +115,34 @@ def is_transient(error: BaseException) -> bool:
     return isinstance(error, errors.NotSignedIn) or not isinstance(error, Refused)
 
 
+def process_name() -> str:
+    """Return ``HOST:PID``, by which operators recognise a holder that gave no value."""
+    return f"{platform.node()}:{os.getpid()}"
+
+
+class RecentOutage:
+    """Whether a client has just waited for the cluster in vain, while starting or stopping.
+
+    An application does both for several recipes in a row, and only the first should wait in full.
+    """
+
+    _BRIEF_S = 0.1
+    _REMEMBERED_S = 5.0
+
+    def __init__(self) -> None:
+        self._until_s = -math.inf
+
+    def timeout_s(self, full_s: float) -> float:
+        return min(full_s, self._BRIEF_S) if lease_clock() < self._until_s else full_s
+
+    def timed_out(self) -> None:
+        if (now_s := lease_clock()) >= self._until_s:
+            self._until_s = now_s + self._REMEMBERED_S
+
+    def succeeded(self) -> None:
+        self._until_s = -math.inf
+
+
 def new_lease_id() -> str:
     """Generate a lease ID locally, so that a grant with no response can still be revoked."""
     return uuid4().hex
@@ -137,6 +166,9 @@ class ClaimPlan:
         self.release = calls.release(kind, name, self.lease)
         """The release for a caller's lease. Retries share its ID, as one may arrive late."""
         self.keeper: Keeper | None = None
+        self.is_abandoned: Callable[[], bool] = lambda: False
+        """Whether to give up, because another thread or task is revoking the lease."""
+        self._pid = os.getpid()
         self._clock = clock
         self._write_s = 0.0  # how long the last grant or keepalive took
         self._over_s = math.inf
@@ -148,6 +180,11 @@ class ClaimPlan:
     def key(self) -> str:
         """The key of the queue entry."""
         return f"{calls.queue_key(self.kind, self.name)}/{self.lease}"
+
+    @property
+    def has_queued(self) -> bool:
+        """Whether the cluster has accepted an acquire request."""
+        return self._failing_s > -math.inf
 
     def acquire(self, value: Json, wait_s: float | None) -> Flow[Claim]:
         """Yield the calls that acquire the lock or leadership, and return the held queue entry.
@@ -163,7 +200,9 @@ class ClaimPlan:
         self._over_s = math.inf if give_up_s is None else give_up_s + _OVERTIME_S
         while True:
             try:
+                self._check_wanted()
                 yield from self._ready_lease()
+                self._check_wanted()
                 claim = yield from self._claim(value, give_up_s, queue=wait_s != 0)
             except (LeaseNotFound, Taken) as error:
                 if not (self.owns_lease and (isinstance(error, LeaseNotFound) or self._is_late())):
@@ -177,11 +216,17 @@ class ClaimPlan:
                 if give_up_s is not None and self._clock() >= give_up_s:
                     raise self._taken(claim)
 
+    def _check_wanted(self) -> None:
+        if self.is_abandoned():
+            raise errors.ClientClosed(f"stopped waiting for the {self.kind.noun} {self.name!r}")
+
     def withdrawal(self) -> Flow[None]:
         """Yield the calls that undo an acquisition by removing its queue entry or its own lease.
 
         If the cluster rejects one, nothing is left to remove.
         """
+        if self.is_abandoned() or self._pid != os.getpid():  # A greenlet survives a fork.
+            return
         over_s = min(self._left_s(), _WITHDRAW_S) + self._clock()
         for call in self.undo_calls():
             yield CallStep(call, max(over_s - self._clock(), _SPARE_S))
@@ -299,7 +344,7 @@ class SemaphorePlan(ClaimPlan):
         self, value: Json, wait_s: float, timeout_s: float | None, _queue: bool, /
     ) -> Flow[Claim]:
         until_s, prefix = self._clock() + wait_s, self.key.removesuffix(self.lease)
-        entry = put(self.key, value, lease=self.lease)
+        entry = put(self.key, {"holder": value, "limit": self._limit}, lease=self.lease)
 
         def step(call: Call[Any], feed: WatchFeed | None = None) -> CallStep:
             return CallStep(call, timeout_s, self._left_s() - _SPARE_S, feed)

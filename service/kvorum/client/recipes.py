@@ -9,30 +9,40 @@ import math
 import os
 import re
 from collections.abc import Callable, Iterable
+from contextlib import suppress
+from contextvars import ContextVar
 from copy import copy, deepcopy
 from dataclasses import replace
 from datetime import UTC, date, datetime, timedelta
 from functools import partial
 from inspect import signature
+from pathlib import Path
 from random import SystemRandom
-from typing import Any, Generic, TypedDict, TypeVar
+from typing import Any, Generic, TypeVar
 from uuid import uuid4
 
 from msgspec import Struct
 
 from kvorum.client import calls
 from kvorum.client.errors import (
+    ClientClosed,
     ClientError,
     Conflict,
+    DeadlineExceeded,
     InvalidRequest,
     LeaseNotFound,
     NotFound,
+    NotSignedIn,
+    OutcomeUnknown,
     PreconditionFailed,
+    ServerFault,
     TypeMismatch,
+    UnexpectedAnswer,
 )
 from kvorum.client.feeds import WatchFeed, WatchOptions
 from kvorum.client.fields import Fields
 from kvorum.client.leasing import lease_clock
+from kvorum.client.mirror_cache import CacheFile
 from kvorum.client.model import MISSING, Change, Duration, KeyValue
 from kvorum.client.request import Call, to_seconds, whole_seconds
 from kvorum.client.unknown_fields import with_unknown_fields
@@ -41,6 +51,17 @@ from kvorum.client.values import decode, difference
 T = TypeVar("T")
 
 _log = logging.getLogger("kvorum.client")
+
+current_worker: ContextVar[object] = ContextVar("current_worker", default=None)
+"""The background work of a recipe from which the running code was called, if any."""
+
+
+def is_outage(error: BaseException) -> bool:
+    """Return whether an error will pass once the cluster is back or the token has been replaced."""
+    if isinstance(error, BaseExceptionGroup):
+        return all(map(is_outage, error.exceptions))
+    passing = (DeadlineExceeded, OutcomeUnknown, NotSignedIn, ServerFault, UnexpectedAnswer)
+    return isinstance(error, passing) and not isinstance(error, ClientClosed)
 
 
 def _jitter_s(failures: int, first_s: float, limit_s: float) -> float:
@@ -51,17 +72,20 @@ def _jitter_s(failures: int, first_s: float, limit_s: float) -> float:
 class Retries:
     """The backoff of a background loop. It logs each kind of error once per outage."""
 
-    def __init__(self, what: str) -> None:
+    def __init__(self, what: str, limit_s: float = 2.0) -> None:
         self._what = what
+        self._limit_s = limit_s
         self._failures = 0
         self._logged: set[type] = set()
 
-    def delay_s(self, error: ClientError) -> float:
-        if type(error) not in self._logged:
+    def delay_s(self, error: Exception) -> float:
+        if not isinstance(error, ClientError):
+            _log.error("%s. Retrying", self._what, exc_info=error)
+        elif type(error) not in self._logged:
             self._logged.add(type(error))
             _log.warning("%s: %s. Retrying", self._what, error)
         self._failures += 1
-        return 0.05 + _jitter_s(self._failures, 0.05, 2.0)
+        return 0.05 + _jitter_s(self._failures, 0.05, self._limit_s)
 
     def succeeded(self) -> None:
         self._failures = 0
@@ -273,102 +297,94 @@ def _order(tick: float | str) -> tuple[object, ...]:
 Callback = Callable[[], object]
 
 
-class MirrorOptions(TypedDict, total=False):
-    """The keyword arguments of ``Client.mirror``, apart from ``type``."""
-
-    on_change: Callable[[Any], object] | None
-    on_error: Callable[[TypeMismatch], object] | None
-    heartbeat_s: int | timedelta
-
-
 class MirrorState(Generic[T]):
-    """The value of a mirror and its callbacks. Only the mirror's background loop changes it."""
+    """The value of a mirror and its callbacks. Only the mirror's background loop changes it.
 
-    def __init__(self, prefix: str, kind: Any, options: MirrorOptions) -> None:
+    ``value`` is ``MISSING`` until there is one, and ``revision`` is 0 unless it came from keys.
+    """
+
+    def __init__(
+        self, prefix: str, kind: Any, heartbeat_s: int | timedelta, cache_file: str | Path | None
+    ) -> None:
+        self._fields = Fields(prefix)
+        self.prefix = self._fields.prefix
+        self.value: T = MISSING
         self.revision = 0
         self.error: TypeMismatch | None = None
-        self.is_connected = False
-        self._fields = Fields(prefix)
-        self._prefix = self._fields.prefix
+        self.on_change: list[Callable[[T], object]] = []
+        self.on_error: list[Callable[[TypeMismatch], object]] = []
         self._kind = kind
-        self._heartbeat_s = whole_seconds(options["heartbeat_s"])
-        self._value: T = MISSING
+        self._heartbeat_s = whole_seconds(heartbeat_s)
+        self._cache = None if cache_file is None else CacheFile(cache_file, self.prefix)
+        self._items: dict[str, KeyValue] = {}  # Kept only for the cache.
         self._read_revision = 0
-        self._pid: int | None = None  # The process that keeps it current.
-        self._is_closed = False
-        self._on_change = [] if options["on_change"] is None else [options["on_change"]]
-        self._on_error = [] if options["on_error"] is None else [options["on_error"]]
 
-    @property
-    def current(self) -> T:
-        """The latest valid value. A change replaces it with a new object; do not modify it."""
-        if self._value is MISSING:
-            raise RuntimeError("the mirror is not loaded: use it in a with block")
-        if self._pid not in (None, os.getpid()):
-            raise RuntimeError("a mirror is not updated in a forked child: open it after the fork")
-        return self._value
-
-    def on_change(self, callback: Callable[[T], object]) -> Callable[[T], object]:
-        """Call ``callback`` with each new value of ``current``. This can be used as a decorator."""
-        self._on_change.append(callback)
-        return callback
-
-    def on_error(
-        self, callback: Callable[[TypeMismatch], object]
-    ) -> Callable[[TypeMismatch], object]:
-        """Call ``callback`` with each new ``error``. This can be used as a decorator."""
-        self._on_error.append(callback)
-        return callback
-
-    def _start(self) -> None:
-        self._pid = os.getpid()
-
-    def _stop(self) -> None:
-        self._pid, self._is_closed, self.is_connected = None, True, False
-
-    def _feed(self) -> WatchFeed:
+    def feed(self) -> WatchFeed:
+        """Return the feed of the changes after the last ones that were applied."""
         first, heartbeat_s = self._read_revision + 1, self._heartbeat_s
         return WatchFeed(
-            WatchOptions(prefix=self._prefix, from_revision=first, heartbeat_s=heartbeat_s)
+            WatchOptions(prefix=self.prefix, from_revision=first, heartbeat_s=heartbeat_s)
         )
 
-    def _load(self, items: Iterable[KeyValue], revision: int) -> list[Callback]:
-        """Replace all keys, and return the callbacks to run."""
-        self._fields = Fields(self._prefix)
-        for item in items:
-            self._fields.set(item.key, item)
-        callbacks = self._publish(revision)
-        self.is_connected = not self._is_closed
-        return callbacks
+    def fall_back(self) -> None:
+        """Unless there is a value, take the cached one, or else the type's defaults."""
+        if self.value is MISSING and self._cache and (saved := self._cache.load()):
+            self._replace_keys(saved.items)
+            try:
+                self.value, self.revision = self._fields.value(self._kind), saved.revision
+            except TypeMismatch as error:
+                _log.warning("ignoring the cache file %s: %s", self._cache.path, error)
+        if self.value is MISSING:
+            with suppress(Exception):  # A field has no default, or a validator rejects them.
+                self.value = Fields(self.prefix).value(self._kind)
 
-    def _apply(self, change: Change) -> list[Callback]:
+    def load(self, items: Iterable[KeyValue], revision: int) -> list[Callback]:
+        """Replace all keys, and return the callbacks to run."""
+        self._replace_keys(items)
+        return self._publish(revision)
+
+    def apply(self, change: Change) -> list[Callback]:
         """Apply one revision, and return the callbacks to run."""
         for event in change.events:
-            self._fields.set(event.key, event.item)
+            self._set(event.key, event.item)
         return self._publish(change.revision)
+
+    def _replace_keys(self, items: Iterable[KeyValue]) -> None:
+        self._fields, self._items = Fields(self.prefix), {}
+        for item in items:
+            self._set(item.key, item)
+
+    def _set(self, key: str, item: KeyValue | None) -> None:
+        self._fields.set(key, item)
+        if item is None:
+            self._items.pop(key, None)
+        elif self._cache is not None:
+            self._items[key] = item
 
     def _publish(self, revision: int) -> list[Callback]:
         self._read_revision = revision
-        if self._is_closed:
-            return []
-        previous = self._value
+        previous = self.value
         try:
             value: Any = self._fields.value(self._kind)
-        except Exception as error:
-            if previous is MISSING:
-                raise
+        except Exception as error:  # noqa: BLE001 - an application's validator can raise anything
             return self._reject(error)
-        self._value, self.revision, self.error = value, revision, None
-        if previous is MISSING or value == previous:
+        if self._cache is not None:
+            self._cache.save(self._items.values(), revision)
+        self.value, self.revision, self.error = value, revision, None
+        if value == previous:
             return []
-        return [partial(callback, value) for callback in self._on_change]
+        return [partial(callback, value) for callback in self.on_change]
 
-    def _reject(self, error: Exception) -> list[Callback]:
-        if not isinstance(error, TypeMismatch):
-            detail = f"the keys below {self._prefix!r} are invalid: {error!r}"
-            error = TypeMismatch(detail, key=self._prefix)
+    def _reject(self, cause: Exception) -> list[Callback]:
+        if isinstance(cause, TypeMismatch):
+            error = cause
+        else:
+            detail = f"the keys below {self.prefix!r} are invalid: {cause!r}"
+            error = TypeMismatch(detail, key=self.prefix)
+            error.__cause__ = cause
         is_new, self.error = str(error) != str(self.error), error
         if not is_new:
             return []
-        _log.warning("%s. Keeping the value of revision %d", error, self.revision)
-        return [partial(callback, error) for callback in self._on_error]
+        kept = f"Keeping the value of revision {self.revision}"
+        _log.warning("%s. %s", error, kept if self.revision else "There is no earlier value")
+        return [partial(callback, error) for callback in self.on_error]

@@ -130,9 +130,9 @@ class LocalCluster:
         for url, settings in self._settings.items():
             if url not in self._processes:
                 with self._log_file(url).open("ab") as log:
-                    command = [sys.executable, "-m", __name__, json.dumps(settings)]
+                    command = [sys.executable, "-P", "-m", __name__, json.dumps(settings)]
                     self._processes[url] = subprocess.Popen(  # noqa: S603 - this module
-                        command, stdin=subprocess.PIPE, stdout=log, stderr=log
+                        command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=_node_environ()
                     )
         self.leader()
 
@@ -176,6 +176,24 @@ class LocalCluster:
             return users.list(), users.roles.list(), self._client.cluster.members().index
         except ClientError:  # Usually because a test has enabled authentication.
             return None
+
+
+def _node_environ() -> dict[str, str]:
+    """Return the environment without the project's own directories in ``PYTHONPATH``.
+
+    A project's ``grpc.py`` would replace the node's. ``python -P`` omits the current directory.
+    """
+    root, project = Path(__file__).resolve().parents[2], Path.cwd().resolve()
+
+    def is_kept(entry: Path) -> bool:
+        has_packages = entry == root or any(entry.glob("*.dist-info"))
+        return has_packages or not entry.is_relative_to(project)
+
+    names = os.environ.get("PYTHONPATH", "").split(os.pathsep)
+    entries = [Path(name).resolve() for name in names if name]
+    if root == project:
+        entries.append(root)  # kvorum itself was imported from the current directory.
+    return {**os.environ, "PYTHONPATH": os.pathsep.join(map(str, filter(is_kept, entries)))}
 
 
 def _reserve_address(stack: ExitStack) -> str:

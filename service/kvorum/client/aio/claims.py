@@ -13,7 +13,7 @@ from kvorum.client.aio.streams import Items, Stream
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, InvalidRequest, LeaseNotFound, Taken
 from kvorum.client.feeds import LeaderFeed, Pager
-from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock
+from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock, process_name
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
 
@@ -132,7 +132,8 @@ class _Held(Holding):
         waiting = _Waiting(self._shell, plan)
         self._shell.adopt(waiting)
         try:
-            claim = await self._shell.follow(plan.acquire(self.value, wait_s))
+            value = process_name() if self.value is None else self.value
+            claim = await self._shell.follow(plan.acquire(value, wait_s))
         finally:
             self._shell.disown(waiting)
         self._shell.check_open()  # A concurrent close has withdrawn the entry.
@@ -157,10 +158,11 @@ class _Held(Holding):
             if not isinstance(error, ClientError):  # The entry is gone, or expires later.
                 raise
 
-    async def _release(self, plan: ClaimPlan) -> None:
+    async def _release(self, plan: ClaimPlan, is_exit: bool) -> None:
+        is_brief = is_exit and self._shared_lease is not None  # Only that lease retries it later.
         try:
             for call in plan.undo_calls():
-                await self._shell.run(call)
+                await (self._shell.run_on_exit(call) if is_brief else self._shell.run(call))
         except BaseException as error:
             self._retry_later(plan, error)
             raise
@@ -180,6 +182,9 @@ class _Held(Holding):
 
         Does nothing if it is not held, or if it was acquired before a fork by the parent.
         """
+        await self._let_go(is_exit=False)
+
+    async def _let_go(self, *, is_exit: bool) -> None:
         if self._claim is None or self.lost.validity.is_inherited:
             self._claim = None
             return
@@ -187,16 +192,18 @@ class _Held(Holding):
         if self._shared_lease is not None and self._on_lost is not None:
             self._shared_lease.tell_no_more(self._on_lost)
         if self._given_lease_id:
-            await self._leave(self._place(self._lease_id), partial(self._release, self._acquired))
+            release = partial(self._release, self._acquired, is_exit)
+            await self._leave(self._place(self._lease_id), release)
         elif own is not None and not own.lost.is_set():
-            await own.revoke()
+            revoke = own._revoke_on_exit if is_exit else own._revoke  # noqa: SLF001 - it owns it
+            await self._shell.finish(revoke, own.id)
 
     async def __aenter__(self) -> Self:
         return await self.acquire()
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
         try:
-            await self.release()
+            await self._let_go(is_exit=True)
         except ClientError as error:  # The body of the block has already run.
             lives_on = self._given_lease_id and not isinstance(error, DeadlineExceeded)
             if lives_on and _kind is None:  # The caller's lease may keep it held for long.

@@ -5,14 +5,24 @@ import logging
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
+from kvorum import client_hooks
 from kvorum.client.aio.connections import Connections
-from kvorum.client.errors import ClientClosed, ClientError, LeaseNotFound, Refused, Taken
+from kvorum.client.aio.runtime import started
+from kvorum.client.errors import (
+    ClientClosed,
+    ClientError,
+    DeadlineExceeded,
+    LeaseNotFound,
+    Refused,
+    Taken,
+)
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import OnSend
-from kvorum.client.leasing import CallStep, Flow, Places
+from kvorum.client.leasing import CallStep, Flow, Places, RecentOutage, lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import NoResponse, Pause, Reply, Router, Send, Steps
+from kvorum.client.state import Config
 
 if TYPE_CHECKING:
     import httpx
@@ -24,6 +34,9 @@ T = TypeVar("T")
 _CLOSE_TIMEOUT_S = 2.0
 """The total time for leaving lock queues while the client closes."""
 
+_EXIT_TIMEOUT_S = 2.0
+"""How long leaving a block or stopping a recipe waits for the cluster."""
+
 _log = logging.getLogger("kvorum.client")
 
 
@@ -32,6 +45,11 @@ class Shell(Connections):
 
     Apart from ``close`` and ``is_closed``, its methods are internal.
     """
+
+    def __init__(self, config: Config) -> None:
+        super().__init__(config)
+        self.outage = RecentOutage()
+        client_hooks.created(self, is_from_env=False)
 
     @property
     def places(self) -> Places:
@@ -53,6 +71,17 @@ class Shell(Connections):
         steps = self._attempts(call, timeout_s, router or self.router)
         with self._span(call) as on_send:
             return await self._drive(steps, stop, [], on_send)
+
+    async def run_on_exit(self, call: Call[T]) -> T:
+        """Execute a release with a short timeout, so that an outage does not delay a shutdown."""
+        timeout_s = self.outage.timeout_s(min(_EXIT_TIMEOUT_S, self.limits.timeout_s))
+        try:
+            result = await self.run(call, timeout_s)
+        except DeadlineExceeded:
+            self.outage.timed_out()
+            raise
+        self.outage.succeeded()
+        return result
 
     async def open(
         self, call: Call[Response], timeout_s: Duration | None, stop: asyncio.Event | None = None
@@ -184,6 +213,21 @@ class Shell(Connections):
             return await self._state.pool.exchange(step, headers)
         return await self._adapter.exchange(step, headers, streams)
 
+    async def close(self) -> None:
+        """Stop the started recipes, then close all connections and abort calls in progress.
+
+        Other leases and locks are no longer renewed, and expire after their TTL.
+        """
+        recipes = [one for one in reversed(tuple(started)) if one._is_running_for(self)]  # noqa: SLF001
+        since_s = lease_clock()
+        try:
+            for recipe in recipes:
+                recipe._interrupt()  # noqa: SLF001 - not for applications
+            for recipe in recipes:
+                await recipe._stop(since_s)  # noqa: SLF001
+        finally:
+            await super().close()
+
     async def __aenter__(self) -> Self:
         return self
 
@@ -209,7 +253,7 @@ if TYPE_CHECKING:
             """Whether the client has been closed."""
 
         async def close(self) -> None:
-            """Close all connections. Leases and locks that are still held are left to expire."""
+            """Stop the started recipes and close all connections. Other leases expire later."""
 
         async def __aenter__(self) -> Self: ...
         async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None: ...

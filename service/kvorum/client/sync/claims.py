@@ -10,7 +10,7 @@ from kvorum.client import calls
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, InvalidRequest, LeaseNotFound, Taken
 from kvorum.client.feeds import LeaderFeed, Pager
-from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock
+from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock, process_name
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
 from kvorum.client.sync.connections import Lost, Work
@@ -133,7 +133,8 @@ class _Held(Holding):
         waiting = _Waiting(self._shell, plan)
         self._shell.adopt(waiting)
         try:
-            claim = self._shell.follow(plan.acquire(self.value, wait_s))
+            value = process_name() if self.value is None else self.value
+            claim = self._shell.follow(plan.acquire(value, wait_s))
         finally:
             self._shell.disown(waiting)
         self._shell.check_open()  # A concurrent close has withdrawn the entry.
@@ -158,10 +159,11 @@ class _Held(Holding):
             if not isinstance(error, ClientError):  # The entry is gone, or expires later.
                 raise
 
-    def _release(self, plan: ClaimPlan) -> None:
+    def _release(self, plan: ClaimPlan, is_exit: bool) -> None:
+        is_brief = is_exit and self._shared_lease is not None  # Only that lease retries it later.
         try:
             for call in plan.undo_calls():
-                self._shell.run(call)
+                (self._shell.run_on_exit(call) if is_brief else self._shell.run(call))
         except BaseException as error:
             self._retry_later(plan, error)
             raise
@@ -181,6 +183,9 @@ class _Held(Holding):
 
         Does nothing if it is not held, or if it was acquired before a fork by the parent.
         """
+        self._let_go(is_exit=False)
+
+    def _let_go(self, *, is_exit: bool) -> None:
         if self._claim is None or self.lost.validity.is_inherited:
             self._claim = None
             return
@@ -188,16 +193,18 @@ class _Held(Holding):
         if self._shared_lease is not None and self._on_lost is not None:
             self._shared_lease.tell_no_more(self._on_lost)
         if self._given_lease_id:
-            self._leave(self._place(self._lease_id), partial(self._release, self._acquired))
+            release = partial(self._release, self._acquired, is_exit)
+            self._leave(self._place(self._lease_id), release)
         elif own is not None and not own.lost.is_set():
-            own.revoke()
+            revoke = own._revoke_on_exit if is_exit else own._revoke  # noqa: SLF001 - it owns it
+            self._shell.finish(revoke, own.id)
 
     def __enter__(self) -> Self:
         return self.acquire()
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
         try:
-            self.release()
+            self._let_go(is_exit=True)
         except ClientError as error:  # The body of the block has already run.
             lives_on = self._given_lease_id and not isinstance(error, DeadlineExceeded)
             if lives_on and _kind is None:  # The caller's lease may keep it held for long.

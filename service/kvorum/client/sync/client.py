@@ -6,8 +6,10 @@ from collections.abc import Callable, Iterable, Sequence
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
+from types import UnionType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
+from kvorum import client_hooks
 from kvorum.client import calls
 from kvorum.client.calls import Range
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
@@ -25,7 +27,7 @@ from kvorum.client.model import (
     TxnResult,
     Written,
 )
-from kvorum.client.recipes import AlreadyDecided, MirrorOptions, Once, Tick, Ticks, Update
+from kvorum.client.recipes import AlreadyDecided, MirrorState, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
 from kvorum.client.state import Config
@@ -34,7 +36,7 @@ from kvorum.client.sync.cluster import Cluster
 from kvorum.client.sync.connections import Job, leader_job, resolve
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
-from kvorum.client.sync.recipes import LeaderJob, Mirror, Registration
+from kvorum.client.sync.recipes import Campaign, LeaderJob, Mirror, Registration
 from kvorum.client.sync.shell import BaseClient, Shell, shell_of
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
@@ -42,6 +44,8 @@ from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
 
 if TYPE_CHECKING:
+    from typing import _SpecialForm
+
     import httpx
     from opentelemetry.trace import TracerProvider
 
@@ -141,7 +145,10 @@ class Client(BaseClient):
         either KVORUM_TOKEN_FILE, which is read again after a 401, or KVORUM_USER and
         KVORUM_PASSWORD_FILE. ``options`` are constructor arguments, and take precedence.
         """
-        return cls(**Environment(os.environ).options(options))
+        client = cls(**Environment(os.environ).options(options))
+        if "endpoints" not in options:
+            client_hooks.created(client, is_from_env=True)
+        return client
 
     def get(
         self,
@@ -313,20 +320,61 @@ class Client(BaseClient):
         call = calls.increment(key, by, ttl_s=ttl_s, request_id=request_id)
         return self._shell.run(call, timeout_s)
 
+    @overload
+    def update(
+        self,
+        key: str,
+        function: Callable[[T], T],
+        default: T = ...,
+        *,
+        type: type[T],
+        timeout_s: Duration | None = ...,
+    ) -> T: ...
+    @overload
     def update(
         self,
         key: str,
         function: Callable[[Any], T],
+        default: Any = ...,
+        *,
+        type: "UnionType | _SpecialForm",
+        timeout_s: Duration | None = ...,
+    ) -> T: ...
+    @overload
+    def update(
+        self,
+        key: str,
+        function: Callable[[Any], T],
+        default: Json | bytes = ...,
+        *,
+        type: None = ...,
+        timeout_s: Duration | None = ...,
+    ) -> T: ...
+    @overload
+    def update(
+        self,
+        key: str,
+        function: Callable[[T], T],
+        default: T,
+        *,
+        type: None = ...,
+        timeout_s: Duration | None = ...,
+    ) -> T: ...
+    def update(
+        self,
+        key: str,
+        function: Callable[[Any], Any],
         default: Any = MISSING,
         *,
         type: Any = None,
         timeout_s: Duration | None = None,
-    ) -> T:
+    ) -> Any:
         """Replace a key's value with ``function(value)``, and return the new value.
 
         The result is written only if the key has not changed since it was read. Otherwise the
         call starts again after a random delay, so ``function`` may run several times, but only its
-        last result is stored, once. The key keeps its lease or TTL.
+        last result is stored, once. The key keeps its lease or TTL, and the stored fields
+        that ``type`` lacks.
 
         Args:
             key: The key to update.
@@ -337,6 +385,7 @@ class Client(BaseClient):
 
         Raises:
             NotFound: The key does not exist, and there is no ``default``.
+            InvalidRequest: ``function`` changed its argument and returned None.
             Conflict: Other writers came first until the timeout. Nothing was written.
             OutcomeUnknown: The last result may have been written; see :meth:`outcome`.
         """
@@ -545,7 +594,8 @@ class Client(BaseClient):
             ttl_s: The TTL of the lease that the lock creates and keeps alive.
             lease: Use this lease instead, which the caller keeps alive. If only an ID is given, the
                 lock cannot detect the loss of the lease.
-            value: A JSON value that other clients can see in the lock's queue.
+            value: A JSON value that other clients can see in the lock's queue. The default is the
+                string ``HOST:PID``.
             wait_s: How long to wait for the lock. None waits indefinitely, and 0 does not wait.
             on_lost: Called once, without arguments, if the lease is lost while the lock is held.
 
@@ -609,12 +659,23 @@ class Client(BaseClient):
         fence its writes with ``leadership.still_held``. The same holds if an operator releases the
         leadership, which is noticed within a third of ``ttl_s``.
 
-        If the job returns or raises while it leads, this resigns and does the same. If the client
-        is closed, the job is stopped and the result is None. ``value`` and ``ttl_s`` are those of
-        :meth:`campaign`.
+        If the job returns or raises while it leads, this resigns and does the same. But if a client
+        call in the job fails because of an outage or a replaced token, this resigns and campaigns
+        again. If the client is closed, the job is stopped and the result is None. ``value`` and
+        ``ttl_s`` are those of :meth:`campaign`.
         """
-        campaign = partial(self.campaign, name, value, ttl_s=ttl_s)
-        return LeaderJob[T](self._shell, campaign, ttl_s).run(leader_job(job))
+        return Campaign[T](self._shell, name, leader_job(job), value=value, ttl_s=ttl_s).run()
+
+    def leader_job(
+        self, name: str, job: Job[Leadership, object], *, value: Json = None, ttl_s: Duration = 10.0
+    ) -> LeaderJob:
+        """Return the background form of :meth:`run_as_leader`, with ``start`` and ``stop``.
+
+        If the job raises any exception, that is logged, and the process resigns and campaigns
+        again. If it returns while it leads, the process resigns and the recipe stops.
+        """
+        shell, run = self._shell, leader_job(job)
+        return LeaderJob(shell, partial(Campaign, shell, name, run, value=value, ttl_s=ttl_s))
 
     def once(self, name: str, tick: Tick, *, timeout_s: Duration | None = None) -> bool:
         """Return True to exactly one of all callers that pass the same ``name`` and ``tick``.
@@ -637,22 +698,42 @@ class Client(BaseClient):
             raise
         return True
 
-    def register(self, key: str, value: object, ttl_s: Duration = 10.0) -> Registration:
-        """Return a key that exists for the duration of ``with``, for service discovery.
+    def register(
+        self, key: str | Callable[[], str], value: object, ttl_s: Duration = 10.0
+    ) -> Registration:
+        """Return a key that exists while this process runs, for service discovery.
 
-        The key is written on entry and deleted on exit. If the process dies, is paused or cannot
-        reach a majority, the key expires after ``ttl_s``. Every third of ``ttl_s``, the client
-        checks for a lost lease or a deleted key, and then writes the key again. Give each process
-        its own key, because the last one to register takes the key over.
+        The key is written by ``start`` or on entering ``with``, and deleted by ``stop`` or
+        on exit. If the process dies, is paused or cannot reach a majority, the key expires after
+        ``ttl_s``. Every third of ``ttl_s``, the client checks for a lost lease or a deleted key,
+        and then writes the key again.
+
+        Give each process its own key, because the last one to register takes the key over. If
+        ``key`` is a function, each forked process calls it for a key of its own.
         """
         return Registration(self._shell, key, value, ttl_s)
 
     @overload
     def mirror(
-        self, prefix: str, *, type: type[T], **options: Unpack[MirrorOptions]
+        self,
+        prefix: str,
+        *,
+        type: type[T],
+        on_change: Callable[[T], object] | None = ...,
+        on_error: Callable[[TypeMismatch], object] | None = ...,
+        heartbeat_s: int | timedelta = ...,
+        cache_file: str | Path | None = ...,
     ) -> Mirror[T]: ...
     @overload
-    def mirror(self, prefix: str, **options: Unpack[MirrorOptions]) -> Mirror[dict[str, Any]]: ...
+    def mirror(
+        self,
+        prefix: str,
+        *,
+        on_change: Callable[[dict[str, Any]], object] | None = ...,
+        on_error: Callable[[TypeMismatch], object] | None = ...,
+        heartbeat_s: int | timedelta = ...,
+        cache_file: str | Path | None = ...,
+    ) -> Mirror[dict[str, Any]]: ...
     def mirror(
         self,
         prefix: str,
@@ -661,13 +742,17 @@ class Client(BaseClient):
         on_change: Callable[[Any], object] | None = None,
         on_error: Callable[[TypeMismatch], object] | None = None,
         heartbeat_s: int | timedelta = 5,
+        cache_file: str | Path | None = None,
     ) -> Mirror[Any]:
-        """Return a local copy of the keys below ``prefix``, which ``with`` keeps current.
+        """Return a local copy of the keys below ``prefix``, which is kept current once started.
 
         ``current`` always shows all the keys as of one revision, never part of a transaction. It
         starts with every write acknowledged before entry, and follows later ones in order after a
         short delay. During an outage it keeps its value. It then reads all keys again, so it may
         skip revisions, and it survives compaction and restores.
+
+        ``with`` raises if the keys cannot be read. ``start`` instead falls back on
+        ``cache_file``, or else on the defaults of ``type``, and ``is_stale`` is then true.
 
         Args:
             prefix: Each key below it is a field, and ``/`` nests.
@@ -676,9 +761,14 @@ class Client(BaseClient):
             on_error: Called with the ``TypeMismatch`` if the keys become invalid. It is also logged
                 and stored in ``error``, and ``current`` keeps the last valid value.
             heartbeat_s: As in :meth:`watch`.
+            cache_file: A file in which to keep the last valid keys, for the next ``start``.
 
         Raises:
-            TypeMismatch: On entry, if the keys are invalid.
+            TypeMismatch: If the keys are invalid on entry, or on a start without cached keys.
         """
-        options = MirrorOptions(on_change=on_change, on_error=on_error, heartbeat_s=heartbeat_s)
-        return Mirror(self._shell, prefix, type, options)
+        mirror = Mirror(self._shell, MirrorState[Any](prefix, type, heartbeat_s, cache_file))
+        if on_change is not None:
+            mirror.on_change(on_change)
+        if on_error is not None:
+            mirror.on_error(on_error)
+        return mirror

@@ -10,6 +10,7 @@ import os
 import threading
 from collections.abc import Callable, Coroutine, Hashable, Iterable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from itertools import count
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
@@ -22,6 +23,7 @@ from kvorum.client.recipes import takes_argument
 from kvorum.client.request import fork_lock
 from kvorum.client.state import ClientState, Config
 from kvorum.client.sync.pool import ConnectionPool
+from kvorum.client.sync.runtime import is_cooperative, spawn
 
 if TYPE_CHECKING:
     from kvorum.client.sync.httpx_adapter import HttpxAdapter
@@ -102,7 +104,7 @@ class Background:
 
     def start(self, work: Callable[[], None], name: str) -> None:
         self._is_started = True
-        threading.Thread(target=work, name=name, daemon=True).start()
+        spawn(work, name)
 
     def pause(self, seconds: float) -> bool:
         """Sleep for ``seconds``, counting system suspend. Return False early if stopped."""
@@ -145,13 +147,22 @@ class _State:
     held by threads that do not exist in the child.
     """
 
-    def __init__(self, pool: ConnectionPool) -> None:
-        self.pool = pool
+    def __init__(self, new_pool: Callable[[], ConnectionPool]) -> None:
+        self._new_pool = new_pool
+        self.pools = {0: new_pool()}
         self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.closed = threading.Event()
         self.dependants: WeakSet[Closable] = WeakSet()
         self.places = Places()
         self.lock = threading.RLock()  # Reentrant, because a signal handler may call close().
+
+    @property
+    def pool(self) -> ConnectionPool:
+        """The connection pool. A gevent socket works only in the native thread that created it."""
+        if not is_cooperative("socket"):
+            return self.pools[0]
+        thread = threading.get_native_id()
+        return self.pools.get(thread) or self.pools.setdefault(thread, self._new_pool())
 
     @property
     def is_closed(self) -> bool:
@@ -181,7 +192,7 @@ class Connections(ClientState):
                 "the client's transport has connections that belong to another process: "
                 "create one client per process"
             )
-        return _State(ConnectionPool(self._config.tls, self._config.socket_file))
+        return _State(partial(ConnectionPool, self._config.tls, self._config.socket_file))
 
     @property
     def _adapter(self) -> "HttpxAdapter":
@@ -265,6 +276,7 @@ class Connections(ClientState):
             dependants = tuple(state.dependants)
         for dependant in dependants:
             dependant.close()
-        state.pool.close()
+        for pool in tuple(state.pools.values()):
+            pool.close()
         if state.adapter is not None:
             state.adapter.close()

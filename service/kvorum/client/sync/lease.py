@@ -9,7 +9,7 @@ from typing import Protocol, Self
 
 from kvorum.client import calls
 from kvorum.client.completion import HidesInternals
-from kvorum.client.errors import ClientError, LeaseNotFound, Refused
+from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
 from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.request import Call, to_seconds
@@ -26,6 +26,36 @@ class Debt(Protocol):
 
     def is_paid(self, due_s: float) -> bool:
         """Retry the lock release until the time ``due_s``, and return whether it is complete."""
+
+
+class _LateRevocation:
+    """A revocation that continues in the background, until it succeeds or the client is closed."""
+
+    def __init__(self, shell: Shell, call: Call[int], timeout_s: float) -> None:
+        self._shell = shell
+        self._background = Background()
+        shell.adopt(self)
+        with suppress(RuntimeError):  # No thread can start while the interpreter exits.
+            self._background.start(partial(self._run, call, timeout_s), "kvorum-revoke")
+
+    def _run(self, call: Call[int], timeout_s: float) -> None:
+        with suppress(ClientError):  # The caller was warned that the lease may have to expire.
+            self._shell.run(call, timeout_s, stop=self._background.stopped)
+
+    def close(self) -> None:
+        self._background.stop()
+
+
+def revoke_on_exit(shell: Shell, lease_id: str, *, retry_s: float) -> None:
+    """Revoke a lease, or raise ``DeadlineExceeded`` soon and keep trying for ``retry_s``."""
+    call = calls.revoke_lease(lease_id)
+    try:
+        with suppress(LeaseNotFound):  # It has already expired.
+            shell.run_on_exit(call)
+    except DeadlineExceeded:
+        if retry_s:
+            _LateRevocation(shell, call, min(retry_s, shell.limits.timeout_s))
+        raise
 
 
 class Lease(HidesInternals):
@@ -49,6 +79,7 @@ class Lease(HidesInternals):
     ) -> None:
         self.id = lease_id or new_lease_id()
         self.lost: Lost = lost or Lost()
+        self._has_own_id = not lease_id
         self._shell = shell
         self._ttl_s = to_seconds(ttl_s)
         self._listeners = [] if on_lost is None else [on_lost]
@@ -182,6 +213,12 @@ class Lease(HidesInternals):
             self._shell.run(calls.revoke_lease(self.id))
         self.lost.validity.is_released = True
 
+    def _revoke_on_exit(self) -> None:
+        self.close()
+        # A caller that chose the ID may grant it again, and a late revocation would end that lease.
+        revoke_on_exit(self._shell, self.id, retry_s=self.ttl_s if self._has_own_id else 0)
+        self.lost.validity.is_released = True
+
     def __enter__(self) -> Self:
         if self._keeper is None:
             return self.grant()
@@ -193,7 +230,7 @@ class Lease(HidesInternals):
         if self.lost.is_set():
             return
         try:
-            self.revoke()
+            self._shell.finish(self._revoke_on_exit, self.id)
         except ClientError as error:  # The body of the block has already run.
             _log.warning(
                 "the lease %s could not be revoked, and will expire after its TTL: %s",

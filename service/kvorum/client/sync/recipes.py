@@ -2,6 +2,8 @@
 """The recipes that work in the background: mirrors, registrations and leader jobs."""
 
 import logging
+import os
+import threading
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -15,226 +17,490 @@ from kvorum.client.errors import (
     NotFound,
     PreconditionFailed,
     Taken,
+    TypeMismatch,
     Unavailable,
 )
 from kvorum.client.feeds import Pager
-from kvorum.client.model import Duration
-from kvorum.client.recipes import Callback, MirrorOptions, MirrorState, Retries
+from kvorum.client.leasing import ClaimPlan, lease_clock
+from kvorum.client.model import MISSING, Duration, Json
+from kvorum.client.recipes import Callback, MirrorState, Retries, current_worker, is_outage
 from kvorum.client.request import frozen_value, to_seconds
 from kvorum.client.sync.claims import Leadership
 from kvorum.client.sync.connections import Background, resolve, run_until_lost
-from kvorum.client.sync.lease import Lease
+from kvorum.client.sync.lease import Lease, revoke_on_exit
+from kvorum.client.sync.lifecycle import START_WAIT_S, Recipe, Worker
+from kvorum.client.sync.runtime import catch_up, started, wait_for
 from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import RangeItems, Watch
 
 T = TypeVar("T")
 
+JOB_GRACE_S = 2.0
+"""How long a job may take to return after it was asked to stop."""
+
 _log = logging.getLogger("kvorum.client")
 
 
-class Mirror(MirrorState[T], Generic[T]):
-    """A local copy of the keys below a prefix, which ``with`` loads and keeps current.
+# --- mirror ----------------------------------------------------------------------------------
 
-    Attributes:
-        revision: The revision that ``current`` shows.
-        error: The ``TypeMismatch`` while the stored keys are invalid, and otherwise None.
-        is_connected: Whether changes are being received. If not, ``current`` may be outdated.
-    """
 
-    def __init__(self, shell: Shell, prefix: str, kind: Any, options: MirrorOptions) -> None:
-        super().__init__(prefix, kind, options)
-        self._shell = shell
-        self._background = Background()
+class _Follower(Worker):
+    """Reads a mirror's keys and applies their changes."""
+
+    def __init__(self, shell: Shell, state: MirrorState[Any]) -> None:
+        super().__init__(shell, f"the mirror of {state.prefix!r}")
+        self.is_connected = False
+        self._state = state
         self._watch: Watch | None = None
 
-    def __enter__(self) -> Self:
-        self._background.check_unused("mirror")
-        self._read()
-        self._start()
-        self._shell.adopt(self)
-        self._background.start(self._run, f"kvorum-mirror-{self._prefix}")
-        return self
+    def read(self) -> list[Callback]:
+        pages = RangeItems(self._shell, Pager(calls.Range(prefix=self._state.prefix).page), None)
+        items = [item for item in pages]  # noqa: C416, RUF100  # for sync
+        if self.is_stopped:
+            return []
+        callbacks = self._state.load(items, pages.revision)
+        self.is_connected = True
+        return callbacks
 
-    def _read(self) -> list[Callback]:
-        items = RangeItems(self._shell, Pager(calls.Range(prefix=self._prefix).page), None)
-        return self._load([item for item in items], items.revision)  # noqa: C416, RUF100  # for sync
-
-    def _run(self) -> None:
-        retries = Retries(f"the mirror of {self._prefix!r} is disconnected")
-        while True:
+    def work(self) -> None:
+        retries = Retries(f"{self.name} is disconnected")
+        while not self.is_stopped:
             try:
                 if not self.is_connected:
-                    self._notify(self._read())
+                    self._reload()
                 self._follow(retries)
             except ClientClosed:
                 return
-            except ClientError as error:
+            except Exception as error:  # noqa: BLE001 - the mirror must keep running
                 self.is_connected = False
-                if self._background.pause(retries.delay_s(error)):
-                    continue
-            return
+                if not is_outage(error):
+                    self._fail_start(error)
+                if not self.background.stopped.is_set():
+                    self.background.pause(retries.delay_s(error))
+            else:
+                return
+
+    def _reload(self) -> None:
+        callbacks = self.read()
+        error = self._state.error
+        if error is not None and not self._state.revision:  # Defaults must not hide invalid keys.
+            self._fail_start(error)
+        is_first = self.is_awaited and not self.settled.is_set() and error is None
+        self.settled.set()
+        if not is_first and self.failure is None:
+            self._notify(callbacks)
 
     def _follow(self, retries: Retries) -> None:
         # The watch does not resume, because a recovered cluster may have reused its revisions.
-        self._watch = Watch(self._shell, self._feed(), timeout_s=None, outage_s=0)
-        if not self._background.stopped.is_set():
+        self._watch = Watch(self._shell, self._state.feed(), timeout_s=None, outage_s=0)
+        if not self.is_stopped:
             with self._watch as changes:
                 retries.succeeded()
                 try:
                     for change in changes:
-                        self._notify(self._apply(change))
+                        if not self.is_stopped:
+                            self._notify(self._state.apply(change))
                 except Unavailable:
                     raise Unavailable("its watch was interrupted") from None
 
     def _notify(self, callbacks: list[Callback]) -> None:
         for callback in callbacks:
             try:
-                if not self._background.stopped.is_set():
+                if not self.is_stopped:
                     resolve(callback())
             except Exception:  # noqa: BLE001 - the mirror must keep running
-                _log.exception("a callback of the mirror of %r raised an exception", self._prefix)
+                _log.exception("a callback of %s raised an exception", self.name)
 
     def close(self) -> None:
-        """Stop following changes. ``current`` keeps its last value."""
-        self._stop()
-        self._shell.disown(self)
-        self._background.stop()
+        super().close()
         if self._watch is not None:
             self._watch.close()
 
-    def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
-        self.close()
+
+class Mirror(Recipe[_Follower], Generic[T]):
+    """A local copy of the keys below a prefix, which ``start`` or ``with`` keeps current."""
+
+    def __init__(self, shell: Shell, state: MirrorState[T]) -> None:
+        super().__init__(shell)
+        self._state = state
+
+    @property
+    def current(self) -> T:
+        """The latest valid value. A change replaces it with a new object; do not modify it."""
+        self._resume_if_forked()
+        if self._state.value is not MISSING:
+            return self._state.value
+        if self._worker is None:
+            raise RuntimeError("the mirror is not loaded: call start(), or use it in a with block")
+        if (error := self._state.error) is not None:
+            raise TypeMismatch(error.detail, key=error.key, field=error.field)
+        raise Unavailable(
+            f"the keys below {self._state.prefix!r} have not been read yet, and the mirror has "
+            "neither a cache_file with their last values nor a default for every field"
+        )
+
+    @property
+    def revision(self) -> int:
+        """The revision that ``current`` shows, or 0 if it shows the defaults."""
+        self._resume_if_forked()
+        return self._state.revision
+
+    @property
+    def error(self) -> TypeMismatch | None:
+        """The ``TypeMismatch`` while the stored keys are invalid, and otherwise None."""
+        self._resume_if_forked()
+        return self._state.error
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether changes are being received."""
+        self._resume_if_forked()
+        worker = self._own_worker()
+        return worker is not None and worker.is_connected
+
+    @property
+    def is_stale(self) -> bool:
+        """Whether ``current`` may be outdated: the mirror is disconnected, or a key is invalid."""
+        return not self.is_connected or self._state.error is not None
+
+    def on_change(self, callback: Callable[[T], object]) -> Callable[[T], object]:
+        """Call ``callback`` with each new value of ``current``. This can be used as a decorator."""
+        self._state.on_change.append(callback)
+        return callback
+
+    def on_error(
+        self, callback: Callable[[TypeMismatch], object]
+    ) -> Callable[[TypeMismatch], object]:
+        """Call ``callback`` with each new ``error``. This can be used as a decorator."""
+        self._state.on_error.append(callback)
+        return callback
+
+    def close(self) -> None:
+        """Stop following changes, like :meth:`stop`. ``current`` keeps its last value."""
+        self.stop()
+
+    def __enter__(self) -> Self:
+        worker = self._worker_for_block()
+        worker.read()
+        if self._state.error is not None:
+            raise self._state.error
+        self._launch(worker)
+        return self
+
+    def _new_worker(self, parent: _Follower | None) -> _Follower:
+        if self in started and parent is None:
+            self._state.fall_back()
+        return _Follower(self._shell, self._state)
+
+    def _resume_if_forked(self) -> None:
+        """Resume on first use in a forked child, where a ``with`` block's value may be old."""
+        if self._worker is not None and self._worker.pid != os.getpid():
+            self._resume()
+            if self not in started and (worker := self._own_worker()) is not None:
+                catch_up(worker.settled, START_WAIT_S)
 
 
-class Registration:
-    """A key that ``with`` creates, keeps alive, and deletes on exit."""
+# --- register --------------------------------------------------------------------------------
 
-    def __init__(self, shell: Shell, key: str, value: object, ttl_s: Duration) -> None:
+
+class _Registrant(Worker):
+    """Keeps a key attached to a lease of this process.
+
+    Unless ``takes_over`` is set, it writes the key only when it is missing.
+    """
+
+    def __init__(
+        self, shell: Shell, key: str, value: object, ttl_s: float, *, takes_over: bool
+    ) -> None:
+        super().__init__(shell, f"the registration {key!r}")
         self.key = key
-        self._shell = shell
+        self._value = value
+        self._ttl_s = ttl_s
+        self._takes_over = takes_over
+        self._lease = Lease(shell, ttl_s)
+        self._is_granted = False
+        self._is_written = False  # Whether the key has existed since this lease was granted.
+
+    @property
+    def is_registered(self) -> bool:
+        return self._is_written and not self._lease.lost.is_set()
+
+    def register(self) -> None:
+        """Replace the lease if it is lost, and write the key if it is new or was deleted."""
+        if not self._lease.remaining_s:
+            self._is_written = self._is_granted = False
+            self._lease = Lease(self._shell, self._ttl_s).grant()
+            self._is_granted = True
+            if self.is_stopped:  # The exit may have seen the previous lease.
+                self._lease.revoke()
+                return
+        if_absent = self._is_written or not self._takes_over
+        if not (if_absent and self._exists()):
+            put = calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
+            try:
+                with suppress(PreconditionFailed):  # Another client has just written it.
+                    self._shell.run(put)
+            except LeaseNotFound:
+                self._lease.lost.set()
+                raise
+        self._is_written = True
+        self.settled.set()
+
+    def _exists(self) -> bool:
+        try:
+            self._shell.run(calls.get(self.key))
+        except NotFound:
+            return False
+        return True
+
+    def work(self) -> None:
+        retries = Retries(f"cannot confirm {self.name}")
+        delay_s = self._ttl_s / 3 if self._is_written else 0.0
+        while self.background.pause(delay_s):
+            try:
+                self.register()
+            except Exception as error:  # noqa: BLE001 - the registration must keep running
+                if self.is_stopped:
+                    return
+                if not (is_outage(error) or isinstance(error, LeaseNotFound)):
+                    self._fail_start(error)
+                delay_s = retries.delay_s(error)
+            else:
+                delay_s = self._ttl_s / 3
+                retries.succeeded()
+
+    def close(self) -> None:
+        super().close()
+        self._lease.close()
+
+    def finish(self, _since_s: float) -> None:
+        try:
+            self.close()
+        finally:
+            if self._is_granted and not self._shell.is_closed:
+                _revoke_or_warn(self._shell, self._lease.id, self._ttl_s)
+
+
+def _revoke_or_warn(shell: Shell, lease_id: str, ttl_s: float) -> None:
+    try:
+        shell.finish(partial(revoke_on_exit, shell, lease_id, retry_s=ttl_s), lease_id)
+    except ClientError as error:
+        _log.warning(
+            "the lease %s could not be revoked, and will expire after its TTL: %s", lease_id, error
+        )
+
+
+class Registration(Recipe[_Registrant]):
+    """A key that exists from ``start`` to ``stop``, or for the duration of ``with``."""
+
+    def __init__(
+        self, shell: Shell, key: str | Callable[[], str], value: object, ttl_s: Duration
+    ) -> None:
+        super().__init__(shell)
+        self._key_of = key if callable(key) else lambda: key
         self._value = frozen_value(value)
         self._ttl_s = to_seconds(ttl_s)
-        self._background = Background()
-        self._lease = Lease(shell, ttl_s)
-        self._is_written = False  # Whether the key has been attached to this lease.
+
+    @property
+    def key(self) -> str:
+        """The key of this process."""
+        worker = self._own_worker()
+        return self._key_of() if worker is None else worker.key
 
     @property
     def is_registered(self) -> bool:
         """Whether the key has been written with a lease that is still valid."""
-        is_running = not self._background.stopped.is_set()
-        return is_running and self._is_written and not self._lease.lost.is_set()
-
-    def __enter__(self) -> Self:
-        self._background.check_unused("registration")
-        try:
-            self._register()
-            self._shell.adopt(self)
-        except BaseException:
-            self.__exit__(None, None, None)
-            raise
-        self._background.start(self._run, f"kvorum-register-{self.key}")
-        return self
-
-    def _register(self) -> None:
-        """Replace the lease if it is lost, and write the key if it is new or was deleted."""
-        if not self._lease.remaining_s:
-            self._is_written = False
-            self._lease = Lease(self._shell, self._ttl_s).grant()
-            if self._background.stopped.is_set():  # The exit may have seen the previous lease.
-                self._lease.revoke()
-                return
-        if self._is_written:
-            with suppress(NotFound):
-                self._shell.run(calls.get(self.key))
-                return
-        put = calls.put(self.key, self._value, lease=self._lease, if_absent=self._is_written)
-        try:
-            with suppress(PreconditionFailed):  # Another client has just written it.
-                self._shell.run(put)
-        except LeaseNotFound:
-            self._lease.lost.set()
-            raise
-        self._is_written = True
-
-    def _run(self) -> None:
-        retries, delay_s = Retries(f"cannot confirm the registration {self.key!r}"), None
-        while self._background.pause(delay_s or self._ttl_s / 3):
-            try:
-                self._register()
-            except ClientError as error:
-                if self._background.stopped.is_set():
-                    return
-                delay_s = retries.delay_s(error)
-            else:
-                delay_s = None
-                retries.succeeded()
+        worker = self._own_worker()
+        return worker is not None and worker.is_registered
 
     def close(self) -> None:
         """Stop the keep-alives without deleting the key, which then expires after its TTL."""
-        self._shell.disown(self)
-        self._background.stop()
-        self._lease.close()
+        started.pop(self, None)
+        if (worker := self._own_worker()) is not None:
+            worker.close()
 
-    def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
+    def __enter__(self) -> Self:
+        worker = self._worker_for_block()
         try:
-            self.close()
-        finally:
-            if self._lease.remaining_s:
-                self._lease.__exit__(None, None, None)
+            worker.register()
+            self._launch(worker)
+        except BaseException:
+            worker.finish(lease_clock())
+            raise
+        return self
+
+    def _new_worker(self, parent: _Registrant | None) -> _Registrant:
+        key = self._key_of()
+        is_shared = parent is not None and parent.pid != os.getpid() and parent.key == key
+        return _Registrant(self._shell, key, self._value, self._ttl_s, takes_over=not is_shared)
 
 
-class LeaderJob(Generic[T]):
-    """A job that runs whenever this client leads an election."""
+# --- run_as_leader and leader_job ------------------------------------------------------------
 
-    def __init__(self, shell: Shell, campaign: Callable[[], Leadership], ttl_s: Duration) -> None:
-        self._shell = shell
-        self._campaign = campaign
-        self._check_s = to_seconds(ttl_s) / 3
-        self._leadership = campaign()
 
-    def run(self, job: Callable[[Leadership], Any]) -> T | None:
+class _Candidacy(Leadership):
+    """One term of a leader job, which can be ended from outside even while it waits."""
+
+    def __init__(self, campaign: "Campaign[Any]", shell: Shell, name: str, **options: Any) -> None:
+        super().__init__(shell, name, lease=None, wait_s=None, on_lost=None, **options)
+        self.plan = super()._plan()
+        self.plan.is_abandoned = lambda: campaign.is_stopped
+        self._has_left = False
+
+    def _plan(self) -> ClaimPlan:
+        return self.plan
+
+    def leave(self) -> None:
+        """Revoke the lease, which ends the leadership or the wait for it.
+
+        The lease may exist even if it counts as lost, and would then delay the next leader.
+        """
+        has_left, self._has_left = self._has_left, True
+        own, self._own, self._claim = self._own, None, None
+        if own is not None:
+            own.close()
+        if not has_left and self.plan.keeper is not None and not self._shell.is_closed:
+            _revoke_or_warn(self._shell, self.plan.lease, self._ttl_s)
+
+
+class Campaign(Worker, Generic[T]):
+    """Runs a job whenever this client leads an election."""
+
+    def __init__(
+        self,
+        shell: Shell,
+        name: str,
+        job: Callable[[Leadership], Any],
+        *,
+        value: Json,
+        ttl_s: Duration,
+    ) -> None:
+        super().__init__(shell, f"the leader job {name!r}")
+        self._job = job
+        self._ttl_s = to_seconds(ttl_s)
+        self._new_candidacy = partial(_Candidacy, self, shell, name, value=value, ttl_s=ttl_s)
+        self.candidacy = self._new_candidacy()
+        self._has_queued = False
+        self._is_idle = threading.Event()  # Set while the job is not running.
+        self._is_idle.set()
+        self.settled.set()
+
+    def work(self) -> None:
+        self._run(retries_all=True)
+
+    def run(self) -> T | None:
         """Return the job's result once it ends as the leader, or None if the client is closed."""
         self._shell.adopt(self)
-        while True:
-            leadership = self._leadership = self._campaign()
+        return self._run(retries_all=False)
+
+    def _run(self, *, retries_all: bool) -> T | None:
+        retries = Retries(f"{self.name} failed", limit_s=self._ttl_s)
+        while not self.is_stopped:
+            began_s = lease_clock()
             try:
-                leadership.acquire()
-            except (Taken, LeaseNotFound):  # An operator removed it from the queue.
-                continue
-            except ClientClosed:
-                return None
-            checks = Background()
-            try:
-                checks.start(partial(self._check, leadership, checks), "kvorum-leader-check")
-                result: T = run_until_lost(partial(job, leadership), leadership.lost)
-                if leadership.is_held:
-                    return result
+                if (result := self._term()) is not MISSING:
+                    return result  # type: ignore[no-any-return]  # The job is typed by its caller.
             except Exception as error:
-                if isinstance(error, ClientClosed) and self._shell.is_closed:
-                    return None
-                if leadership.is_held:
+                is_closed = isinstance(error, ClientClosed) and self._shell.is_closed
+                if is_closed or self.background.stopped.is_set():
+                    break
+                if not (retries_all or (is_outage(error) and self._has_queued)):
                     raise
-                _log.exception("the job of %r failed after losing leadership", leadership.name)
+                if lease_clock() - began_s > self._ttl_s:
+                    retries.succeeded()
+                self.background.pause(retries.delay_s(error))
+        return None
+
+    def _term(self) -> Any:
+        """Wait to be elected and run the job. Return ``MISSING`` unless it ended as the leader."""
+        candidacy = self.candidacy = self._new_candidacy()
+        try:
+            candidacy.acquire()
+        except (Taken, LeaseNotFound):  # An operator removed it from the queue.
+            return MISSING
+        finally:
+            self._has_queued |= candidacy.plan.has_queued
+        checks = Background()
+        self._is_idle.clear()
+        try:
+            if self.is_stopped:
+                return MISSING
+            checks.start(partial(self._check, candidacy, checks), "kvorum-leader-check")
+            return self._lead(candidacy)
+        finally:
+            try:
+                checks.stop()
             finally:
-                try:
-                    checks.stop()
-                finally:
-                    leadership.__exit__(None, None, None)
-            if self._shell.is_closed:
-                return None
+                self._is_idle.set()
+                if not self.is_stopped:  # Otherwise finish() does it.
+                    candidacy.leave()
+
+    def _lead(self, leadership: Leadership) -> Any:
+        try:
+            result = run_until_lost(partial(self._job, leadership), leadership.lost)
+        except Exception as error:
+            if leadership.is_held or (self.is_stopped and isinstance(error, ClientError)):
+                raise
+            _log.exception("the job of %r failed after losing leadership", leadership.name)
+        else:
+            if leadership.is_held:
+                return result
+        if not self.is_stopped:
             _log.warning("lost the leadership of %r, and stopped its job", leadership.name)
+        return MISSING
 
     def _check(self, leadership: Leadership, checks: Background) -> None:
         """Detect that an operator has released the leadership, which leaves its lease alive."""
         read = calls.get(str(leadership.still_held.fields["key"]))
-        while checks.pause(self._check_s):
+        while checks.pause(self._ttl_s / 3):
             with suppress(ClientError):  # In an outage, the lease decides.
                 try:
                     self._shell.run(read, stop=checks.stopped)
                 except NotFound:
                     leadership.lost.set()
 
+    def interrupt(self) -> None:
+        super().interrupt()
+        self.candidacy.lost.set()
+
     def close(self) -> None:
         """Stop the job, because the client is closing and no longer renews the lease."""
-        if self._leadership.is_held:
-            self._leadership.lost.set()
+        if self.candidacy.is_held:
+            self.interrupt()
+
+    def finish(self, since_s: float) -> None:
+        self._shell.disown(self)
+        is_in_job = current_worker.get() is self
+        try:
+            if is_in_job:
+                return
+            if wait_for(self._is_idle, since_s + JOB_GRACE_S - lease_clock()):
+                self.background.stop()
+            else:
+                _log.warning(
+                    "resigning from %r although its job is still running after %g s",
+                    *(self.candidacy.name, JOB_GRACE_S),
+                )
+        finally:
+            self.candidacy.leave()
+
+
+class LeaderJob(Recipe[Campaign[Any]]):
+    """A job that runs in the background whenever this process leads an election."""
+
+    def __init__(self, shell: Shell, campaign: Callable[[], Campaign[Any]]) -> None:
+        super().__init__(shell)
+        self._campaign = campaign
+        campaign()  # Rejects invalid arguments where the job is created.
+
+    @property
+    def is_leader(self) -> bool:
+        """Whether this process leads the election, and so runs the job."""
+        worker = self._own_worker()
+        return worker is not None and worker.candidacy.is_held
+
+    def __enter__(self) -> Self:
+        return self.start()
+
+    def _new_worker(self, _parent: Campaign[Any] | None) -> Campaign[Any]:
+        return self._campaign()

@@ -6,14 +6,24 @@ import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
-from kvorum.client.errors import ClientClosed, ClientError, LeaseNotFound, Refused, Taken
+from kvorum import client_hooks
+from kvorum.client.errors import (
+    ClientClosed,
+    ClientError,
+    DeadlineExceeded,
+    LeaseNotFound,
+    Refused,
+    Taken,
+)
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import OnSend
-from kvorum.client.leasing import CallStep, Flow, Places
+from kvorum.client.leasing import CallStep, Flow, Places, RecentOutage, lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import NoResponse, Pause, Reply, Router, Send, Steps
+from kvorum.client.state import Config
 from kvorum.client.sync.connections import Connections
+from kvorum.client.sync.runtime import started
 
 if TYPE_CHECKING:
     import httpx
@@ -25,6 +35,9 @@ T = TypeVar("T")
 _CLOSE_TIMEOUT_S = 2.0
 """The total time for leaving lock queues while the client closes."""
 
+_EXIT_TIMEOUT_S = 2.0
+"""How long leaving a block or stopping a recipe waits for the cluster."""
+
 _log = logging.getLogger("kvorum.client")
 
 
@@ -33,6 +46,11 @@ class Shell(Connections):
 
     Apart from ``close`` and ``is_closed``, its methods are internal.
     """
+
+    def __init__(self, config: Config) -> None:
+        super().__init__(config)
+        self.outage = RecentOutage()
+        client_hooks.created(self, is_from_env=False)
 
     @property
     def places(self) -> Places:
@@ -54,6 +72,17 @@ class Shell(Connections):
         steps = self._attempts(call, timeout_s, router or self.router)
         with self._span(call) as on_send:
             return self._drive(steps, stop, [], on_send)
+
+    def run_on_exit(self, call: Call[T]) -> T:
+        """Execute a release with a short timeout, so that an outage does not delay a shutdown."""
+        timeout_s = self.outage.timeout_s(min(_EXIT_TIMEOUT_S, self.limits.timeout_s))
+        try:
+            result = self.run(call, timeout_s)
+        except DeadlineExceeded:
+            self.outage.timed_out()
+            raise
+        self.outage.succeeded()
+        return result
 
     def open(
         self, call: Call[Response], timeout_s: Duration | None, stop: threading.Event | None = None
@@ -185,6 +214,21 @@ class Shell(Connections):
             return self._state.pool.exchange(step, headers)
         return self._adapter.exchange(step, headers, streams)
 
+    def close(self) -> None:
+        """Stop the started recipes, then close all connections and abort calls in progress.
+
+        Other leases and locks are no longer renewed, and expire after their TTL.
+        """
+        recipes = [one for one in reversed(tuple(started)) if one._is_running_for(self)]  # noqa: SLF001
+        since_s = lease_clock()
+        try:
+            for recipe in recipes:
+                recipe._interrupt()  # noqa: SLF001 - not for applications
+            for recipe in recipes:
+                recipe._stop(since_s)  # noqa: SLF001
+        finally:
+            super().close()
+
     def __enter__(self) -> Self:
         return self
 
@@ -210,7 +254,7 @@ if TYPE_CHECKING:
             """Whether the client has been closed."""
 
         def close(self) -> None:
-            """Close all connections. Leases and locks that are still held are left to expire."""
+            """Stop the started recipes and close all connections. Other leases expire later."""
 
         def __enter__(self) -> Self: ...
         def __exit__(self, _kind: object, _error: object, _trace: object) -> None: ...

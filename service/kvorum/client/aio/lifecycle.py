@@ -1,0 +1,187 @@
+"""The lifecycle of the recipes that work in the background: start, fork and stop.
+
+A :class:`Recipe` is the object that an application holds, often at module level. It creates nothing
+until it starts. Each start, and each forked child, gets a new :class:`Worker`, which has all the
+state of that run. A child never touches its parent's worker.
+
+Stopping has two phases, so that many recipes stop within one time limit. First each worker is
+interrupted, without waiting. Then each one waits for its job and releases its lease.
+"""
+
+import asyncio
+import logging
+import os
+from abc import ABC, abstractmethod
+from typing import Generic, Self, TypeVar
+
+from kvorum.client.aio.connections import Background
+from kvorum.client.aio.runtime import owner, started, wait_for
+from kvorum.client.aio.shell import Shell
+from kvorum.client.leasing import lease_clock
+from kvorum.client.model import Duration
+from kvorum.client.recipes import current_worker
+from kvorum.client.request import fork_lock, to_seconds
+
+START_WAIT_S = 3.0
+
+_log = logging.getLogger("kvorum.client")
+
+_replacing = fork_lock()
+"""Held while a recipe's worker is replaced."""
+
+
+class Worker(ABC):
+    """One run of a recipe in one process."""
+
+    def __init__(self, shell: Shell, name: str) -> None:
+        self.name = name
+        self.pid = os.getpid()
+        self.owner = owner()
+        self.background = Background()
+        self.is_awaited = False
+        """Whether ``start`` is waiting for ``settled``, and will raise ``failure``."""
+        self.settled = asyncio.Event()
+        self.failure: Exception | None = None
+        self._shell = shell
+
+    @property
+    def is_stopped(self) -> bool:
+        """Whether it was interrupted, or belongs to the parent of this process."""
+        return self.background.stopped.is_set() or self.pid != os.getpid()
+
+    @abstractmethod
+    async def work(self) -> None:
+        """Do the recipe's work until it is stopped. Set ``settled`` after the first success."""
+
+    def interrupt(self) -> None:
+        """Signal the work to end, without waiting."""
+        self.background.stopped.set()
+
+    async def close(self) -> None:
+        """End the work, and leave what it holds to expire."""
+        self.interrupt()
+        self._shell.disown(self)
+        await self.background.stop()
+
+    async def finish(self, _since_s: float) -> None:
+        """End the work and release what it holds. It was interrupted at this time."""
+        await self.close()
+
+    def _fail_start(self, error: Exception) -> None:
+        """Pass an error that no retry will fix to the caller of ``start``, if it is waiting."""
+        if self.is_awaited and not self.settled.is_set():
+            self.failure = error
+            self.settled.set()
+
+
+W = TypeVar("W", bound=Worker)
+
+
+class Recipe(ABC, Generic[W]):
+    """The base of mirrors, registrations and leader jobs."""
+
+    def __init__(self, shell: Shell) -> None:
+        self._shell = shell
+        self._worker: W | None = None
+
+    @abstractmethod
+    def _new_worker(self, parent: W | None) -> W:
+        """Create a worker. ``parent`` is the one that this process inherited through a fork."""
+
+    async def start(self, *, wait_s: Duration = START_WAIT_S) -> Self:
+        """Start in the background, and return this object. Does nothing if it is already running.
+
+        This waits up to ``wait_s`` for the cluster. During an outage it then returns, and the
+        recipe keeps trying. It raises only errors that no retry would fix, such as
+        ``PermissionDenied``. A leader job does not wait, and logs such errors.
+
+        The recipe runs until :meth:`stop`, until the client is closed, or until the event loop
+        ends. With ``Client``, it also runs in every process that is forked from this one.
+        """
+        self._shell.check_open()
+        with _replacing:
+            started[self] = None
+            if self._own_worker() is not None:
+                return self
+            worker = self._new_worker(self._worker)
+            worker.is_awaited = True
+            self._launch(worker)
+        outage = self._shell.outage
+        limit_s = outage.timeout_s(to_seconds(wait_s))
+        try:
+            if not await wait_for(worker.settled, limit_s) and limit_s:
+                _log.warning("%s has not reached the cluster yet, and keeps trying", worker.name)
+                outage.timed_out()
+        finally:
+            worker.is_awaited = False
+        if worker.failure is not None:
+            await self.stop()
+            raise worker.failure
+        return self
+
+    async def stop(self) -> None:
+        """Stop in this process, and release what the recipe holds. It can be started again.
+
+        A job gets two seconds to return. An unreachable cluster delays this by two more seconds at
+        most, and its lease is then left to expire.
+        """
+        await self._stop(lease_clock())
+
+    async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
+        await self.stop()
+
+    def _own_worker(self) -> W | None:
+        """Return the worker of this process, if the recipe is running in it."""
+        worker = self._worker
+        return None if worker is None or worker.is_stopped else worker
+
+    def _is_running_for(self, shell: Shell) -> bool:
+        """Return whether closing ``shell`` here has to stop this recipe."""
+        worker = self._worker
+        is_elsewhere = worker is not None and not worker.is_stopped and worker.owner != owner()
+        return self._shell is shell and not is_elsewhere
+
+    def _worker_for_block(self) -> W:
+        """Return a new worker for ``async with``, which must not find the recipe running."""
+        self._shell.check_open()
+        if self._own_worker() is not None:
+            name = type(self).__name__
+            raise RuntimeError(f"this {name} is already running: stop it, or create a new one")
+        return self._new_worker(None)
+
+    def _launch(self, worker: W) -> None:
+        async def run() -> None:
+            current_worker.set(worker)
+            try:
+                await worker.work()
+            finally:
+                if self in started and not worker.is_stopped:  # The job or the event loop ended.
+                    await self.stop()
+
+        self._shell.adopt(worker)
+        self._worker = worker
+        worker.background.start(run, f"kvorum: {worker.name}")
+
+    def _resume(self) -> None:
+        """Start a worker in this process, if the recipe was running when it was forked."""
+        with _replacing:
+            parent = self._worker
+            is_inherited = parent is not None and parent.pid != os.getpid()
+            if is_inherited and owner() is not None and not self._shell.is_closed:
+                self._launch(self._new_worker(parent))
+
+    def _interrupt(self) -> None:
+        if (worker := self._own_worker()) is not None:
+            worker.interrupt()
+
+    def _detach(self) -> W | None:
+        """Mark the recipe as stopped, and return its worker if that belongs to this process."""
+        with _replacing:
+            worker, self._worker = self._worker, None
+            started.pop(self, None)
+        return worker if worker is not None and worker.pid == os.getpid() else None
+
+    async def _stop(self, since_s: float) -> None:
+        if (worker := self._detach()) is not None:
+            worker.interrupt()
+            await worker.finish(since_s)

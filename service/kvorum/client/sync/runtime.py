@@ -1,0 +1,130 @@
+"""How the sync client's background work relates to its process: threads, gevent, forks and exit.
+
+A forked child has none of its parent's threads, so it resumes the started recipes itself. It does
+so after a short delay, in which a child that only wants to ``exec`` is gone. gunicorn's gevent
+worker patches the standard library after the fork, so if gevent is loaded, the child waits for the
+patch and then uses greenlets.
+
+Greenlets, unlike threads, survive a fork, and would read from the parent's connections. The child
+therefore kills the ones that it inherited from this module.
+
+The interface mirrors ``aio.runtime``, because the generated modules use both.
+"""
+
+import atexit
+import os
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from importlib import import_module
+from typing import Any, Protocol
+
+from kvorum.client.leasing import lease_clock
+from kvorum.client.recipes import current_worker
+
+_RESUME_DELAY_S = 0.1
+_PATCH_WAIT_S = 2.0
+"""How long a child waits for gevent's patch, which never comes if gevent is merely imported."""
+
+
+class Started(Protocol):
+    """A recipe that was started, as the process sees it."""
+
+    def _resume(self) -> None: ...
+    def _interrupt(self) -> None: ...
+    def _stop(self, since_s: float) -> None: ...
+
+
+started: dict[Any, None] = {}
+"""The recipes that run until they are stopped, in the order of their start."""
+
+_greenlets: set[Any] = set()
+
+
+def owner() -> object:
+    """Return the identity of what background work belongs to, which is the process."""
+    return os.getpid()
+
+
+def wait_for(event: threading.Event, within_s: float) -> bool:
+    """Wait until ``event`` is set, and return False on timeout."""
+    return event.wait(max(0.0, within_s))
+
+
+def catch_up(event: threading.Event, within_s: float) -> None:
+    """Wait for ``event`` within a property, which only a thread can do."""
+    event.wait(within_s)
+
+
+# --- gevent ----------------------------------------------------------------------------------
+
+
+def is_cooperative(module: str = "threading") -> bool:
+    """Return whether gevent has patched a module of the standard library."""
+    is_patched = getattr(sys.modules.get("gevent.monkey"), "is_module_patched", None)
+    return is_patched is not None and bool(is_patched(module))
+
+
+def spawn(work: Callable[[], None], name: str) -> None:
+    """Run ``work`` in a daemon thread, or in a greenlet under gevent."""
+    if not is_cooperative():
+        threading.Thread(target=work, name=name, daemon=True).start()
+        return
+    greenlet = sys.modules["gevent"].spawn(work)
+    _greenlets.add(greenlet)
+    greenlet.rawlink(_greenlets.discard)
+
+
+# --- Forks and exit --------------------------------------------------------------------------
+
+
+def _after_fork() -> None:
+    for greenlet in tuple(_greenlets):
+        if greenlet is not sys.modules["gevent"].getcurrent():
+            greenlet.kill(block=False)
+    if not started or current_worker.get() is not None:  # A job's own children are not workers.
+        return
+    if util := sys.modules.get("multiprocessing.util"):  # Its children skip the atexit handlers.
+        util.register_after_fork(_stop_all, lambda stop: util.Finalize(None, stop, exitpriority=0))
+    expects_patch = "gevent.monkey" in sys.modules and not is_cooperative()
+    if expects_patch:
+        import_module("gevent.events").subscribers.append(_on_gevent_event)
+    delay_s = _PATCH_WAIT_S if expects_patch else _RESUME_DELAY_S
+    never = threading.Event()
+
+    def resume_later() -> None:
+        never.wait(delay_s)
+        _resume_all()
+
+    if expects_patch:  # threading could not remove a thread from its table after the patch.
+        import_module("_thread").start_new_thread(resume_later, ())
+    else:
+        spawn(resume_later, "kvorum-resume")
+
+
+def _on_gevent_event(event: object) -> None:
+    if type(event).__name__ == "GeventDidPatchAllEvent":
+        _resume_all()
+
+
+def _resume_all() -> None:
+    recipe: Started
+    for recipe in tuple(started):
+        with suppress(RuntimeError):  # No thread can start while the interpreter exits.
+            recipe._resume()  # noqa: SLF001 - not for applications
+
+
+def _stop_all() -> None:
+    """Stop all recipes. Their jobs get one grace period together."""
+    recipes: tuple[Started, ...] = tuple(reversed(started))
+    since_s = lease_clock()
+    for recipe in recipes:
+        recipe._interrupt()  # noqa: SLF001 - not for applications
+    for recipe in recipes:
+        recipe._stop(since_s)  # noqa: SLF001
+
+
+atexit.register(_stop_all)
+if hasattr(os, "register_at_fork"):  # not on Windows
+    os.register_at_fork(after_in_child=_after_fork)
