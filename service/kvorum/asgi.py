@@ -36,6 +36,9 @@ NO_STORE: Final = b"no-store"
 """The default. An ETag shows that a key is unchanged, but a cached body has an old revision."""
 CLOSE: Final = (b"connection", b"close")
 
+CLIENT_CLOSED_REQUEST: Final = 499
+"""The status that metrics record if a client disconnects before the response, as in nginx."""
+
 LARGE_BYTES: Final = 64 << 10
 """Above this size, a read response can be rejected and a stream chunk waits for memory."""
 STALLED_S: Final = 5.0
@@ -118,6 +121,39 @@ async def cancel_on_disconnect(receive: Receive) -> AsyncIterator[None]:
 async def _wait_for_disconnect(receive: Receive) -> None:
     while (await receive())["type"] != "http.disconnect":
         pass
+
+
+class ConnectionRequests:
+    """An ASGI application that runs the requests of one connection, and can cancel them.
+
+    uvicorn lets a request run on after its client has disconnected, so a write that waits for a
+    leader would be applied long after the client gave up.
+    """
+
+    def __init__(self, app: ASGIApp) -> None:
+        self._app = app
+        self._tasks: set[asyncio.Task[Any]] = set()
+        self._is_cancelled = False
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        if self._is_cancelled:
+            return
+        task = asyncio.current_task()
+        assert task is not None, "each request runs in its own task"
+        self._tasks.add(task)
+        try:
+            await self._app(scope, receive, send)
+        except asyncio.CancelledError:
+            if not self._is_cancelled:
+                raise
+        finally:
+            self._tasks.discard(task)
+
+    def cancel(self) -> None:
+        """End the requests of the closed connection without an error."""
+        self._is_cancelled = True
+        for task in self._tasks:
+            task.cancel()
 
 
 class BodyReader:

@@ -21,10 +21,10 @@ from kvorum.app.http_limits import (
     error_response,
 )
 from kvorum.app.security import without_certificate
-from kvorum.asgi import UNREAD, ASGIApp, UnreadResponses
+from kvorum.asgi import UNREAD, ASGIApp, ConnectionRequests, UnreadResponses
 from kvorum.compiling import mypyc_attr
 from kvorum.node.auth.login import Caller
-from kvorum.rest.fastpath import FastPath
+from kvorum.rest.fastpath import FastPath, FastRequest
 from kvorum.rest.middleware import ADMISSION, CALLER
 from kvorum.telemetry.spans import Admission
 from kvorum.tls.peer_certificate import EXTRA, certificate_of
@@ -106,6 +106,7 @@ class HttpProtocol(DetailedErrorProtocol):
     - The kernel drops a client that acknowledges nothing for ``UNREAD_S`` (TCP_USER_TIMEOUT, where
       available). Its response would otherwise stay in memory.
     - Only a few pipelined requests are parsed ahead.
+    - A request is cancelled when its client disconnects.
     """
 
     REQUEST_TIMEOUT_S = 30.0
@@ -128,6 +129,9 @@ class HttpProtocol(DetailedErrorProtocol):
         except on the admin socket.
         """
         super().__init__(*arguments, **options)
+        self._requests = ConnectionRequests(cast("ASGIApp", self.app))
+        self.app = cast("Any", self._requests)
+        self.fast_request: FastRequest | None = None
         self._limiter = limiter
         self._requires_certificate = requires_certificate and not is_admin_socket
         self.unread = limiter.unread
@@ -197,6 +201,7 @@ class HttpProtocol(DetailedErrorProtocol):
     def on_message_complete(self) -> None:
         self._in_message = False
         self._cancel_deadline()
+        self.flow.resume_reading()  # A large body pauses it, which would hide a disconnect.
         super().on_message_complete()
 
     def handle_websocket_upgrade(self) -> None:
@@ -218,9 +223,14 @@ class HttpProtocol(DetailedErrorProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         self._limiter.leave(self)
         self._cancel_timers()
+        self._unset_keepalive_if_required()  # After a reset, uvicorn's timer would keep this alive.
         if self._served is not None:  # uvicorn notifies only the newest request.
             self._served.disconnected = True
             self._served.message_event.set()
+        self._requests.cancel()
+        request, self.fast_request = self.fast_request, None
+        if request is not None and self._fast_path is not None:
+            self._fast_path.cancel(request)
         super().connection_lost(exc)
 
     def data_received(self, data: bytes) -> None:
@@ -332,6 +342,7 @@ class HttpProtocol(DetailedErrorProtocol):
 
     def respond(self, response: bytes, *, last: bool) -> None:
         self._fast_cycle.response_complete = True
+        self.fast_request = None
         transport = self.transport
         if transport.is_closing():
             return

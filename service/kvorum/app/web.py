@@ -93,7 +93,7 @@ class WebServer(uvicorn.Server):
             proxy_headers=False,
             server_header=False,
             backlog=_BACKLOG,
-            timeout_graceful_shutdown=_GRACE_S,
+            timeout_graceful_shutdown=2 * _GRACE_S,  # Not reached; see shutdown().
             timeout_keep_alive=_IDLE_S,
         )
         super().__init__(config)
@@ -121,9 +121,19 @@ class WebServer(uvicorn.Server):
                 await asyncio.wait_for(self._exit.wait(), _DATE_S)
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        """Stop accepting, and abort the connections that are still busy after a grace period."""
         if self.gate is not None:
             self.gate.close()
-        await super().shutdown(sockets)
+        timer = asyncio.get_running_loop().call_later(_GRACE_S, self._abort_all)
+        try:
+            await super().shutdown(sockets)
+        finally:
+            timer.cancel()
+
+    def _abort_all(self) -> None:
+        """Abort all connections, which cancels their requests."""
+        for connection in tuple(self.server_state.connections):
+            connection.transport.abort()
 
     def free(self) -> int:
         """Return how many more connections can be served."""
@@ -170,8 +180,7 @@ class WebServer(uvicorn.Server):
             async with asyncio.timeout(_FLUSH_S):
                 while self.server_state.connections:  # noqa: ASYNC110 - uvicorn offers no event
                     await asyncio.sleep(_POLL_S)
-        for connection in tuple(self.server_state.connections):
-            connection.transport.abort()
+        self._abort_all()
         if self.server_state.tasks:
             await asyncio.wait(tuple(self.server_state.tasks))
 

@@ -13,7 +13,7 @@ examples.
 
 import logging
 from abc import ABC, abstractmethod
-from asyncio import Future
+from asyncio import CancelledError, Future
 from collections.abc import Callable, Coroutine, Mapping
 from hashlib import sha256
 from types import MappingProxyType
@@ -91,7 +91,7 @@ class CallWrapper(Generic[_Call]):
     def certificate(self) -> PeerCertificate | None:
         return self._call.certificate
 
-    def on_end(self, ended: Callable[[], None]) -> None:
+    def on_end(self, ended: Callable[[], object]) -> None:
         self._call.on_end(ended)
 
 
@@ -105,8 +105,14 @@ class CallWaiter(ABC, Generic[_Result]):
         self._is_done = False
 
     def done(self) -> bool:
-        """Return whether the result has been set. Cancelling the gRPC call does not set it."""
+        """Return whether the result has been set, or the waiter has been cancelled."""
         return self._is_done
+
+    def cancel(self) -> None:
+        """Give up, because the client has left. The node drops a write that is still queued."""
+        if not self._is_done:
+            self._is_done = True
+            self._call.fail(Status.CANCELLED, "the call was cancelled")
 
     @abstractmethod
     def set_result(self, result: _Result) -> None: ...
@@ -117,15 +123,18 @@ class CallWaiter(ABC, Generic[_Result]):
         self._call.fail(failed.status, failed.text)
 
     def wait_for(self, future: "Future[_Result]") -> None:
-        """Use the result or exception of ``future`` for this gRPC call, once it is done."""
+        """Complete this gRPC call from ``future``, which is cancelled if the client leaves."""
         future.add_done_callback(self._on_done)
+        self._call.on_end(future.cancel)
 
     def _on_done(self, future: "Future[_Result]") -> None:
-        error = future.exception()
-        if error is None:
+        error = None if future.cancelled() else future.exception()
+        if future.cancelled() or isinstance(error, CancelledError):  # as gather() reports it
+            self.cancel()
+        elif error is None:
             self.set_result(future.result())
         else:
-            assert isinstance(error, Exception), "the future of a call is never cancelled"
+            assert isinstance(error, Exception), "other exceptions stop the event loop"
             self.set_exception(error)
 
 

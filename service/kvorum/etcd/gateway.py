@@ -18,7 +18,7 @@ from collections.abc import (
     Mapping,
     Sequence,
 )
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, nullcontext, suppress
 from http.client import responses
 from io import BytesIO
 from itertools import chain
@@ -131,11 +131,12 @@ class JsonCall:
         }
         client = scope.get("client")
         self.peer = f"{client[0]}:{client[1]}" if client else "unknown"
+        self.is_websocket = "subprotocols" in scope
         self.is_tls = scope.get("scheme") == "https"
         self.certificate = certificate_in(scope)
 
-    def on_end(self, ended: Callable[[], None]) -> None:
-        """Do nothing: unary calls always finish, and streaming handlers are cancelled instead."""
+    def on_end(self, ended: Callable[[], object]) -> None:
+        """Do nothing, because a streaming handler is cancelled instead."""
 
 
 class GatewayMemory:
@@ -157,7 +158,24 @@ class JsonUnaryCall(JsonCall):
         super().__init__(path, scope)
         self.memory = memory
         self._held_bytes = 0
+        self._on_end: list[Callable[[], object]] = []
         self.result: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+
+    def on_end(self, ended: Callable[[], object]) -> None:
+        if self.result.cancelled():
+            ended()
+        else:
+            self._on_end.append(ended)
+
+    async def response(self) -> bytes:
+        """Wait for the result. If the wait is cancelled, run the :meth:`on_end` callbacks."""
+        try:
+            return await self.result
+        finally:
+            callbacks, self._on_end = self._on_end, []
+            if self.result.cancelled():
+                for ended in callbacks:
+                    ended()
 
     def respond(self, message: bytes) -> None:
         if not self.result.done():
@@ -348,6 +366,7 @@ def _text(message: Message) -> bytes:
 
 # --- Gateway --------------------------------------------------------------------------------------
 
+_DISCONNECTED: Final = "the client disconnected before the response"
 _TOKEN_COOKIE: Final = re.compile(rb"(?:^|;) *token=([^;]+)")
 
 
@@ -502,7 +521,10 @@ class Gateway:
         unary = self._handlers.unary.get(call.path)
         if unary is not None:
             unary(call, request)
-            return await call.result
+            # The HTTP servers cancel the task of a request whose client has disconnected.
+            async with cancel_on_disconnect(receive) if call.is_websocket else nullcontext():
+                return await call.response()
+            raise CallFailed(Status.CANCELLED, _DISCONNECTED)
         messages: list[bytes] = []
 
         async def keep(message: bytes) -> None:
@@ -511,7 +533,7 @@ class Gateway:
         steps = JsonStreamCall(call.path, call.scope, iter((request,)), keep, more=None)
         await self._run_until_disconnect(steps, receive)  # a client that left must not get a lock
         if not messages:
-            raise CallFailed(Status.CANCELLED, "the client disconnected before the response")
+            raise CallFailed(Status.CANCELLED, _DISCONNECTED)
         return messages[0]
 
     async def _run_until_disconnect(self, call: JsonStreamCall, receive: Receive) -> None:

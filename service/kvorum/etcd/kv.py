@@ -17,7 +17,7 @@ from weakref import WeakValueDictionary
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted, KvorumError, LeaseNotFound, TooLarge
-from kvorum.etcd.api import CachedResponses, Headers, Reply, async_unary, service, unary
+from kvorum.etcd.api import CachedResponses, CallWaiter, Headers, Reply, async_unary, service, unary
 from kvorum.etcd.convert import fill_pair, key_range, size_of_pairs, split, union
 from kvorum.etcd.errors import EtcdError, check, failure_of
 from kvorum.etcd.lease import LeaseIndex
@@ -66,6 +66,7 @@ from kvorum.node.types import (
     is_present,
     wait_until_caught_up,
 )
+from kvorum.node.writes import WriteRequest
 
 # --- Local evaluation -----------------------------------------------------------------------------
 
@@ -223,7 +224,7 @@ class KeyRequests:
         op, request_id = put_op(request, self._leases), self._node.new_request_id()
         respond = partial(self._put_previous, op.key) if request.prev_kv else self._put_response
         put = Put(request_id, op.key, op.value, lease=op.lease, content_type=op.content_type)
-        self._node.submit(put, Reply(call, respond))
+        self._write(call, put, Reply(call, respond))
 
     def update(self, call: UnaryCall, request: pb.PutRequest) -> None:
         """Run a ``Put`` that keeps the key's current value or lease, as a transaction."""
@@ -250,7 +251,7 @@ class KeyRequests:
         if not request.range_end:
             reply = Reply(call, partial(self._delete_response, request))
             with suppress(TooLarge):  # Such a key can still be deleted as a range.
-                self._node.submit(Delete(self._node.new_request_id(), request.key), reply)
+                self._write(call, Delete(self._node.new_request_id(), request.key), reply)
                 return
         txn = self.translate(pb.TxnRequest(success=[pb.RequestOp(request_delete_range=request)]))
         self._submit(call, txn, partial(self._delete_range_response, request))
@@ -307,22 +308,21 @@ class KeyRequests:
             call, self._scheduler.start, lambda outcome: applied(respond(check(outcome)))
         )
         if self._node.format_level >= ETCD_TXN_LEVEL:
-            self._node.submit(txn, then)
-            return
-        task = asyncio.ensure_future(_emulate(self._node, txn, self._turns))
+            self._write(call, txn, then)
+        else:
+            then.wait_for(asyncio.ensure_future(_emulate(self._node, txn, self._turns)))
 
-        def cancel() -> None:
-            task.cancel()
-
-        call.on_end(cancel)
-        task.add_done_callback(lambda _: None if task.cancelled() else then.wait_for(task))
+    def _write(self, call: UnaryCall, write: WriteRequest, waiter: CallWaiter[Outcome]) -> None:
+        """Submit a write, which is dropped if the client leaves while it is queued."""
+        self._node.submit(write, waiter)
+        call.on_end(waiter.cancel)
 
     def conditional_put(
         self, call: UnaryCall, request: pb.TxnRequest, compare: Compare, put: PutOp
     ) -> None:
         """Submit a transaction of one comparison and one put, as kube-apiserver sends it."""
         reply = Reply(call, partial(self._conditional_put_response, request))
-        self._node.submit(Transaction(self._node.new_request_id(), (compare,), (put,)), reply)
+        self._write(call, Transaction(self._node.new_request_id(), (compare,), (put,)), reply)
 
     def _conditional_put_response(self, request: pb.TxnRequest, outcome: Outcome) -> bytes:
         if outcome.success:

@@ -83,7 +83,7 @@ class Call(Protocol):
     def certificate(self) -> PeerCertificate | None:
         """The client's TLS certificate, if it presented one that the client CA signed."""
 
-    def on_end(self, ended: Callable[[], None]) -> None:
+    def on_end(self, ended: Callable[[], object]) -> None:
         """Register a callback for when the client cancels, times out or disconnects."""
 
 

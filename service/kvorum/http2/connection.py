@@ -415,10 +415,15 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
             return
         data = outgoing.take()
         if data and not self.transport.is_closing():
-            if isinstance(data, bytes):
-                self.transport.write(data)
-            else:
-                self.transport.writelines(data)
+            try:
+                if isinstance(data, bytes):
+                    self.transport.write(data)
+                else:
+                    self.transport.writelines(data)
+            except RuntimeError:
+                # If a dial is cancelled just as it succeeds, uvloop closes the transport, but
+                # neither marks it as closing nor notifies the protocol.
+                self.connection_lost(None)
         if outgoing.waiting_bytes and outgoing.has_more:
             outgoing.flush_soon()
 

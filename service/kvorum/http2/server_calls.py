@@ -219,7 +219,7 @@ class ServerCall(Stream[ServerHost]):
         self._is_open = False  # the response headers have been sent
         self._is_complete = False  # the client has sent END_STREAM
         self._is_cancelled = False
-        self._on_end: list[Callable[[], None]] | None = None
+        self._on_end: list[Callable[[], object]] | None = None
 
     @property
     def path(self) -> str:
@@ -241,7 +241,7 @@ class ServerCall(Stream[ServerHost]):
     def certificate(self) -> PeerCertificate | None:
         return self.connection.certificate
 
-    def on_end(self, ended: Callable[[], None]) -> None:
+    def on_end(self, ended: Callable[[], object]) -> None:
         if self._is_cancelled:
             ended()
         elif self._on_end is None:
@@ -251,6 +251,7 @@ class ServerCall(Stream[ServerHost]):
 
     def fail(self, status: Status, text: str, metadata: Metadata = ()) -> None:
         if not self.is_over:
+            self._on_end = None  # The callbacks usually refer to this call.
             self.finish(error_trailers(status, text, metadata, opened=self._is_open))
 
     def call_failed(self, failed: CallFailed) -> None:
@@ -300,7 +301,9 @@ class ServerCall(Stream[ServerHost]):
 
     def expire(self) -> None:
         """Fail the call because its deadline has passed."""
+        callbacks = self._on_end
         self.fail(Status.DEADLINE_EXCEEDED, "deadline exceeded")
+        self._on_end = callbacks
         self.notify_cancelled()
 
     def notify_cancelled(self) -> None:
@@ -380,6 +383,7 @@ class UnaryServerCall(ServerCall):
     def respond(self, message: bytes) -> None:
         if self.is_over:
             return
+        self._on_end = None
         size = len(message)
         outgoing = self.connection.outgoing
         all_bytes = size + PREFIX_BYTES

@@ -161,7 +161,7 @@ class Auditor:
         _result: object,
         error: BaseException | None,
     ) -> None:
-        if self.has_reads:
+        if self.has_reads and not isinstance(error, CancelledError):  # Then nothing was returned.
             texts = tuple(map(_range_text, keys))
             self._audit.record(self._event(Kind.READS, operation, source, error, texts))
 
@@ -222,6 +222,9 @@ class AuthAuditor:
 # --- Observing completion -------------------------------------------------------------
 
 
+_CLIENT_LEFT = "the client disconnected or cancelled the request"
+
+
 def _observe(waiter: Waiter[_Result], callback: _Callback[_Result]) -> Waiter[_Result]:
     """Return a waiter that also passes its result or error to ``callback``.
 
@@ -234,30 +237,44 @@ def _observe(waiter: Waiter[_Result], callback: _Callback[_Result]) -> Waiter[_R
 
 
 def _future_done(callback: _Callback[_Result], future: "Future[_Result]") -> None:
-    if not future.cancelled():  # The result of a cancelled request is never delivered.
+    if future.cancelled():
+        callback(None, CancelledError(_CLIENT_LEFT))
+    else:
         error = future.exception()
         callback(None if error else future.result(), error)
 
 
 class _ObservedWaiter(Generic[_Result]):
-    """A waiter that calls ``callback`` before it passes the result on."""
+    """A waiter that calls ``callback`` before it passes the result on.
 
-    __slots__ = ("_callback", "_waiter")
+    The node delivers nothing to a waiter that has been cancelled, although its write may still be
+    applied. It always checks :meth:`done` first, so that method reports the cancellation.
+    """
+
+    __slots__ = ("_callback", "_is_reported", "_waiter")
 
     def __init__(self, waiter: Waiter[_Result], callback: _Callback[_Result]) -> None:
         self._waiter = waiter
         self._callback = callback
+        self._is_reported = False
 
     def done(self) -> bool:
-        return self._waiter.done()
+        is_done = self._waiter.done()
+        if is_done and not self._is_reported:
+            self._report(None, CancelledError(_CLIENT_LEFT))
+        return is_done
 
     def set_result(self, result: _Result, /) -> None:
-        self._callback(result, None)
+        self._report(result, None)
         self._waiter.set_result(result)
 
     def set_exception(self, error: Exception, /) -> None:
-        self._callback(None, error)
+        self._report(None, error)
         self._waiter.set_exception(error)
+
+    def _report(self, result: _Result | None, error: BaseException | None) -> None:
+        self._is_reported = True
+        self._callback(result, error)
 
 
 @contextmanager

@@ -25,6 +25,7 @@ from typing import Any, Final, Protocol
 from msgspec.structs import replace
 
 from kvorum.asgi import (
+    CLIENT_CLOSED_REQUEST,
     CLOSE,
     JSON_TYPE,
     LARGE_BYTES,
@@ -136,6 +137,8 @@ class Connection(Protocol):
     """Set if a request was declined because it is sampled, so that it is sampled only once."""
     caller: Caller
     """The sender of the last request that the fast path accepted."""
+    fast_request: "FastRequest | None"
+    """The request in progress. If the client disconnects, pass it to :meth:`FastPath.cancel`."""
     unread: UnreadResponses
 
     @property
@@ -366,6 +369,8 @@ class FastRequest(ABC):
 
     __slots__ = (
         "_after_index",
+        "_future",
+        "_is_cancelled",
         "_on_done",
         "connection",
         "error",
@@ -386,13 +391,15 @@ class FastRequest(ABC):
         self._after_index = parse_after_index(after_index) if after_index else None
         self.result: Any = None
         self.error: Exception | None = None
+        self._future: Future[Any] | None = None
+        self._is_cancelled = False
 
     def start(
         self, kv: KvService, connection: Connection, on_done: Callable[["FastRequest"], None]
     ) -> None:
         """Submit this request to the node's service ``kv``.
 
-        ``on_done`` is called exactly once when it completes, possibly before this returns.
+        ``on_done`` is called once unless the request is cancelled, possibly before this returns.
         """
         self.start_s = perf_counter()
         self.kv, self.connection, self._on_done = kv, connection, on_done
@@ -410,8 +417,14 @@ class FastRequest(ABC):
             ATTEMPT.reset(token)
 
     def done(self) -> bool:
-        """Return whether the request has completed. A client disconnect does not cancel it."""
-        return self.result is not None or self.error is not None
+        """Return whether the request has completed or has been cancelled."""
+        return self.result is not None or self.error is not None or self._is_cancelled
+
+    def cancel(self) -> bool:
+        """Stop waiting for the result. Return False if it is too late for that."""
+        if not self.done():
+            self._is_cancelled = self._future is None or self._future.cancel()
+        return self._is_cancelled
 
     def set_result(self, result: Any) -> None:
         self.result = result
@@ -421,8 +434,14 @@ class FastRequest(ABC):
         self.error = error
         self._on_done(self)
 
+    def _wait_for(self, future: "Future[Any]") -> None:
+        self._future = future
+        future.add_done_callback(self._follow)
+
     def _follow(self, future: "Future[Any]") -> None:
         """Complete this request with the result or exception of a finished future."""
+        if self._is_cancelled:
+            return
         try:
             self.set_result(future.result())
         except asyncio.CancelledError:  # The event loop is shutting down.
@@ -481,7 +500,7 @@ class _Write(FastRequest):
         key, new = write.key, write.new
         if is_retryable or write.conditions or write.previous or (new is not None and new.ttl_ms):
             self.kv = authorize_write(kv, write)
-            submit_write(self.kv, request_id, write).add_done_callback(self._follow)
+            self._wait_for(submit_write(self.kv, request_id, write))
         elif new is None:
             kv.submit(Delete(request_id, key), self)
         elif write.expected is not None:
@@ -520,7 +539,7 @@ class _Page(FastRequest):
 class _Txn(FastRequest):
     """A batch, or a transaction whose few single-key reads can be done while responding."""
 
-    __slots__ = ("_task", "_txn")
+    __slots__ = ("_txn",)
 
     def __init__(self, parsed: ParsedRequest, txn: TxnRequest) -> None:
         super().__init__(parsed)
@@ -529,10 +548,8 @@ class _Txn(FastRequest):
     def _submit(self, kv: KvService, *, is_retryable: bool) -> None:
         txn = self._txn
         if is_retryable:
-            self._task = asyncio.ensure_future(
-                kv.txn(self.request_id, txn.compares, txn.then, txn.orelse)
-            )
-            self._task.add_done_callback(self._follow)
+            running = kv.txn(self.request_id, txn.compares, txn.then, txn.orelse)
+            self._wait_for(asyncio.ensure_future(running))
         else:
             kv.submit(Transaction(self.request_id, txn.compares, txn.then, txn.orelse), self)
 
@@ -701,8 +718,15 @@ class FastPath:
         kv = self._auth.cached_service(caller)
         if kv is None:
             return False
+        connection.fast_request = request
         request.start(kv, connection, self._on_done)
         return True
+
+    def cancel(self, request: FastRequest) -> None:
+        """Cancel a write whose client has disconnected. The node drops it if it is queued."""
+        if request.method != "GET" and request.cancel():
+            seconds = perf_counter() - request.start_s
+            self._observer.request(request.route, request.method, CLIENT_CLOSED_REQUEST, seconds)
 
     def lacks_only_body(self) -> bool:
         """Return whether the last request was declined only because its small body is missing."""

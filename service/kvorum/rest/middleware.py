@@ -5,6 +5,7 @@ middleware after routing. Unauthenticated clients must not learn which routes ex
 for unknown routes must be counted too.
 """
 
+from asyncio import CancelledError
 from collections.abc import Callable
 from time import perf_counter
 from typing import Final, Protocol, cast
@@ -13,7 +14,16 @@ from urllib.parse import urlsplit
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.asgi import BodyReader, EncodedResponse, HTTPScope, Message, Receive, Scope, Send
+from kvorum.asgi import (
+    CLIENT_CLOSED_REQUEST,
+    BodyReader,
+    EncodedResponse,
+    HTTPScope,
+    Message,
+    Receive,
+    Scope,
+    Send,
+)
 from kvorum.errors import InvalidRequest, Rejected, Unauthenticated
 from kvorum.node.auth.login import Caller
 from kvorum.node.authenticator import Authenticator
@@ -287,6 +297,10 @@ class MetricsMiddleware(Struct):
 
         try:
             await self.app(scope, receive, _on_start(send, record))
+        except CancelledError:
+            if not is_recorded:
+                record(CLIENT_CLOSED_REQUEST)
+            raise
         finally:
             if not is_recorded:
                 record(500)

@@ -27,15 +27,16 @@ class Probes:
     async def readyz(self, kv: KvService, *, verbose: bool, start_wait_ms: int) -> EncodedResponse:
         """Return 200 if the node is ready, or raise a 503 error.
 
-        Until the node is ready for the first time, wait up to ``start_wait_ms`` for that. If
-        authentication is enabled, unauthenticated clients get no details.
+        Until the node is ready for the first time, wait up to ``start_wait_ms`` for that, unless
+        it is stopping. If authentication is enabled, unauthenticated clients get no details.
         """
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + start_wait_ms / 1000
         while True:
             ready, reason = self._auth.anonymous.is_ready()
             self._has_been_ready = self._has_been_ready or ready
-            if self._has_been_ready or loop.time() >= deadline_s:
+            is_stopping = self._auth.anonymous.readiness.is_stopping
+            if self._has_been_ready or is_stopping or loop.time() >= deadline_s:
                 break
             await asyncio.sleep(_POLL_S)  # Readiness has no event to wait for.
         text = "ok" if ready else "not ready"

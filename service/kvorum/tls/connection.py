@@ -125,7 +125,8 @@ async def dial(
 
     def start() -> Inner:
         protocol = make()
-        made.set_result(protocol)
+        if not made.cancelled():  # Otherwise the connection is about to be aborted.
+            made.set_result(protocol)
         return protocol
 
     def fail(error: Exception) -> None:

@@ -10,11 +10,13 @@ import pytest
 from google.protobuf.message import Message
 
 from kvorum.etcd.api import METHODS
+from kvorum.etcd.gateway import Gateway
 from kvorum.etcd.leader import WAIT_S
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
+from tests.unit.etcd.asgi_client import Client
 from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
 from tests.unit.etcd.node_services import WAIT_LIMITS, authenticated_services
 
@@ -101,6 +103,23 @@ async def test_calls_that_need_no_quorum_are_served() -> None:
         assert (await node.call("Txn", txn)).succeeded
         assert len((await node.call("MemberList", pb.MemberListRequest())).members) == 3
         assert len((await node.call("LeaseLeases", pb.EmptyRequest())).leases) == 1
+
+
+@in_virtual_time
+async def test_the_gateway_drops_a_write_whose_client_left_during_a_long_outage() -> None:
+    async with follower() as node:
+        await node.lose_leader()
+        client = Client("POST", "/v3/kv/put", b'{"key": "aw=="}')
+        client.scope["headers"].append((b"grpc-timeout", b"100S"))
+        serve = Gateway(node.handlers).unary
+        request = asyncio.ensure_future(
+            serve(METHODS["Put"], client.scope, client.receive, client.send)
+        )
+        await asyncio.sleep(OUTAGE_S)
+        assert request.cancel()  # The HTTP server does this when the client disconnects.
+        node.cluster.network.heal()
+        await asyncio.sleep(OUTAGE_S)
+        assert await node.version() == 1
 
 
 @in_virtual_time

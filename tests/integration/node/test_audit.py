@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from kvorum.errors import InvalidRequest, OutcomeUnknown, PermissionDenied, Rejected, WatchEnded
-from kvorum.mvcc.commands import Access, AddUser, DeleteUser, Mode, RevokePermission
+from kvorum.mvcc.commands import Access, AddUser, DeleteUser, Mode, Put, RevokePermission
 from kvorum.mvcc.types import prefix_range, single_key
 from kvorum.node.audit import Audit
 from kvorum.node.auth.admin import NewUser
@@ -65,6 +65,33 @@ async def test_whoever_reads_the_log_is_told() -> None:
         assert root.cluster_log(1, 1).entries
         [event] = told
         assert (event.kind, event.operation, event.user) == (Kind.READS, "clusterLog", "root")
+
+
+class _Waiter:
+    """A waiter that is not a future, as on the fast paths."""
+
+    def __init__(self) -> None:
+        self.is_cancelled = False
+
+    def done(self) -> bool:
+        return self.is_cancelled
+
+
+@pytest.mark.parametrize("is_future", [True, False])
+@in_virtual_time
+async def test_a_write_whose_client_disconnects_is_logged_once(is_future: bool) -> None:
+    told: list[Event] = []
+    async with bench_of(3, Mode.ON, Audit(told.append, has_reads=False)) as bench:
+        root = await bench.service(ROOT)
+        told.clear()
+        if is_future:
+            root.put("1", b"k", b"1").cancel()
+        else:
+            root.submit(Put("1", b"k", b"1"), waiter := _Waiter())
+            waiter.is_cancelled = True
+        await asyncio.sleep(1)
+        [event] = told
+        assert (event.operation, event.keys, event.status) == ("put", ("k",), "unknown")
 
 
 async def _done(result: object) -> None:

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from kvorum.app.http_protocol import HEAD_BYTES_MAX, PIECE_BYTES, HttpProtocol
+from kvorum.asgi import EncodedResponse
 from tests.support.wait import soon
 from tests.unit.app.test_direct import GET, Counting, Requests, general, put
 from tests.unit.app.wire import MemoryTransport, connected
@@ -124,3 +125,13 @@ async def test_a_watch_ends_with_its_client_also_if_a_request_waits_behind(is_la
     transport.close()
     protocol.connection_lost(ConnectionResetError())
     await soon(lambda: not service.hub.watchers)
+
+
+async def test_a_connection_that_was_reset_is_freed_at_once() -> None:
+    protocol, transport = connected(EncodedResponse(200, b"ok"), None)
+    protocol.data_received(b"GET / HTTP/1.1\r\nhost: k\r\n\r\n")
+    await soon(lambda: transport.written.endswith(b"ok"))
+    timer = protocol.timeout_keep_alive_task
+    assert timer is not None
+    protocol.connection_lost(ConnectionResetError())
+    assert timer.cancelled()

@@ -132,13 +132,14 @@ class _Endless:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         await receive()
-        left = asyncio.ensure_future(receive())
         await send({"type": "http.response.start", "status": 200, "headers": []})
-        while not left.done():
-            await send({"type": "http.response.body", "body": b"x" * 65536, "more_body": True})
-            await asyncio.sleep(0)
-        assert (await left)["type"] == "http.disconnect"
-        self.ended.set()
+        try:
+            while True:
+                await send({"type": "http.response.body", "body": b"x" * 65536, "more_body": True})
+                await asyncio.sleep(0)
+        except asyncio.CancelledError:
+            self.ended.set()
+            raise
 
 
 async def test_a_client_that_does_not_read_is_cut_off() -> None:

@@ -635,5 +635,6 @@ async def test_a_cancelled_transaction_is_not_retried() -> None:
     node.release()
     for _ in range(20):
         await asyncio.sleep(0)
-    assert not call.result.done()
+    with pytest.raises(CallFailed, match="CANCELLED"):
+        call.result.result()
     assert node.revision == 2

@@ -14,7 +14,7 @@ _ROUTE = Label("route", "the route template from `api/swagger.yaml`, else `other
 _METHOD = Label(
     "method", "`GET`, `HEAD`, `POST`, `PUT`, `PATCH`, `DELETE`, `OPTIONS`, else `other`"
 )
-_STATUS = Label("status", "the HTTP status code")
+_STATUS = Label("status", "the HTTP status code, or 499 if the client disconnected first")
 
 
 class _Requests:
