@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 # Internal targets, which `make help` does not list.
 .PHONY: compiled-package programs runtime run-tiers types rules
 
-.PHONY: image image-test kind kind-down kubelet dist installs wheels test-compiled
+.PHONY: image image-test kind kind-down kubelet dist installs wheels test-compiled soak
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim chaos upgrade coverage check fix generate lock clean explore mutants pods bench
 
 help: ## show this help
@@ -37,9 +37,9 @@ TIERS := $(patsubst test-%,%,$(patsubst test,unit,$(filter test test-system test
 run-tiers: setup $(if $(filter deploy,$(TIERS)),programs)
 	@$(BIN)/python tools/run_tests.py $(addprefix --tier=,$(TIERS)) $(ARGS)
 
-test-long: setup programs ## before a release: long tests, mutants, explorer, chaos, upgrade, installs
+test-long: setup programs ## before a release: long tests, mutants, explorer, chaos, upgrade, installs, soak
 	@$(BIN)/pytest --tier=long $(ARGS)
-	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=1 mutants explore chaos upgrade installs)
+	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=1 mutants explore chaos upgrade installs soak)
 
 programs: setup
 	@$(PYTHON) -m tools.ensure_programs
@@ -55,6 +55,9 @@ etcd: setup ## compare etcd and kvorum, then test programs written for etcd (ARG
 BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED SECONDS
 explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3 …)
 	@$(BIN)/python -m tests.exploration $(foreach bound,$(BOUNDS),$(if $($(bound)),$(bound)=$($(bound))))
+
+soak: compiled-package ## repeat all requests on a compiled kvorum for TIME=3600 seconds, and check for leaks
+	@PYTHONPATH=$(abspath $(COMPILED)) $(BIN)/python -m tests.soak --time $(or $(TIME),3600) $(ARGS)
 
 chaos: setup ## inject faults into five real nodes for TIME=300 seconds (partitions need root)
 	@$(BIN)/python -m tests.chaos --time $(or $(TIME),300) $(CHAOS)

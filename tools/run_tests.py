@@ -50,7 +50,7 @@ WAITING_JOBS = (
     ("tests/deploy/live",),
     ("tests/integration/console",),
     ("tests/integration/app",),
-    ("tests/etcd",),
+    ("tests/etcd", "tests/soak"),
     ("tests/integration",),
     ("tests/unit/client",),
     ("tests/unit/client/steps", "tests/smoke"),

@@ -132,6 +132,7 @@ async def play(scenario: Scenario, processes: Processes, *, seconds: float, seed
     finally:
         await workload.stop()
         processes.rest.close()
+    problems += processes.new_tracebacks()
     return Row(
         scenario=scenario.name,
         ok=sum(count for outcome, count in tally.items() if outcome.is_definite),

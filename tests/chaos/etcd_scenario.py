@@ -101,6 +101,7 @@ async def play(
     finally:
         nodes.rest.close()
     check(workload.history)
+    assert not (logged := nodes.new_tracebacks()), "\n".join(logged)
     unknown = sum(call.error == UNKNOWN for call in workload.history.calls)
     return {**dict(summary(workload.history)), "unknown outcomes": unknown, **faults}
 

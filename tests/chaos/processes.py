@@ -19,6 +19,7 @@ from tests.chaos.places import MACHINES, Places
 from tests.chaos.rest_client import Broken, NotSent, RestClient
 from tests.chaos.slow_disk import LAUNCH, SlowDisk
 from tests.chaos.waiting import eventually
+from tests.support.tracebacks import tracebacks
 
 SERVICE = Path(__file__).resolve().parents[2] / "service"
 SETTINGS = {
@@ -33,6 +34,7 @@ SETTINGS = {
     "STATE_CHECK_INTERVAL_S": "1",
     "LOG_FORMAT": "json",
 }
+_DISK_FAILURE = re.compile(r'"level":"critical".*"stopping after a fatal error.*\[Errno (5|28)\]')
 
 
 class Processes:
@@ -60,6 +62,7 @@ class Processes:
         self._slow_disks = slow_disks
         self._data = {node: self.directory / f"Node-{node}" for node in MACHINES}
         self._log_began: dict[int, int] = {}
+        self._log_checked: dict[int, int] = {}
         self._running: dict[int, subprocess.Popen[bytes]] = {}
 
     def __enter__(self) -> Self:
@@ -174,6 +177,23 @@ class Processes:
             for node, process in self._running.items()
             if process.poll() is not None
         ]
+
+    def new_tracebacks(self) -> list[str]:
+        """Describe each traceback that a node has logged since the last call.
+
+        Only the last words of a node whose disk has failed may have one.
+        """
+        found = []
+        for node in self._log_began:
+            log = self.log_file(node).read_bytes()
+            new = log[self._log_checked.get(node, 0) : log.rfind(b"\n") + 1]
+            self._log_checked[node] = log.rfind(b"\n") + 1
+            found += [
+                f"node {node} logged a traceback: {each}"
+                for each in tracebacks(new.decode(errors="replace"))
+                if not _DISK_FAILURE.search(each)
+            ]
+        return found
 
     def close(self) -> None:
         for disk in self.disks.values():

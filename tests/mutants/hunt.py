@@ -16,7 +16,13 @@ SEEDS_MAX = 200
 SEED_LIMIT_S = 40
 LONG_LIMIT_S = 1200
 LONG_KITS = frozenset({"explorer", "figure"})
-SEEDS_OF = {"explorer": len(SMALL_BOUNDS), "figure": 1, "rules": len(RULES)}
+SEEDS_OF = {
+    "explorer": len(SMALL_BOUNDS),
+    "figure": 1,
+    "rules": len(RULES),
+    "soak": 1,
+    "abandoned": 1,
+}
 """The number of seeds for kits that have only a few cases."""
 
 

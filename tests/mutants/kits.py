@@ -15,6 +15,7 @@ from tests.mutants.divergence_kit import diverge
 from tests.mutants.reads_kit import mislead
 from tests.mutants.rules_kit import keep_to
 from tests.mutants.snapshot_kit import restore
+from tests.mutants.soak_kit import abandon, find_leak
 from tests.mutants.state_kit import freeze
 from tests.mutants.twin_kit import compare
 from tests.support.raft_chaos import Chaos, long_schedule
@@ -79,4 +80,6 @@ KITS: Mapping[str, Kit] = {
     "state": freeze,
     "twin": compare,
     "rules": keep_to,
+    "soak": find_leak,
+    "abandoned": abandon,
 }

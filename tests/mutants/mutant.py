@@ -16,6 +16,7 @@ from types import FunctionType, ModuleType
 import pytest
 from msgspec import Struct
 
+from tests.soak.node import MUTANT_VARIABLE
 from tests.support.compiled import skip_if_compiled
 
 
@@ -43,6 +44,7 @@ def planted(mutant: Mutant) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         for edit in mutant.edits:
             _plant(patch, edit)
+        patch.setenv(MUTANT_VARIABLE, mutant.name)  # The soak's node processes plant it too.
         yield
 
 

@@ -1,0 +1,50 @@
+"""Run ``kvorum serve`` in a process that writes a census of its memory on SIGUSR1.
+
+The argument is the file for the census. If a test has planted a mutant, it is planted here too.
+"""
+
+import gc
+import json
+import os
+import signal
+import sys
+from collections import Counter
+from contextlib import AbstractContextManager, nullcontext
+from pathlib import Path
+
+from kvorum.cli.main import main
+
+MUTANT_VARIABLE = "PLANTED_MUTANT"
+BLOCKS = "allocated blocks"
+"""All small allocations. They include objects that the garbage collector does not track."""
+
+
+def write_census(file: Path) -> None:
+    """Count the live objects by type. Those that existed at start-up are frozen, and omitted."""
+    gc.collect()
+    blocks = sys.getallocatedblocks()
+    types = Counter(map(type, gc.get_objects()))
+    counts = Counter({BLOCKS: blocks})
+    for kind, count in types.items():
+        counts[f"objects of {kind.__module__}.{kind.__qualname__}"] += count
+    partial = file.with_suffix(".partial")
+    partial.write_text(json.dumps(counts))
+    partial.rename(file)
+
+
+def _mutant() -> AbstractContextManager[None]:
+    name = os.environ.get(MUTANT_VARIABLE)
+    if not name:
+        return nullcontext()
+    from tests.mutants.catalogue import MUTANTS  # noqa: PLC0415 - slow to import
+    from tests.mutants.mutant import planted  # noqa: PLC0415
+
+    return planted(MUTANTS[name])
+
+
+if __name__ == "__main__":
+    census = Path(sys.argv[1])
+    signal.signal(signal.SIGUSR1, lambda _number, _frame: write_census(census))
+    sys.argv[1:] = ["serve"]
+    with _mutant():
+        main()
