@@ -62,6 +62,7 @@ soak: compiled-package ## repeat all requests on a compiled kvorum for TIME=3600
 chaos: setup ## inject faults into five real nodes for TIME=300 seconds (partitions need root)
 	@$(BIN)/python -m tests.chaos --time $(or $(TIME),300) $(CHAOS)
 	$(if $(CHAOS),,@$(BIN)/python -m tests.chaos.etcd_scenario)
+	$(if $(CHAOS),,@$(BIN)/python -m tests.chaos.client_scenario --time 60)
 
 upgrade: setup ## upgrade a released cluster to this version under load, for TIME=300 seconds
 	@$(BIN)/python -m tests.released --time $(or $(TIME),300) $(UPGRADE)

@@ -5,7 +5,10 @@ The same checks also test the unmodified code. This module only adapts them to r
 
 from collections.abc import Callable, Mapping
 
+from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulate import run_seed
+from kvorum.testing.simulation import Focus, Report
+from kvorum.testing.workloads.late_attempts import LateAttempts
 from tests.exploration.bounds import Bounds
 from tests.exploration.search import Search
 from tests.exploration.world import World
@@ -20,7 +23,7 @@ from tests.mutants.state_kit import freeze
 from tests.mutants.twin_kit import compare
 from tests.support.raft_chaos import Chaos, long_schedule
 
-Kit = Callable[[int], None]
+Kit = Callable[[int], object]
 
 STEPS = 1200
 SIMULATED_S = 30.0
@@ -52,6 +55,14 @@ def simulator(seed: int) -> None:
     run_seed(seed, seconds=SIMULATED_S)
 
 
+def late_attempts(seed: int) -> Report:
+    """Simulate clients whose abandoned attempts arrive after their outcomes were evicted."""
+    faults = FaultOptions(
+        kinds=("isolate the leader", "transfer"), pause_s=8.0
+    )  # A crash drops them.
+    return run_seed(seed, seconds=45.0, focus=Focus(workloads=[LateAttempts], faults=faults))
+
+
 def explorer(seed: int) -> None:
     """Explore all states within one of a few sets of small bounds."""
     search(SMALL_BOUNDS[(seed - 1) % len(SMALL_BOUNDS)])
@@ -70,6 +81,7 @@ def _unheard(_line: str) -> None:
 KITS: Mapping[str, Kit] = {
     "model": model,
     "simulator": simulator,
+    "late attempts": late_attempts,
     "explorer": explorer,
     "figure": lambda _seed: search(FIGURE_BOUNDS),
     "disk": cut_power,

@@ -9,6 +9,7 @@ from kvorum.node.health import StateComparison
 from kvorum.node.linearizable import LinearizableReads
 from kvorum.node.proposals import PendingWrites, Proposals
 from kvorum.node.snapshots import SnapshotTaker
+from kvorum.node.writes import WriteService
 from kvorum.raft import read_only
 from kvorum.raft.log import RaftLog
 from kvorum.raft.state import ReadQueue
@@ -296,6 +297,12 @@ REQUESTS = (
                 "commit, size = self.last_index -",
             ),
         ),
+    ),
+    Mutant(
+        "late-attempt-accepted",
+        "an abandoned attempt is applied although the outcome of its retry may have been evicted",
+        ("late attempts",),
+        (Edit(WriteService, "_check_attempt", "attempt[1] < machine.forgotten_index", "False"),),
     ),
     Mutant(
         "failed-write-ignored",

@@ -53,7 +53,7 @@ class ClusterUid:
     def is_awaited(self) -> bool:
         """Whether a new cluster is about to get its UID, which its first clients should learn."""
         context = self._context
-        if self.value or not is_new(self._machine):
+        if self._machine.cluster_uid or not is_new(self._machine):
             return False
         levels = levels_of_peers(context.core, context.peers).values()
         supported = min([context.options.level_max, *levels])

@@ -1,6 +1,7 @@
 """Restoring a backup is atomic, and gives all members of the new cluster the same state."""
 
 import asyncio
+import re
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from pathlib import Path
@@ -19,7 +20,8 @@ from kvorum.app.restore_backup import (
     restore_backup,
 )
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.mvcc.commands import Mode, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Introduce, Mode, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.members import CLUSTER
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.snapshots import load_state
 from kvorum.raft.membership import Membership
@@ -357,3 +359,23 @@ def test_an_implausible_year_blames_the_clock(year: str) -> None:
 def test_an_implausible_clock_is_rejected() -> None:
     with pytest.raises(ValueError, match="dated 2286"):
         new_restore_id(10**16, 0)
+
+
+@pytest.mark.parametrize(
+    ("uid", "members", "inherited"),
+    [
+        ("u", ("x:1", "a:1"), "u"),
+        ("u", MEMBERS, r"u\.[0-9a-f]{8}"),
+        ("u.12345678", MEMBERS, r"u\.(?!12345678)[0-9a-f]{8}"),
+        ("", ("x:1", "a:1"), "old"),
+    ],
+)
+def test_the_cluster_uid_is_inherited_with_a_suffix_at_other_addresses(
+    uid: str, members: Sequence[str], inherited: str
+) -> None:
+    machine = a_machine()
+    if uid:
+        machine.apply(6, encode_batch([encode_command(Introduce("i", CLUSTER, uid, ""))], STAMP))
+    fs = write_backup(MemoryFileSystem(), machine)
+    restored(fs, members=members)
+    assert re.fullmatch(inherited, started(fs)[0].identity.inherited_uid)

@@ -193,6 +193,19 @@ async def test_a_port_without_tls_is_named(kind: str, start: Any) -> None:
     await settled(client.close())
 
 
+async def test_an_abandoned_connection_is_reset_and_an_idle_one_is_not(
+    kind: str, start: Any
+) -> None:
+    """After an ordinary close, the kernel would keep retransmitting the request."""
+    silent, healthy = start((b"",)), start((WHOLE,))
+    client = client_of(kind, f"{silent.url},{healthy.url}", attempt_timeout_s=1)
+    await value(client)
+    await settled(client.close())
+    for node in (silent, healthy):
+        assert await asyncio.to_thread(node.ended.wait, 10)
+    assert (silent.resets, healthy.resets) == (1, 0)
+
+
 async def test_silence_has_a_limit(kind: str, start: Any) -> None:
     client = client_of(kind, start((b"",)).url, timeout_s=0.2)
     with pytest.raises(Exception, match=r"no response within 0\.\d* s"):
@@ -427,3 +440,4 @@ async def test_a_cancelled_call_leaves_no_connection(start: Any) -> None:
         with pytest.raises(asyncio.CancelledError):
             await call
         assert await asyncio.to_thread(node.ended.wait, 10)
+        assert node.resets == 1

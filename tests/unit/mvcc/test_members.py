@@ -12,7 +12,7 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL, FIRST_LEVEL
-from kvorum.mvcc.members import Introduction, Introductions
+from kvorum.mvcc.members import CLUSTER, Introduction, Introductions
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import MEMBER_TAKEN_MESSAGE, Outcome, Status
@@ -124,3 +124,22 @@ def test_client_addresses_are_in_snapshots_but_not_in_backups(machine: StateMach
     assert restored(machine, with_past=True).etcd_address_of("a:1") == "a:2379"
     backup = restored(machine, with_past=False)
     assert (backup.etcd_address_of("a:1"), backup.level) == ("", FIRST_LEVEL)
+
+
+def test_the_first_cluster_uid_is_permanent_and_is_no_member(machine: StateMachine) -> None:
+    outcomes = apply(
+        machine, Introduce("1", CLUSTER, "first", ""), Introduce("2", CLUSTER, "b", "")
+    )
+    assert [outcome.status for outcome in outcomes] == [Status.SUCCESS, Status.CONFLICT]
+    machine.apply_membership(machine.applied_index + 1, ["a:1"])
+    assert (machine.cluster_uid, list(machine.members)) == ("first", ["a:1"])
+
+
+@pytest.mark.parametrize("with_past", [True, False])
+def test_snapshots_and_backups_keep_the_cluster_uid(machine: StateMachine, with_past: bool) -> None:
+    apply(machine, Introduce("1", CLUSTER, "first", ""))
+    restore = Restore()
+    for block in machine.freeze(with_past=with_past).blocks():
+        restore.add(block)
+    assert restore.finish().cluster_uid == "first"
+    assert Introductions({CLUSTER: Introduction("first", "")}).digest != Introductions().digest

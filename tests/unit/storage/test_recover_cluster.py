@@ -328,3 +328,11 @@ async def test_a_log_that_was_cut_short_is_taken_by_nobody_else(
 
 def _disk_full(*_: object) -> None:
     raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(DATA))
+
+
+async def test_a_cluster_without_a_uid_passes_its_id_on_to_clients() -> None:
+    fs = await survivor()
+    former = read_identity(fs, DATA).cluster_id
+    rescued(fs)
+    rescued(fs, "c3", "u3")
+    assert read_identity(fs, DATA).inherited_uid == former

@@ -1,0 +1,55 @@
+"""A cluster gets one random UID at format level 9, and is not ready before that."""
+
+from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
+from kvorum.node.cluster_uid import NO_TAG
+from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.virtual_time import in_virtual_time
+
+
+def tags(cluster: NodeCluster) -> set[bytes]:
+    return {node.member.service.cluster_uid.tag() for node in cluster.running.values()}
+
+
+async def tag_when_ready(cluster: NodeCluster) -> bytes:
+    services = [node.member.service for node in cluster.running.values()]
+    await cluster.until(lambda: all(service.is_ready()[0] for service in services))
+    await cluster.until(lambda: NO_TAG not in tags(cluster))
+    (tag,) = tags(cluster)
+    return tag
+
+
+@in_virtual_time
+async def test_the_uid_survives_restarts_and_differs_from_the_next_clusters() -> None:
+    async with cluster_of(3) as cluster:
+        assert tags(cluster) == {NO_TAG}
+        first = await tag_when_ready(cluster)
+        await cluster.crash(*cluster.ids)
+        cluster.start()
+        assert await tag_when_ready(cluster) == first
+    async with cluster_of(3, seed=1) as cluster:
+        second = await tag_when_ready(cluster)
+    assert first.startswith(b"cluster:")
+    assert second.startswith(b"cluster:")
+    assert first != second
+
+
+@in_virtual_time
+async def test_an_initial_uid_is_recorded() -> None:
+    async with cluster_of(3, initial_cluster_uid="given") as cluster:
+        assert await tag_when_ready(cluster) == b"cluster:given"
+        await cluster.until(lambda: cluster[cluster.ids[0]].machine.cluster_uid == "given")
+
+
+@in_virtual_time
+async def test_a_mixed_cluster_is_ready_without_a_uid_until_it_is_upgraded() -> None:
+    async with cluster_of(3) as cluster:
+        old = cluster.ids[0]
+        await cluster.crash(old)
+        cluster.network.levels[old] = CLUSTER_UID_LEVEL - 1
+        cluster.start(old)
+        assert await tag_when_ready(cluster) == b"cluster"
+        await cluster.crash(old)
+        del cluster.network.levels[old]
+        cluster.start(old)
+        await cluster.until(lambda: all(tag.startswith(b"cluster:") for tag in tags(cluster)))
+        assert len(tags(cluster)) == 1
