@@ -11,7 +11,15 @@ from typing import Final, NamedTuple
 from zlib import crc32
 
 from kvorum.asgi import TEXT_TYPE, EncodedResponse, encode_json
-from kvorum.errors import Conflict, FutureRevision, KvorumError, NoLeader, Rejected, Stopped
+from kvorum.errors import (
+    Conflict,
+    FutureRevision,
+    KvorumError,
+    NoLeader,
+    Overloaded,
+    Rejected,
+    Stopped,
+)
 from kvorum.etcd.api import (
     Headers,
     Messages,
@@ -29,6 +37,7 @@ from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.types import KeyRange, Record
 from kvorum.node.service import KvService
+from kvorum.node.snapshots import Backup
 from kvorum.node.types import Action, is_present
 from kvorum.raft.types import NodeId
 
@@ -229,15 +238,15 @@ class Maintenance:
         """Stream a kvorum backup in chunks, then its SHA-256, for ``etcdctl snapshot save``.
 
         Like etcd, a member without a leader sends its local state, unless it is still catching up
-        after a restart. Raises ``Rejected`` or ``OSError``.
+        after a restart. Raises ``CallFailed``, ``Rejected`` or ``OSError``.
         """
         await messages.receive()
         try:
-            backup = await self._node.open_backup()
-        except NoLeader:
-            if not is_present(self._node):
-                raise
-            backup = await self._node.open_backup(stale=True)
+            backup = await self._open_backup()
+        except (NoLeader, Overloaded, Stopped):
+            raise
+        except Rejected as error:  # For example a full disk. etcdctl retries UNAVAILABLE forever.
+            raise CallFailed(Status.FAILED_PRECONDITION, f"etcdserver: {error}") from error
         response = partial(pb.SnapshotResponse, version=VERSION)
         size_bytes, digest = backup.size_bytes + -backup.size_bytes % _BLOCK_BYTES, sha256()
         with closing(backup):
@@ -251,6 +260,14 @@ class Maintenance:
                 header, left = self._headers.now(), size_bytes - offset - len(chunk)
                 await messages.send(response(header=header, blob=chunk, remaining_bytes=left))
             await messages.send(response(header=self._headers.now(), blob=digest.digest()))
+
+    async def _open_backup(self) -> Backup:
+        try:
+            return await self._node.open_backup()
+        except NoLeader:
+            if not is_present(self._node):
+                raise
+            return await self._node.open_backup(stale=True)
 
 
 # --- Health service -------------------------------------------------------------------------------

@@ -6,11 +6,11 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from kvorum.errors import FutureRevision, NoLeader
+from kvorum.errors import FutureRevision, NoLeader, Rejected
 from kvorum.etcd.api import member_number
 from kvorum.etcd.maintenance import CHUNK_BYTES, PAGE_KEYS, Health, hash_keys
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed
+from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Put
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import node_services
@@ -92,6 +92,18 @@ async def test_a_truncated_backup_is_not_sent_as_a_valid_snapshot(
 ) -> None:
     with pytest.raises(OSError, match="ends at byte 100 of 1000"):
         await snapshot(monkeypatch, b"x" * 100, 1000)
+
+
+async def test_a_backup_that_cannot_be_written_fails_with_a_status_that_is_not_retried(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    full = AsyncMock(side_effect=Rejected("no space left"))
+    monkeypatch.setattr(FakeService, "open_backup", full, raising=False)
+    call = FakeStreamCall()
+    call.request(pb.EmptyRequest())
+    with pytest.raises(CallFailed, match="no space left") as caught:
+        await node_services(FakeService()).stream[f"{PATH}Snapshot"](call)
+    assert caught.value.status is Status.FAILED_PRECONDITION
 
 
 async def test_leadership_goes_to_the_member_with_that_number() -> None:
