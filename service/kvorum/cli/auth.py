@@ -410,14 +410,17 @@ def _new_password(arguments: Namespace, console: Console, advice: str = "") -> s
 
 
 def _line(console: Console, advice: str = "") -> str:
-    """Read a password from stdin, decoded like a password file so that one file serves for both."""
-    try:
-        password = console.stdin.buffer.readline().decode("utf-8-sig").rstrip("\r\n")
-    except UnicodeDecodeError as error:
-        raise usage_error("the password is not UTF-8; nothing was changed") from error
-    if not password:
+    if not (password := _first_line(console)):
         raise usage_error(f"no password on standard input{advice}; nothing was changed")
     return password
+
+
+def _first_line(console: Console) -> str:
+    """Read a password from stdin, decoded like a password file so that one file serves for both."""
+    try:
+        return console.stdin.buffer.readline().decode("utf-8-sig").rstrip("\r\n")
+    except UnicodeDecodeError as error:
+        raise usage_error("the password is not UTF-8; nothing was changed") from error
 
 
 # --- login and logout ------------------------------------------------------------------------
@@ -429,7 +432,7 @@ def run_login(arguments: Namespace, console: Console) -> int:
     user = arguments.name or arguments.as_user
     if not user:
         raise usage_error("a user name is required: kvorum login NAME")
-    password = password_of(user, arguments)
+    password = _login_password(user, arguments, console)
     with _client(arguments) as client:
         token = client.users.tokens.login(user, password, name="kvorum login")
     Logins().keep(arguments.endpoint, token.text, arguments.cert_file)
@@ -438,6 +441,13 @@ def run_login(arguments: Namespace, console: Console) -> int:
     if other not in (None, "", user) and not arguments.token_file:
         console.warn(f"kvorum: commands will run as {other} until you unset KVORUM_USER")
     return Exit.DONE
+
+
+def _login_password(user: str, arguments: Namespace, console: Console) -> str:
+    """Read the password from the password file, from redirected standard input, or a prompt."""
+    if password_file_of(user, arguments) or console.stdin.isatty():
+        return password_of(user, arguments)
+    return _first_line(console) or password_of(user, arguments)
 
 
 @reports_errors

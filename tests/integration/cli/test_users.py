@@ -269,6 +269,8 @@ def test_a_password_file_of_windows_serves_both_ways(node: NodeProcess, tmp_path
         assert refused.err == "kvorum: the password is not UTF-8; nothing was changed\n"
     run("auth", "enable", "--open-peers", stdin=ROOT.encode())
     command_line(node, KVORUM_PASSWORD_FILE=str(file))("login", "ann")
+    run("login", "ann", stdin=file.read_bytes())
+    run("login", "ann", stdin=b"wrong\n", code=1)
 
 
 def test_refusals_say_what_is_wrong(node: NodeProcess, tmp_path: Path) -> None:

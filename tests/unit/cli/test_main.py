@@ -8,6 +8,7 @@ import pytest
 
 from kvorum.cli.arguments import parse
 from kvorum.cli.main import main
+from kvorum.cli.suggestions import _OTHER_NAMES
 from tests.support.dead_endpoint import dead_endpoint
 
 
@@ -60,6 +61,19 @@ def test_without_a_command_all_are_listed(capsys: pytest.CaptureFixture[str]) ->
         ("remove a", "did you mean del?"),
         ("set a 1", "did you mean put?"),
         ("keys", "did you mean ls?"),
+        ("unset a", "did you mean del?"),
+        ("health", "did you mean status?"),
+        ("start", "did you mean serve?"),
+        ("SET a 1", "did you mean put?"),
+        ("leave", "did you mean member remove?"),
+        ("lease timetolive 1", "did you mean show?"),
+        ("user grant-role a b", "did you mean grant?"),
+        ("sattus", "did you mean status?"),
+        ("snap", "did you mean snapshot?"),
+        *(
+            (other, "see `kvorum --help`")
+            for other in ("stop", "select", "unlock", "hget", "expire", "rollback", "dek", "log")
+        ),
         ("recovr", "see `kvorum --help`"),
         ("member remov", "see `kvorum member --help`"),
     ],
@@ -227,3 +241,13 @@ def test_an_unreachable_cluster(
         monkeypatch.setenv("KVORUM_ENDPOINT", dead)
         assert main(line.split()) == 5
         assert f"{dead} cannot be reached" in capsys.readouterr().err
+
+
+def test_every_suggested_command_exists(capsys: pytest.CaptureFixture[str]) -> None:
+    for group, commands in _OTHER_NAMES.items():
+        for command in ",".join(commands).replace(" or ", ",").split(","):
+            words, _, option = command.partition("--")
+            with pytest.raises(SystemExit) as caught:
+                main([*group.split(), *words.split(), "--help"])
+            assert caught.value.code == 0, command
+            assert f"--{option}" in capsys.readouterr().out

@@ -21,10 +21,12 @@ def add_commands(commands: Commands) -> None:
 
 LOGIN = """\
 Log in with a password and save a token, so that later commands to the same endpoints do not need
---user. NAME defaults to --user or KVORUM_USER.
+--user. NAME defaults to --user or KVORUM_USER. The password is read from KVORUM_PASSWORD_FILE, from
+standard input, or from a prompt.
 
 examples:
   kvorum login ann
+  kvorum login ann < password.txt
   kvorum login ann --endpoint https://node1:8081
 """
 

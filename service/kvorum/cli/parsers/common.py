@@ -16,7 +16,7 @@ from argparse import (
     _ActionsContainer,
     _SubParsersAction,
 )
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from importlib import import_module
 from itertools import islice
@@ -25,6 +25,7 @@ from typing import Any, NamedTuple, NoReturn, cast
 
 from kvorum.cli.console import EXIT_CODES, Console
 from kvorum.cli.errors import report_failure, usage_error
+from kvorum.cli.suggestions import suggestion
 from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
 from kvorum.saved_text import with_home
@@ -151,22 +152,6 @@ def duration_s(text: str) -> float:
 
 # --- Parsers ---------------------------------------------------------------------------------
 
-_SYNONYMS = {
-    "add": "put",
-    "cat": "get",
-    "delete": "del",
-    "keys": "ls",
-    "list": "ls",
-    "read": "get",
-    "remove": "del",
-    "rm": "del",
-    "set": "put",
-    "write": "put",
-}
-"""Command names of other tools, mapped to the command to suggest instead."""
-_DESTRUCTIVE = frozenset({"compact", "del", "recover", "remove", "restore", "revoke"})
-"""Commands that are never suggested for a typo."""
-
 
 class CommandParser(ArgumentParser):
     """An argument parser that accepts options anywhere, as in ``put KEY --ttl 30s VALUE``.
@@ -216,7 +201,7 @@ class CommandParser(ArgumentParser):
     def _check_value(self, action: Action, value: Any) -> None:
         """Validate an argument against its choices, suggesting a match for a mistyped command."""
         if isinstance(action, _SubParsersAction) and value not in action.choices:
-            likeliest = _closest_command(str(value), action.choices)
+            likeliest = suggestion(str(value), self.prog.partition(" ")[2], action.choices)
             hint = f"did you mean {likeliest}?" if likeliest else f"see `{self.prog} --help`"
             self.error(f"unknown command {value!r}; {hint}")
         super()._check_value(action, value)
@@ -258,15 +243,6 @@ def parser_class(words: Sequence[str]) -> type[CommandParser]:
     except ArgumentError:  # -o without a value
         return CommandParser
     return JsonParser if found.output == "json" else CommandParser
-
-
-def _closest_command(word: str, commands: Iterable[str]) -> str:
-    from difflib import get_close_matches  # noqa: PLC0415  # only needed for typos
-
-    known = set(commands)
-    if _SYNONYMS.get(word) in known:
-        return _SYNONYMS[word]
-    return next(iter(get_close_matches(word, sorted(known - _DESTRUCTIVE), 1)), "")
 
 
 class Commands:
