@@ -86,6 +86,8 @@ def main() -> int:
                 moves.there_and_back(their_address, ours_alone)
                 moves.with_authentication(their_address, ours_alone, Path(directory))
             moves.refusals(their_address)
+            with moves.node(Path(directory) / "secured") as ours_alone:
+                moves.users_move_back(their_address, ours_alone, Path(directory))
             print("migrated keys from etcd to kvorum and back")
     return 1 if theirs.differences or ours.differences or found else 0
 

@@ -1,6 +1,8 @@
 """Migrates keys from an etcd server to a kvorum cluster and back, while they are changing."""
 
 import asyncio
+import json
+import re
 import signal
 from base64 import b64decode, b64encode
 from collections.abc import Iterator, Mapping
@@ -30,6 +32,7 @@ KEYS = 1200
 PREFIX = "move/"
 TTL_S = 3
 INTERRUPTED = 130
+ROOT_PASSWORD = "the password in kvorum"
 
 
 class EtcdKeys:
@@ -113,7 +116,7 @@ def there_and_back(etcd_address: str, endpoint: str) -> None:
         process.send_signal(signal.SIGINT)
         code, out, _ = ended(process)
         assert code == INTERRUPTED
-        assert out.startswith("everything up to revision ")
+        assert out.startswith("every key up to revision ")
     assert run(*there, "--once").out.endswith(" of etcd is in kvorum\n")
     _back(etcd, run, etcd_address)
     assert ours() == etcd.all()
@@ -132,6 +135,65 @@ def _back(etcd: EtcdKeys, run: CommandLine, etcd_address: str) -> None:
         eventually("the changes are copied", lambda: etcd.all().get("newer") == b"1")
         process.terminate()
         assert ended(process)[0] == 128 + signal.SIGTERM
+
+
+def _add_users(client: Client) -> None:
+    users = client.users
+    for role in ("app", "taken", "all"):
+        users.roles.add(role)
+    users.roles.grant("app", "both", prefix=PREFIX)
+    users.roles.grant("app", "read", key="k")
+    users.roles.grant("app", "write", start="x")
+    users.roles.grant("taken", "read", start="a", end="b")
+    users.roles.grant("all", "read", prefix="")
+    users.add("root", ROOT_PASSWORD, roles=["root"])
+    users.add("ann", "a long password", roles=["app", "kvorum:backup"])
+    users.add("robot", roles=["all"])
+    users.tokens.create("nightly", user="robot")
+
+
+def users_move_back(etcd_address: str, endpoint: str, directory: Path) -> None:
+    """Export a secured cluster, and use its roles in etcd after following the printed steps."""
+    etcd, password = EtcdKeys(etcd_address), directory / "root-password"
+    password.write_text(ROOT_PASSWORD)
+    etcd.ask("auth/role/add", name="taken")
+    etcd.ask("auth/user/add", name="former", password="of former")
+    with Client(endpoint) as client:
+        _add_users(client)
+        client.put(f"{PREFIX}kept", 1)
+        assert client.once("job", 1)
+        client.users.set_mode("on", root_password=ROOT_PASSWORD)
+    run = CommandLine(endpoint)
+    run.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(password)}
+    back = ("export", "--to-etcd", etcd_address, "--once", "--replace")
+    assert "copied only without --prefix" in run(*back, "--prefix", PREFIX).err
+    assert "ann" not in str(etcd.ask("auth/user/list"))
+    assert run(*back).err.startswith("kvorum: added ")
+    left = json.loads(run(*back, "-o", "json").out)["notCopied"]
+    patterns = (
+        "already has with other permissions: taken$",
+        "only etcd has: former",
+        "^passwords: .*: ann, root$",
+        "kvorum:backup of ann$",
+        "^1 API token",
+        "^authentication: it is disabled in etcd",
+        "^1 key of kvorum's locks",
+        r"^revisions: .* --bump-revision \d+ --mark-compacted",
+    )
+    assert all(re.search(*pair) for pair in zip(patterns, left, strict=True)), left
+    for user in ("root", "ann"):
+        etcd.ask("auth/user/changepw", name=user, password=f"of {user}")
+    etcd.ask("auth/enable")
+    try:
+        ann = EtcdKeys(etcd_address, user="ann")
+        assert ann.all() == {"kept": b"1"}
+        ann.ask("kv/range", key=_base64(b"k"))
+        ann.ask("kv/put", key=_base64(b"z"))
+        for path, key in (("kv/put", b"k"), ("kv/range", b"k2"), ("kv/range", b"z")):
+            with pytest.raises(httpx.HTTPStatusError, match="403"):
+                ann.ask(path, key=_base64(key))
+    finally:
+        EtcdKeys(etcd_address, user="root").ask("auth/disable")
 
 
 @contextmanager

@@ -1,9 +1,13 @@
 """Migrations against kvorum's own etcd API. ``make etcd`` runs them against etcd."""
 
+import asyncio
 import signal
 from base64 import b64decode, b64encode
+from itertools import chain
 from pathlib import Path
 
+from kvorum.cli.migration import KvorumStore
+from kvorum.client import AsyncClient
 from tests.etcd import moves, servers
 from tests.support.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
@@ -20,6 +24,11 @@ def test_keys_move_there_and_back(tmp_path: Path) -> None:
 def test_migrations_log_in(tmp_path: Path) -> None:
     with servers.kvorum(tmp_path) as address, moves.node(tmp_path / "moved") as endpoint:
         moves.with_authentication(address, endpoint, tmp_path)
+
+
+def test_users_move_back_and_the_rest_is_listed(tmp_path: Path) -> None:
+    with servers.kvorum(tmp_path) as address, moves.node(tmp_path / "moved") as endpoint:
+        moves.users_move_back(address, endpoint, tmp_path)
 
 
 def test_import_resumes_after_etcd_restarts(tmp_path: Path) -> None:
@@ -73,8 +82,8 @@ def _text(raw: bytes) -> str:
     return b64encode(raw).decode()
 
 
-def test_keys_that_are_not_utf8_are_left_out(tmp_path: Path) -> None:
-    """They are not confused with their escaped spellings, nor deleted from the target."""
+def test_keys_that_are_not_utf8_move_only_to_etcd(tmp_path: Path) -> None:
+    """They are not confused with their escaped spellings."""
     address = f"localhost:{free_port()}"
     old, source = NodeProcess(tmp_path), moves.EtcdKeys(address)
     (tmp_path / "new").mkdir()
@@ -86,35 +95,36 @@ def test_keys_that_are_not_utf8_are_left_out(tmp_path: Path) -> None:
             run = CommandLine(f"http://{old.environ['REST_ADDRESS']}")
             put_raw(source, b"1", *NAMELESS, b"move/a", "move/\u00e9".encode())
             put_raw(target, b"2", NAMELESS[0], b"move/\x91", b"move/b")
-            ran = run(*to_etcd, "--once", code=1)
-            assert ran.out.endswith(f" of kvorum is in etcd, except for {len(NAMELESS)} keys\n")
-            assert "kvorum: move/\\x900000: the key is not UTF-8\n" in ran.err
-            copied = {b"move/a": b"1", "move/\u00e9".encode(): b"1"}
-            assert raw_keys(target) == copied | {NAMELESS[0]: b"2"}
+            assert run(*to_etcd, "--once").out.endswith(" of kvorum is in etcd\n")
+            assert raw_keys(target) == raw_keys(source)
 
             with run.started(*to_etcd) as process:
                 assert process.stderr is not None
-                while "copied" not in process.stderr.readline():
-                    pass
-                put_raw(source, b"3", NAMELESS[0], b"move/\x92", b"move/\\x93")
-                source.ask("kv/deleterange", key=_text(NAMELESS[0]))
-                put_raw(source, b"3", b"move/\x93", b"move/last")
-                source.ask("kv/deleterange", key=_text(b"move/\x93"))
-                put_raw(source, b"4", b"move/last")
-                eventually(
-                    "the changes are copied", lambda: raw_keys(target).get(b"move/last") == b"4"
-                )
+                assert "following until Ctrl-C" in process.stderr.readline()
+                twins = [(b"move/%c" % byte, b"move/\\x%x" % byte) for byte in range(0x93, 0x97)]
+                put_raw(source, b"3", b"move/" + b"\xff" * 900, *chain(*twins))
+                for key in (NAMELESS[0], twins[0][0], twins[1][1]):
+                    source.ask("kv/deleterange", key=_text(key))
+                put_raw(source, b"4", twins[2][0], twins[3][1], b"move/last")
+                eventually("the changes are copied", lambda: b"move/last" in raw_keys(target))
                 process.send_signal(signal.SIGINT)
-                assert f"except for {len(NAMELESS)} keys" in ended(process)[1]
-            followed = copied | {b"move/\\x93": b"3", b"move/last": b"4"}
-            assert raw_keys(target) == followed | {NAMELESS[0]: b"2"}
+                assert "except" not in ended(process)[1]
+            assert raw_keys(target) == raw_keys(source)
+            assert asyncio.run(_read(old.url, NAMELESS[7], NAMELESS[0])) == [b"1", None]
 
             from_etcd = ("import", "--from-etcd", new_address, "--only", "move/", "--once")
             assert "--replace" in run(*from_etcd, code=1).err
-            put_raw(target, b"5", b"move/a")
+            put_raw(target, b"5", b"move/a", b"move/\x91")
             ran = run(*from_etcd, "--replace", code=1)
-            assert ran.out.endswith(f", except for {len(NAMELESS) + 1} keys\n")
-            assert raw_keys(source).keys() - {*NAMELESS, b"move/\x92"} == followed.keys()
+            assert ran.out.endswith(", except for 1 key\n")
+            assert "kvorum: move/\\x91: the key is not UTF-8\n" in ran.err
             assert raw_keys(source)[b"move/a"] == b"5"
         finally:
             old.close()
+
+
+async def _read(endpoint: str, *keys: bytes) -> list[bytes | None]:
+    """Read keys as a migration does after their lease has expired."""
+    async with AsyncClient(endpoint) as client:
+        found = [await KvorumStore(client, "").get(key) for key in keys]
+    return [entry and entry.value for entry in found]

@@ -17,6 +17,7 @@ from typing import Final
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed, failed, usage_error
+from kvorum.cli.handover import Handover, revision_advice
 from kvorum.cli.migrator import MARKER_PREFIX, Callbacks, Migrator, is_text
 from kvorum.cli.output import (
     LINES_EVERY_S,
@@ -63,6 +64,7 @@ class KvorumStore:
 
     name = "kvorum"
     operations_max = 500
+    takes_any_key = False
 
     def __init__(self, client: AsyncClient, prefix: str) -> None:
         self._client = client
@@ -114,10 +116,20 @@ class KvorumStore:
 
     async def get(self, key: bytes) -> Entry | None:
         with _translated():
+            if not is_text(key):
+                return await self._find(key)
             try:
                 return _entry(await self._client.get(key.decode()))
             except errors.NotFound:
                 return None
+
+    async def _find(self, key: bytes) -> Entry | None:
+        """Read a key that is not UTF-8, by listing the keys that share its valid beginning."""
+        stem = re.split("[\udc80-\udcff]", key.decode(errors="surrogateescape"))[0]
+        async for item in self._client.range(prefix=stem, page_size=PAGE_KEYS):
+            if (entry := _entry(item)).key >= key:
+                return entry if entry.key == key else None
+        return None
 
     async def write(self, entries: Sequence[Entry], mark: Mark) -> int | None:
         try:
@@ -135,25 +147,32 @@ class KvorumStore:
         with _translated():
             async with watch:
                 async for change in watch:
-                    entries: list[Entry] = []
-                    for event in change.events:
-                        entries += await self._changed(event, change.revision)
+                    entries = await self._changed(change.events, change.revision)
                     yield [Change(change.revision, entries)]
 
-    async def _changed(self, event: Event, revision: int) -> Sequence[Entry]:
-        """Convert a watch event to the puts or deletes to apply to the migration target.
+    async def _changed(self, events: Sequence[Event], revision: int) -> Sequence[Entry]:
+        """Convert the events of one revision to the puts and deletes for the migration target.
 
         Watches report a non-UTF-8 key in escaped form, which may also be the name of a real key.
+        The event of such a real key is recognized by reading it.
         """
-        name = event.key.encode()
-        entry = Entry(name, None, "", revision) if event.item is None else _entry(event.item)
-        if not _SHOWN_BYTE.search(name):
-            return [entry]
-        named = await self._at(event.key, revision)
-        if named is not None and named.mod_revision == revision:
-            return [_entry(named)]
-        other = entry._replace(key=_shown_bytes(name))
-        return [other] if named is not None or event.item is not None else [other, entry]
+        entries: list[Entry] = []
+        escaped: dict[bytes, list[Entry]] = {}
+        for event in events:
+            name = event.key.encode()
+            entry = Entry(name, None, "", revision) if event.item is None else _entry(event.item)
+            (escaped.setdefault(name, []) if _SHOWN_BYTE.search(name) else entries).append(entry)
+        for name, alike in escaped.items():
+            deletes = [entry for entry in alike if entry.value is None]
+            if (named := await self._at(name.decode(), revision)) is None:
+                if deletes and await self._at(name.decode(), revision - 1):
+                    entries.append(deletes[0])
+                    alike.remove(deletes[0])
+            elif named.mod_revision == revision:
+                entries.append(_entry(named))
+                alike.remove(min(alike, key=partial(_mismatches, _entry(named))))
+            entries += [entry._replace(key=_shown_bytes(name)) for entry in alike]
+        return entries
 
     async def _at(self, name: str, revision: int) -> KeyValue | None:
         """Read a key at a revision, retrying timeouts indefinitely, as the watch does."""
@@ -161,7 +180,7 @@ class KvorumStore:
             with suppress(errors.DeadlineExceeded):
                 try:
                     return await self._client.get(name, revision=revision)
-                except errors.NotFound:
+                except (errors.NotFound, errors.TooLarge):  # Escapes make a name longer.
                     return None
 
     async def ttl_s(self, lease: str) -> float:
@@ -214,6 +233,11 @@ def _behind(prefix: str) -> str | None:
 
 def _entry(item: KeyValue) -> Entry:
     return Entry(item.key_bytes or item.key.encode(), item.raw, item.lease, item.mod_revision)
+
+
+def _mismatches(read: Entry, watched: Entry) -> tuple[bool, bool, bool]:
+    """Rank how unlike a watch event is to a key that was read. Watches reformat JSON."""
+    return watched.value is None, watched.lease != read.lease, watched.value != read.value
 
 
 def _shown_bytes(name: bytes) -> bytes:
@@ -272,6 +296,8 @@ class _Migration:
         self._reported_s = 0.0
         self._migrator: Migrator | None = None
         self._present = 0
+        self._handover: Handover | None = None
+        self._revision_advice = "revisions: etcd counts its own, so resumed watches may hang"
         self._names = ("etcd", "kvorum") if is_import else ("kvorum", "etcd")
 
     def run(self) -> int:
@@ -316,6 +342,8 @@ class _Migration:
             try:
                 etcd = EtcdStore(calls, self._prefix.encode(), self._note)
                 ours = KvorumStore(client, self._prefix)
+                if not self._is_import:
+                    self._handover = Handover(client, calls, self._prefix)
                 await self._between(*((etcd, ours) if self._is_import else (ours, etcd)))
             finally:
                 await calls.close()
@@ -331,6 +359,7 @@ class _Migration:
             copying=partial(progress, self._console, "copying"),
             copied=self._report_copied,
             reached=self._report_reached,
+            after_first_copy=partial(self._hand_over, source, target),
         )
         self._migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks)
         follows, replaces = not self._arguments.once, self._arguments.replace
@@ -341,7 +370,24 @@ class _Migration:
                 async with asyncio.timeout(PRESENT_S):
                     await self._migrator.confirm()
                     self._present = await source.revision()
+                    await self._compare_revisions(source, target)
             raise
+
+    async def _hand_over(self, source: Store, target: Store) -> None:
+        if self._handover is not None:
+            await self._handover.run()
+            with suppress(Unreachable):  # The migration itself deals with an outage.
+                await self._compare_revisions(source, target)
+
+    async def _compare_revisions(self, source: Store, target: Store) -> None:
+        if self._handover is not None:
+            ours, theirs = await source.revision(), await target.revision()
+            self._revision_advice = revision_advice(ours, theirs)
+
+    def _not_copied(self) -> list[str]:
+        if self._handover is None:
+            return []
+        return [*self._handover.left, self._revision_advice]
 
     def _note(self, text: str) -> None:
         self._console.warn(f"kvorum: {printable(text)}")
@@ -369,7 +415,13 @@ class _Migration:
         if migrator is None or not (migrator.revision or migrator.keys):
             return
         self._failures.finish()
+        handover = self._handover
         if self._arguments.output != "json":
+            if handover and (handover.added_users or handover.added_roles):
+                users, roles = handover.added_users, handover.added_roles
+                self._note(f"added {counted(users, 'user')} and {counted(roles, 'role')} to etcd")
+            for text in self._not_copied():
+                self._note(f"not copied: {text}")
             self._console.say(self._last_line(migrator))
             return
         failures = [{"key": _shown(key), "error": why} for key, why in migrator.failures.items()]
@@ -377,6 +429,9 @@ class _Migration:
         fields["failures"] = failures[:FAILURES_LISTED]
         if self._present:
             fields["sourceRevision"] = self._present
+        if handover:
+            fields |= {"addedUsers": handover.added_users, "addedRoles": handover.added_roles}
+            fields["notCopied"] = self._not_copied()
         self._console.say(json_block(fields))
 
     def _last_line(self, migrator: Migrator) -> str:
@@ -384,7 +439,7 @@ class _Migration:
         if not migrator.revision:
             advice = "run the same command again to continue"
             return f"{target} may be missing keys from {source}; {advice}"
-        line = f"everything up to revision {migrator.revision} of {source} is in {target}"
+        line = f"every key up to revision {migrator.revision} of {source} is in {target}"
         if migrator.failures:
             line += f", except for {counted(len(migrator.failures), 'key')}"
         return line + (f"; {source} is at revision {self._present}" if self._present else "")

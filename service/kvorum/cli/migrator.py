@@ -260,9 +260,9 @@ class Writer:
         """Buffer an entry for the next :meth:`flush`, writing the buffer first if it is full.
 
         ``is_surplus`` marks a key that exists only in the target. Any other key that is not UTF-8
-        is rejected, because one of the two stores cannot address it.
+        is rejected if the target cannot address it.
         """
-        if not (is_surplus or is_text(entry.key)):
+        if not (is_surplus or self._target.takes_any_key or is_text(entry.key)):
             self._record_rejection(entry, "the key is not UTF-8")
             return
         size = size_of(entry)
@@ -354,6 +354,8 @@ class Callbacks(NamedTuple):
     copied: Callable[[], None]
     reached: Callable[[int], None]
     """Called with each source revision that the target has reached."""
+    after_first_copy: Callable[[], Awaitable[None]] | None = None
+    """Called while leases are renewed, and again if that copy must be repeated."""
 
 
 class Migrator:
@@ -397,6 +399,8 @@ class Migrator:
             try:
                 copy = partial(self._copy, replaces=replaces)
                 await (self._with_retries(copy) if was_copied else copy())
+                if self._callbacks.after_first_copy and not was_copied:
+                    await self._callbacks.after_first_copy()
                 if not self._leases.lapsed.is_set():
                     if not follows:
                         return
@@ -431,7 +435,7 @@ class Migrator:
             ours, theirs = self._copied(first, on_progress), _present(self._target)
             async for entry in differences(ours, theirs):
                 await self._writer.add(entry, is_surplus=entry.value is None)
-                if entry.lease and is_text(entry.key):
+                if entry.lease and (self._target.takes_any_key or is_text(entry.key)):
                     leased[entry.key] = entry.lease
             await self._writer.flush(first.revision)
             await self._recopy_leased(leased, first.revision)

@@ -86,6 +86,8 @@ class Store(Protocol):
     name: str
     operations_max: int
     """The most entries in one write, not counting the mark."""
+    takes_any_key: bool
+    """Whether keys that are not UTF-8 can be written."""
 
     async def cluster_id(self) -> str: ...
 
@@ -288,6 +290,7 @@ class EtcdStore:
 
     name = "etcd"
     operations_max = 127
+    takes_any_key = True
 
     def __init__(self, calls: FailoverClient, prefix: bytes, report: Callable[[str], None]) -> None:
         self._calls = calls

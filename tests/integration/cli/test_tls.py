@@ -50,6 +50,6 @@ def test_keys_move_between_two_clusters_by_tls(
     one, other = runs
     one("put", "colour", "green")
     source = ("--from-etcd", f"https://{addresses[0]}", "--etcd-cacert", str(authority.ca))
-    assert "everything up to revision" in other("import", *source, "--once").out
+    assert "every key up to revision" in other("import", *source, "--once").out
     assert "green" in other("get", "colour").out
     assert "certificate" in other("get", "colour", "--cacert", str(pair.key), code=1).err

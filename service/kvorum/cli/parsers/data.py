@@ -472,6 +472,8 @@ export smaller prefixes, raise the nodes' HISTORY_* settings, or use `kvorum sna
 `kvorum backup`, which do not need the history.
 
 With --to-etcd, copy the keys to a running etcd cluster and then mirror changes until Ctrl-C.
+Without --prefix, add the users and roles that etcd lacks. At the end, list what was not copied,
+such as passwords and revisions.
 
 examples:
   kvorum export backup.jsonl

@@ -22,6 +22,7 @@ class MemoryStore:
     """An in-memory store that rejects keys longer than 20 bytes."""
 
     operations_max = 4
+    takes_any_key = False
 
     def __init__(self, name: str) -> None:
         self.name = name
