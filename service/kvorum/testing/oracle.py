@@ -179,6 +179,7 @@ def check_state(oracle: Oracle, machine: StateMachine, node: str) -> None:
     if difference := oracle.users.difference_from(machine.users):
         raise WrongAnswer(f"the auth table of {node} has {difference}")
     leases = {lease.id: lease.deadline_ms for lease in machine.leases("", 1 << 20)}
-    expected = {id_: lease.deadline_ms for id_, lease in store.leases.items()}
+    deadlines = {id_: lease.deadline_ms for id_, lease in store.leases.items()}
+    expected = {id_: at_ms for id_, at_ms in deadlines.items() if at_ms > store.now_ms}
     if leases != expected:
         raise WrongAnswer(f"{node} has the leases {leases}, not {expected}")

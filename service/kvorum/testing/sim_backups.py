@@ -44,7 +44,7 @@ class Saver(Actor):
         request_id = self._new_id()
         try:
             written = await self._call(lambda service: service.put(request_id, b"saver", b"1"))
-            raw = await self._call(lambda service: asyncio.ensure_future(_read(service)))
+            raw = await self._call(lambda service: asyncio.ensure_future(read_backup(service)))
         except (Rejected, OutcomeUnknown, OSError, SnapshotDamaged):
             return
         fs = MemoryFileSystem()
@@ -53,7 +53,8 @@ class Saver(Actor):
         self.saved.append(Saved(backup.machine, written.revision))
 
 
-async def _read(service: KvService) -> bytes:
+async def read_backup(service: KvService) -> bytes:
+    """Download a full backup from a node."""
     raw = b""
     with closing(await service.open_backup()) as backup:
         while piece := await backup.read(len(raw), _PIECE_BYTES):

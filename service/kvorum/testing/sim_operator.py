@@ -56,7 +56,7 @@ class Operator:
     def _clear(self, machine: SimulatedMachine, node: RunningNode, assigned: NodeId | None) -> None:
         """Decommission or reset a node that was removed or replaced, or has not joined yet."""
         is_new = not node.core.state.log.last_index
-        if is_new and assigned is not None:
+        if is_new and (assigned is not None or machine.options.is_read_replica):
             return  # The cluster will assign it an ID.
         # With an empty disk, a sole founding member would bootstrap a new cluster.
         is_alone = len(machine.tenant.members) == 1

@@ -209,10 +209,12 @@ class _Simulation:
         await cluster.until(lambda: _is_caught_up(cluster), timeout_s, "all nodes caught up again")
         back_s = 4 * AWAY_S_MAX  # Watchers may disconnect again.
         await cluster.until(lambda: _all_seen(cluster), timeout_s + back_s, "watchers caught up")
-        for workload in self._workloads:
-            await cluster.until(
-                workload.is_settled, timeout_s, f"{type(workload).__name__} settled"
-            )
+
+        def is_quiet() -> bool:
+            is_settled = all(workload.is_settled() for workload in self._workloads)
+            return is_settled and _all_seen(cluster) and _is_caught_up(cluster)
+
+        await cluster.until(is_quiet, timeout_s + back_s, "nodes and observers caught up together")
 
     async def _progress(self, node: RunningNode) -> None:
         """Check that a node accepts a write and reads it back."""

@@ -33,11 +33,10 @@ class Etcd(Workload):
         self.add_client(leases.grant, pause_s=0.8)
         self.add_client(leases.keep_alive, pause_s=0.5)
         create = pb.WatchCreateRequest
+        hidden = self.random.choice((create.NOPUT, create.NODELETE))
         self._watches = watches = [
             Watch(create(key=PREFIX, range_end=PREFIX_END, prev_kv=True, progress_notify=True)),
-            Watch(
-                create(key=b"e/0", filters=[self.random.choice((create.NOPUT, create.NODELETE))])
-            ),
+            Watch(create(key=b"e/0", filters=[hidden], progress_notify=True)),
         ]
         self.add_client(WatchClient(self, port, watches).watch, pause_s=0.5, is_observer=True)
 

@@ -1,0 +1,132 @@
+"""The workload of an administrator, who changes users, roles and tokens, and raises alarms.
+
+Changes are drawn blindly from a few names, so the store must reject many of them. The reference
+model decides every status, and what the auth table holds in the end.
+"""
+
+import asyncio
+from collections.abc import Awaitable
+from contextlib import suppress
+
+from kvorum.errors import Conflict
+from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.http2.calls import CallFailed
+from kvorum.mvcc.commands import (
+    Access,
+    AddRole,
+    AddToken,
+    AddUser,
+    Change,
+    DeleteRole,
+    DeleteUser,
+    GrantPermission,
+    GrantRole,
+    Mode,
+    Permission,
+    RehashPassword,
+    RevokeAllTokens,
+    RevokePermission,
+    RevokeRole,
+    RevokeTokens,
+    RotateToken,
+    SetMode,
+    SetPassword,
+    SetUp,
+    UseTokens,
+)
+from kvorum.mvcc.format_level import BCRYPT_LEVEL
+from kvorum.mvcc.types import Outcome, prefix_range
+from kvorum.node.service import KvService
+from kvorum.testing.sim_users import Warden
+from kvorum.testing.workloads.base import Workload
+from kvorum.testing.workloads.etcd_port import EtcdPort
+
+_USERS = ("ann", "ann", "bob")
+_ROLES = ("readers", "readers", "readers", "writers", "kvorum:backup", "kvorum:other")
+_RANGES = (prefix_range(b"a/"), prefix_range(b"z/"))
+_ALARMED_MEMBER = 7
+
+
+class Administration(Workload):
+    def start(self) -> None:
+        # A seed with a warden leaves the mode to it, and the first two users.
+        self._warden = next((u for u in self.cluster.users if isinstance(u, Warden)), None)
+        self._is_set_up = False
+        self._port = EtcdPort(self.cluster, self.line, self.random)
+        self.add_client(*[self._change_users] * 16, self._change_mode, self._alarm, pause_s=0.2)
+
+    async def finish(self) -> None:
+        """Let anonymous clients and puts through again, so that the last checks have input."""
+        if self._warden is None:
+            while not await self._change(SetMode(Mode.OFF)):
+                pass
+        while not await self.write(lambda kv, id_: kv.set_alarm(id_, _ALARMED_MEMBER, is_on=False)):
+            pass
+
+    async def _change(self, change: Change) -> Outcome | None:
+        def ask(service: KvService, request_id: str) -> Awaitable[Outcome]:
+            if service.format_level < BCRYPT_LEVEL:
+                raise Conflict("the cluster is being upgraded")
+            return service.change_users(request_id, change)
+
+        outcome = await self.write(ask)
+        self.counts["auth changes"] += outcome is not None and outcome.success
+        return outcome
+
+    async def _change_users(self) -> None:
+        if self._warden is not None and not self._warden.token:
+            return
+        if self._is_set_up:
+            await asyncio.gather(*map(self._change, self.random.sample(self._changes(), 3)))
+            return
+        users = AddUser("root", "", ("root",)), AddUser("ann", "$2b$1", ("readers",))
+        grant = GrantPermission("readers", Permission(Access.READ, _RANGES[0]))
+        self._is_set_up = await self._change(SetUp(users, ("readers",), (grant,))) is not None
+        if self._warden is None:
+            await self._change(SetMode(Mode.OFF))
+
+    def _changes(self) -> list[Change]:
+        """Return one change of each kind, and more of those that add something."""
+        choice = self.random.choice
+        user, role, keys, token = choice(_USERS), choice(_ROLES), choice(_RANGES), choice("123")
+        digest, name = self.random.randbytes(32), choice(("ci", "cron"))
+        lasts_ms, password_hash = choice((0, 0, 2500)), choice(("$2b$1", "$2b$2", "$scrypt$3"))
+        known = [node.machine.users.users.get(user) for node in self.cluster.running]
+        generation = next((each.generation for each in known if each), 0)
+        additions: list[Change] = [
+            AddUser(user, password_hash, choice(((), (role,)))),
+            AddRole(role),
+            GrantRole(user, role),
+            GrantPermission(role, Permission(choice(tuple(Access)), keys)),
+            AddToken(token, user, digest, name, lasts_ms),
+            AddToken(token, user, digest, name, lasts_ms, idle_ms=1500, generation=generation),
+            RotateToken(token, digest, choice((0, 700)), lasts_ms),
+        ]
+        return [
+            *additions * 2,
+            DeleteUser(choice((user, user, "root")) if self._warden else user),
+            SetPassword(user, password_hash),
+            RehashPassword(user, generation, "$scrypt$4"),
+            RevokeRole(user, role),
+            DeleteRole(role),
+            RevokePermission(role, keys),
+            RevokeTokens((token,)),
+            RevokeAllTokens(user if self._warden else choice((user, ""))),
+            UseTokens(("1", "2", "3")),
+        ]
+
+    async def _change_mode(self) -> None:
+        if self._warden is None and self._is_set_up:
+            await self._change(SetMode(self.random.choice((Mode.OPTIONAL, Mode.ON))))
+            await asyncio.sleep(self.random.random() * 0.5)
+            await self._change(SetMode(Mode.OFF))
+
+    async def _alarm(self) -> None:
+        """Raise a NOSPACE alarm through etcd's API for a moment."""
+        request = pb.AlarmRequest(memberID=_ALARMED_MEMBER, alarm=pb.NOSPACE)
+        for action in (request.ACTIVATE, request.DEACTIVATE, request.DEACTIVATE):
+            request.action = action
+            with suppress(CallFailed):
+                await self._port.call("Alarm", request)
+                self.counts["alarm changes"] += 1
+            await asyncio.sleep(self.random.random() * 0.3)
