@@ -201,13 +201,14 @@ class StateMachine(StateReads):
     """
 
     __slots__ = (
-        *("applied_index", "_execution", "_puts", "_steps", "_writes"),
+        *("applied_index", "_execution", "_puts", "_sliced", "_steps", "_writes"),
         *("count", "events", "get", "get_at", "range"),
     )
 
     applied_index: int
     """The index of the last applied entry, or 0."""
     _steps: Generator[None, None, list[Outcome]] | None  # the rest of a partly applied entry
+    _sliced: Sequence[Command]  # all of its commands
 
     def __init__(
         self,
@@ -237,6 +238,10 @@ class StateMachine(StateReads):
     def is_applying(self) -> bool:
         """Whether an entry is partly applied. Its state can be read, but not hashed or frozen."""
         return self._steps is not None
+
+    def applying_request_ids(self) -> set[str]:
+        """Return the request IDs in the partly applied entry, if there is one."""
+        return {command.request_id for command in self._sliced}
 
     @property
     def state_hash(self) -> int:
@@ -336,6 +341,7 @@ class StateMachine(StateReads):
             if deadline_ms is None or deadline_ms > time_ms:
                 return self._finish(index, stamp, results)
         self._steps = self._apply_rest(index, stamp, commands[len(results) :], results)
+        self._sliced = commands
         return self.resume()
 
     def resume(self) -> list[Outcome] | None:
@@ -344,7 +350,7 @@ class StateMachine(StateReads):
         try:
             next(self._steps)
         except StopIteration as end:
-            self._steps = None
+            self._steps, self._sliced = None, ()
             return cast("list[Outcome]", end.value)
         shadow = self._store.shadow
         self._show(self._store if shadow is None else shadow)
@@ -532,7 +538,7 @@ class StateMachine(StateReads):
     def _connect(self) -> None:
         """Build the objects that read and write the state, after parts of it were replaced."""
         store, leases, quota = self._store, self._leases, self._quota
-        self._steps = None
+        self._steps, self._sliced = None, ()
         self._show(store)
         self._writes = Writes(store, leases)
         self._execution = Execution(

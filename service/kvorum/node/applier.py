@@ -64,8 +64,9 @@ class Applier:
         entry that deletes many keys takes many calls, between which it is :attr:`paused`.
         """
         log, now_s = self._log, self._clock.monotonic_s()
-        if self.paused is not None and not self._resume(*self.paused, now_s + self._long_slice_s):
-            return
+        if self.paused is not None:
+            self._resume(*self.paused, now_s + self._long_slice_s)
+            return  # Even if it is complete: snapshots and backups can start only between entries.
         until_s = now_s + APPLY_SLICE_S
         for _ in range(COMMITTED_MAX):
             if log.applied == log.commit or now_s >= until_s:
@@ -98,16 +99,15 @@ class Applier:
                 self._apply_other(entry)
                 self._notify(entry, (), start_ns)
 
-    def _resume(self, entry: Entry, start_ns: int | None, start_s: float, until_s: float) -> bool:
-        """Continue the paused entry until ``until_s``, and return whether it is complete."""
+    def _resume(self, entry: Entry, start_ns: int | None, start_s: float, until_s: float) -> None:
+        """Continue the paused entry until it is complete, or until ``until_s``."""
         while (outcomes := self._state_machine.resume()) is None:
             if self._clock.monotonic_s() >= until_s:
-                return False
+                return
         self.paused = None
         self._log.applied = Index(self._log.applied + 1)
         self._apply_times.observe(self._clock.monotonic_s() - start_s)
         self._notify(entry, outcomes, start_ns)
-        return True
 
     def _notify(self, entry: Entry, outcomes: Sequence[Outcome], start_ns: int | None) -> None:
         self._proposals.on_applied(entry, outcomes)

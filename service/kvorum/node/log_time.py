@@ -7,6 +7,7 @@ time never runs faster than real time, but it can fall behind, for example by th
 election.
 """
 
+import logging
 from collections import deque
 from collections.abc import Callable
 from itertools import islice
@@ -34,6 +35,11 @@ _PAUSES_MAX: Final = 256
 """The number of pauses to remember. Forgetting one can only make a lease expire later."""
 _STUCK_TIMEOUTS: Final = 8
 """A commit that takes more than this many election timeouts is stuck, not slow."""
+_LEAD_MS_MAX: Final = 1000
+_LEAD_TTL_SHARE: Final = 4
+"""A renewal that waits to be applied loses at most ``_LEAD_MS_MAX``, and a quarter of its TTL."""
+
+_log = logging.getLogger("kvorum.node")
 
 
 class LogTime:
@@ -92,6 +98,57 @@ class LogTime:
         self._base_ms, self._base_s = float(time_ms), self._clock.monotonic_s()
 
 
+class ApplyGrace:
+    """Decides when log time pauses for an entry that takes long to apply.
+
+    Renewals behind such an entry get no response, so their clients send no further ones. Log time
+    therefore stays only slightly ahead of that entry's time. Shorter entries cause no pause.
+
+    Clients choose these entries, so pauses are paid from a budget of one request timeout, which
+    refills while log time runs. Under any load, log time thus runs at half speed or more.
+    """
+
+    def __init__(self, context: NodeContext, log_time: LogTime) -> None:
+        self._log_time = log_time
+        self._machine = context.machine
+        self._clock = context.clock
+        self._budget_s = self._budget_s_max = context.options.request_timeout_s
+        self._ticked_s = context.clock.monotonic_s()
+        self._is_paused = False
+        self._is_logged = False  # since the budget was last full
+
+    def tick(self) -> bool:
+        """Return whether log time must pause until the next tick."""
+        now_s = self._clock.monotonic_s()
+        elapsed_s, self._ticked_s = now_s - self._ticked_s, now_s
+        self._budget_s += -elapsed_s if self._is_paused else elapsed_s
+        if self._budget_s >= self._budget_s_max:
+            self._budget_s, self._is_logged = self._budget_s_max, False
+        elif self._budget_s <= 0 and not self._is_logged:
+            self._is_logged = True
+            _log.warning(
+                "large deletes or range comparisons are delaying lease renewals, so leases may "
+                "expire although they are renewed; use smaller ranges or longer TTLs"
+            )
+        self._is_paused = self._machine.is_applying and self._budget_s > 0 and self._is_ahead()
+        return self._is_paused
+
+    def _is_ahead(self) -> bool:
+        """Return whether the leader's log time is too far ahead of the entry being applied."""
+        if not self._log_time.is_running:
+            return False
+        entry_ms = self._machine.time_ms
+        lead_ms = self._log_time.now_ms() - entry_ms
+        if lead_ms >= _LEAD_MS_MAX:
+            return True
+        ttl_ms = _LEAD_TTL_SHARE * lead_ms
+        expiring = self._machine.leases_expiring(entry_ms, entry_ms + ttl_ms)
+        return any(
+            lease.ttl_ms <= ttl_ms and not is_implicit(lease.id)
+            for lease in islice(expiring, _EXPIRING_MAX)
+        )
+
+
 class LeaseGrace:
     """Pauses the leader's log time while clients cannot get their renewals through.
 
@@ -99,14 +156,16 @@ class LeaseGrace:
     commits, that interval can exceed a short TTL. So, just before a lease would expire, time
     pauses until that lease has gained twice the commit latency since its last renewal. A pause
     counts for all leases, so their number does not affect how much time is skipped. Keys with a TTL
-    of their own have no renewals and cause no pause.
+    of their own have no renewals and cause no pause. Nor does a lease in the first half of its TTL,
+    or a client could stop time by granting short leases.
 
     Time also pauses during a stall of the event loop, while nothing commits at all, and while
-    renewals wait behind an entry that takes long to apply.
+    renewals wait behind an entry that takes long to apply (:class:`ApplyGrace`).
     """
 
     def __init__(self, context: NodeContext, log_time: LogTime) -> None:
         self._options = context.options
+        self._apply_grace = ApplyGrace(context, log_time)
         self._log_time = log_time
         self._machine = context.machine
         self._clock = context.clock
@@ -123,7 +182,7 @@ class LeaseGrace:
         timeout_s = self._options.election_timeout_s_max
         stuck_s = _STUCK_TIMEOUTS * timeout_s
         waits = self._waits_for_renewal(min(max(latency_s, waiting_s), stuck_s))
-        is_blocked = waiting_s > stuck_s or self._machine.is_applying
+        is_blocked = self._apply_grace.tick() or waiting_s > stuck_s
         self._log_time.run_for(0.0 if waits or is_blocked else timeout_s)
 
     def _waits_for_renewal(self, latency_s: float) -> bool:
@@ -139,7 +198,8 @@ class LeaseGrace:
         covered_ms = self._covered_ms(2 * latency_s)
         expiring = self._machine.leases_expiring(now_ms, now_ms + int(slow_s * 1000))
         waits = any(
-            lease.deadline_ms - lease.ttl_ms >= covered_ms and not is_implicit(lease.id)
+            covered_ms <= lease.deadline_ms - lease.ttl_ms <= now_ms - lease.ttl_ms // 2
+            and not is_implicit(lease.id)
             for lease in islice(expiring, _EXPIRING_MAX)
         )
         if waits and self._paused_s is None:

@@ -29,6 +29,7 @@ from kvorum.mvcc.commands import Stamp, decode_command, encode_batch
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.access import UNRESTRICTED, Permissions
 from kvorum.node.context import NodeContext
+from kvorum.node.costly_writes import CostlyWrites
 from kvorum.node.options import NodeOptions
 from kvorum.node.types import Waiter
 from kvorum.raft.messages import Receipt
@@ -49,7 +50,8 @@ class Write:
 
     ``queued`` is true while no attempt is in flight. ``in_doubt`` is true once an attempt has ended
     without a result, so that the command may still be applied. ``weight`` is its estimated cost
-    (:func:`kvorum.node.access.weight_of`).
+    (:func:`kvorum.node.access.weight_of`). ``is_held`` is true while it waits for other costly
+    writes (:mod:`kvorum.node.costly_writes`).
     """
 
     __slots__ = (
@@ -58,6 +60,7 @@ class Write:
         "command",
         "deadline_s",
         "in_doubt",
+        "is_held",
         "permissions",
         "queued",
         "request_id",
@@ -81,6 +84,7 @@ class Write:
         self.permissions = permissions
         self.queued = True
         self.in_doubt = False
+        self.is_held = False
         self._waiter = waiter
         self._others: tuple[Waiter[Outcome], ...] = ()
 
@@ -249,10 +253,15 @@ class PendingWrites:
             return
         is_leaderless = self._leadership.is_leaderless()
         late_s = now_s - self._leadership.latency.extra_request_s()
-        if self._machine.is_applying:  # A large delete takes seconds. Timeouts restart after it.
+        if self._machine.is_applying:  # A large delete takes seconds, so timeouts are doubled.
             self._applying_s = now_s
         if now_s - self._applying_s < self._options.request_timeout_s:
-            late_s = NEVER_S
+            late_s = now_s - self._options.request_timeout_s
+        self._expire_overdue(now_s, late_s, is_leaderless=is_leaderless)
+
+    def _expire_overdue(self, now_s: float, late_s: float, *, is_leaderless: bool) -> None:
+        """Fail the writes whose deadline is ``late_s`` or earlier, or all without a leader."""
+        applying: set[str] | None = None
         while self._by_age:
             oldest = self._by_age[0]
             if oldest.is_done():
@@ -261,7 +270,13 @@ class PendingWrites:
             elif oldest.deadline_s > late_s and not is_leaderless:
                 break
             else:
-                self._time_out(oldest)
+                if applying is None:
+                    applying = set() if is_leaderless else self._machine.applying_request_ids()
+                if oldest.request_id in applying:  # It waits only for its own entry to finish.
+                    oldest.deadline_s = now_s + self._options.request_timeout_s
+                    self._by_age.append(oldest)
+                else:
+                    self._time_out(oldest)
             self._by_age.popleft()
 
     def _time_out(self, write: Write) -> None:
@@ -270,6 +285,14 @@ class PendingWrites:
         if write.in_doubt or not write.queued:
             self._metrics.proposals_failed("unknown")
             write.fail(write.unknown_outcome())
+        elif self._leadership.leader is not None and write.is_held:
+            self._metrics.proposals_failed("overloaded")
+            write.fail(
+                Overloaded(
+                    "too many writes that compare or delete many keys are waiting on this node; "
+                    "nothing was applied, try again shortly"
+                )
+            )
         elif self._leadership.leader is not None and self.rejected_s >= submitted_s:
             self._metrics.proposals_failed("overloaded")
             write.fail(
@@ -379,6 +402,7 @@ class Proposals:
         self.writes = PendingWrites(context)
         self._weight_max = context.options.batch_weight_max
         self.queue: deque[Write] = deque()
+        self._costly: CostlyWrites[Write] = CostlyWrites(self._weight_max)
         self.sent: dict[Ticket, _Batch] = {}  # sent, awaiting a receipt
         self._placed: dict[Index, list[_Batch]] = {}  # appended, by log index
         self._applied_term = Term(0)
@@ -412,10 +436,20 @@ class Proposals:
         else:
             if known is not None:  # All of its clients have gone away.
                 self.writes.forget(known)
-            self.queue.append(self.writes.admit(request_id, command, waiter, weight, permissions))
-            self._on_queued()
+            write = self.writes.admit(request_id, command, waiter, weight, permissions)
+            if weight > len(command) or weight >= self._weight_max:
+                self._costly.hold(write)
+                self._release_costly()
+            else:
+                self.queue.append(write)
+                self._on_queued()
         if self._traces is not None:
             self._traces.submitted(request_id, waiter)
+
+    def _release_costly(self) -> None:
+        for write in self._costly.release():
+            self.queue.append(write)
+            self._on_queued()
 
     # --- To the core -------------------------------------------------------------------
 
@@ -491,6 +525,9 @@ class Proposals:
         if resolved:
             self._metrics.proposals_committed(resolved)
             self._on_resolved(resolved)
+        if self._costly.in_flight:
+            self._costly.on_applied(outcomes)
+            self._release_costly()
         for batch in self._placed.pop(entry.index, ()):
             # No outcomes: the batch was skipped because a permission had just been revoked.
             if batch.entry != entry.id or not outcomes:
@@ -550,6 +587,7 @@ class Proposals:
         ``only_tokens`` means that only credentials were revoked, so one check per caller is enough.
         """
         _recheck(self.queue, only_tokens)
+        _recheck(self._costly.held, only_tokens)
 
     def on_restored(self, outcome_of: Callable[[str], Outcome | None], applied: Index) -> None:
         """Complete or requeue the writes whose log entries an installed snapshot replaced.
@@ -570,6 +608,8 @@ class Proposals:
         if self._is_backing_off and now_s - self.writes.rejected_s >= self._backoff_s:
             self._is_backing_off = False
         self.writes.expire()
+        if self._costly.in_flight:
+            self._release_costly()
         while self.queue and self.queue[0].is_done():  # They pile up while the disk stalls.
             self.writes.forget(self.queue.popleft())
         if not self.sent:

@@ -231,7 +231,7 @@ class SnapshotTaker(_Component):
 async def between_entries(machine: StateMachine) -> None:
     """Wait until no entry is partly applied, so that the state can be frozen."""
     while machine.is_applying:  # noqa: ASYNC110 - too rare to notify after every entry
-        await asyncio.sleep(0.01)
+        await asyncio.sleep(0)  # The next entry may start after a single loop iteration.
 
 
 def last_applied(core: Core, machine: StateMachine) -> EntryId:
