@@ -151,7 +151,7 @@ class _ConsulPair(Struct, rename="pascal"):
     """An entry in a response of Consul's HTTP API. An empty value is null."""
 
     key: str
-    flags: int
+    flags: Any
     value: Raw
 
 

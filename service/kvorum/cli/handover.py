@@ -7,31 +7,21 @@ never enabled, because either could lock out the clients of that cluster.
 import re
 from collections.abc import Iterator, Sequence
 from secrets import token_urlsafe
-from typing import Final, TypeVar
-
-from google.protobuf.message import Message
+from typing import Final
 
 from kvorum.cli.file_formats import LOCK_PREFIXES
 from kvorum.cli.output import counted
 from kvorum.client import AsyncClient
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Permission, Role, User
-from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.remote import ALL, FailoverClient, StoreFailed, Unreachable
-from kvorum.http2.calls import CallFailed
+from kvorum.etcd.remote import ALL, StoreFailed, Unreachable
+from kvorum.etcd.remote_auth import EtcdAuth, Grant
 from kvorum.mvcc.types import prefix_range
-
-M = TypeVar("M", bound=Message)
 
 ROOT: Final = "root"
 NAMES_SHOWN: Final = 20
 REVISION_MARGIN: Final = 1_000_000
 """How far above kvorum's revision etcd should continue, in case kvorum is still being written."""
-_ACCESS: Final = {
-    "read": pb.Permission.READ,
-    "write": pb.Permission.WRITE,
-    "both": pb.Permission.READWRITE,
-}
 _ESCAPED_BYTE: Final = re.compile(r"\\x[89a-f][0-9a-f]")
 
 
@@ -52,7 +42,7 @@ def revision_advice(ours: int, theirs: int) -> str:
 class Handover:
     """Copies users and roles to etcd. ``left`` describes everything that etcd does not get."""
 
-    def __init__(self, client: AsyncClient, etcd: FailoverClient, prefix: str) -> None:
+    def __init__(self, client: AsyncClient, etcd: EtcdAuth, prefix: str) -> None:
         self.left = ["users and roles: the command stopped before it had copied them"]
         self.added_users = 0
         self.added_roles = 0
@@ -74,8 +64,6 @@ class Handover:
                 await step()
             except (ClientError, StoreFailed, Unreachable) as error:
                 self._found.append(f"{topic}: {error}")
-            except CallFailed as error:
-                self._found.append(f"{topic}: {error.text}")
         self.left = self._found
 
     async def _copy_users(self) -> None:
@@ -87,7 +75,7 @@ class Handover:
             self._found.append("users and roles: they are copied only without --prefix")
             return
         known = {ROOT} | {role.name for role in roles}
-        await self._copy_roles(roles)
+        await self._add_roles(roles)
         await self._add_users(users, known)
         self._list(
             "passwords: set each with `etcdctl user passwd NAME`, unless etcd had the user before",
@@ -105,61 +93,41 @@ class Handover:
         if tokens := sum(not token.is_login for token in await self._client.users.tokens.list()):
             self._found.append(f"{counted(tokens, 'API token')}: use passwords or certificates")
 
-    async def _copy_roles(self, roles: Sequence[Role]) -> None:
-        listed = await self._call("RoleList", pb.EmptyRequest(), pb.AuthRoleListResponse)
-        different = []
+    async def _add_roles(self, roles: Sequence[Role]) -> None:
+        present, different = await self._etcd.roles(), []
         for role in roles:
-            wanted = list(self._permissions(role))
-            if role.name in listed.roles:
-                request = pb.AuthRoleGetRequest(role=role.name)
-                found = await self._call("RoleGet", request, pb.AuthRoleGetResponse)
-                if set(map(_range_of, found.perm)) != set(map(_range_of, wanted)):
-                    different.append(role.name)
-                continue
-            await self._add("RoleAdd", pb.AuthRoleAddRequest(name=role.name))
-            for permission in wanted:
-                grant = pb.AuthRoleGrantPermissionRequest(name=role.name, perm=permission)
-                await self._call("RoleGrantPermission", grant, pb.HeaderResponse)
-            self.added_roles += 1
+            grants = set(self._grants(role))
+            if role.name not in present:
+                await self._etcd.add_role(role.name, sorted(grants))
+                self.added_roles += 1
+            elif await self._etcd.grants_of(role.name) != grants:
+                different.append(role.name)
         self._list("roles that etcd already has with other permissions", different)
 
-    def _permissions(self, role: Role) -> Iterator[pb.Permission]:
+    def _grants(self, role: Role) -> Iterator[Grant]:
         for one in role.permissions:
             bounds = " to ".join(filter(None, (one.key, one.prefix, one.start, one.end)))
             if _ESCAPED_BYTE.search(bounds):  # This may be the bytes or the text, so do not guess.
                 self._found.append(f"the permission of role {role.name} for {bounds}: not UTF-8")
             else:
-                yield _permission(one)
+                yield _grant(one)
 
     async def _add_users(self, users: Sequence[User], known: set[str]) -> None:
-        listed = await self._call("UserList", pb.EmptyRequest(), pb.AuthUserListResponse)
-        different = []
+        present, different = await self._etcd.users(), []
         for user in users:
             roles = known.intersection(user.roles)
-            if user.name in listed.users:
-                request = pb.AuthUserGetRequest(name=user.name)
-                found = await self._call("UserGet", request, pb.AuthUserGetResponse)
-                if set(found.roles) != roles:
-                    different.append(user.name)
-                continue
-            # etcd cannot give a password to a user who was added without one.
-            password = token_urlsafe() if user.has_password else ""
-            options = pb.UserAddOptions(no_password=not password)
-            await self._add(
-                "UserAdd", pb.AuthUserAddRequest(name=user.name, password=password, options=options)
-            )
-            for role in sorted(roles):
-                grant = pb.AuthUserGrantRoleRequest(user=user.name, role=role)
-                await self._call("UserGrantRole", grant, pb.HeaderResponse)
-            self.added_users += 1
+            if user.name not in present:
+                password = token_urlsafe() if user.has_password else ""
+                await self._etcd.add_user(user.name, password, sorted(roles))
+                self.added_users += 1
+            elif await self._etcd.roles_of(user.name) != roles:
+                different.append(user.name)
         self._list("users that etcd already has with other roles", different)
-        others = sorted(set(listed.users) - {user.name for user in users})
+        others = sorted(set(present) - {user.name for user in users})
         self._list("the deletion of users that only etcd has", others)
 
     async def _check_authentication(self) -> None:
-        if (await self._client.users.me()).mode != "on":
-            return
-        if not (await self._call("AuthStatus", pb.EmptyRequest(), pb.AuthStatusResponse)).enabled:
+        if (await self._client.users.me()).mode == "on" and not await self._etcd.is_enabled():
             self._found.append(
                 "authentication: it is disabled in etcd, so any client can read and write all "
                 "keys. Set the password of root, then run `etcdctl auth enable`"
@@ -178,18 +146,8 @@ class Handover:
             more = f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""
             self._found.append(f"{what}: {', '.join(names[:NAMES_SHOWN])}{more}")
 
-    async def _add(self, method: str, request: Message) -> None:
-        try:
-            await self._call(method, request, pb.HeaderResponse)
-        except CallFailed as error:
-            if "already exists" not in error.text:  # an earlier attempt added it
-                raise
 
-    async def _call(self, method: str, request: Message, response: type[M]) -> M:
-        return await self._etcd.unary(f"/etcdserverpb.Auth/{method}", request, response)
-
-
-def _permission(permission: Permission) -> pb.Permission:
+def _grant(permission: Permission) -> Grant:
     """Convert a permission. In etcd, a zero byte stands for the first key and for no end."""
     if permission.key is not None:
         start, end = permission.key.encode(), b""
@@ -198,8 +156,4 @@ def _permission(permission: Permission) -> pb.Permission:
         end = prefix_range(start).end or ALL
     else:
         start, end = (permission.start or "").encode(), (permission.end or "").encode() or ALL
-    return pb.Permission(permType=_ACCESS[permission.access], key=start or ALL, range_end=end)
-
-
-def _range_of(permission: pb.Permission) -> tuple[int, bytes, bytes]:
-    return permission.permType, permission.key or ALL, permission.range_end
+    return Grant(permission.access, start or ALL, end)

@@ -49,6 +49,7 @@ from kvorum.etcd.remote import (
     Unreachable,
     WriteRejected,
 )
+from kvorum.etcd.remote_auth import EtcdAuth
 
 # --- kvorum as a source or target ------------------------------------------------------------
 
@@ -343,7 +344,7 @@ class _Migration:
                 etcd = EtcdStore(calls, self._prefix.encode(), self._note)
                 ours = KvorumStore(client, self._prefix)
                 if not self._is_import:
-                    self._handover = Handover(client, calls, self._prefix)
+                    self._handover = Handover(client, EtcdAuth(calls), self._prefix)
                 await self._between(*((etcd, ours) if self._is_import else (ours, etcd)))
             finally:
                 await calls.close()
