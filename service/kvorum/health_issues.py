@@ -36,6 +36,7 @@ class Kind(StrEnum):
     NEARLY_FULL = "nearly-full", "warning", "store-quota"
     NOT_SERVING = "not-serving", "warning", "not-serving"
     MISMATCH = "state-mismatch", "critical", "state-mismatch"
+    DUPLICATE = "duplicate-member", "critical", "duplicate-member"
     SILENT = "silent", "warning", "member-down"
     DISK_STALLED = "disk-stalled", "warning", "slow-disk"
     LAGGING = "lagging", "warning", "lagging-follower"
@@ -125,6 +126,12 @@ def check_releases(releases: Collection[str]) -> Iterator[HealthIssue]:
     if len(set(releases)) > 1:
         text = f"nodes run different releases: {', '.join(sorted(set(releases)))}"
         yield HealthIssue(Kind.VERSIONS, text)
+
+
+def check_duplicates(members: Iterable[str]) -> Iterator[HealthIssue]:
+    for member in members:
+        text = f"two processes run as {member}, from copies of one data directory: stop the copy"
+        yield HealthIssue(Kind.DUPLICATE, text)
 
 
 def check_peers(are_open: Collection[str]) -> Iterator[HealthIssue]:

@@ -42,6 +42,7 @@ OPTIONS = msgspec.structs.replace(
     request_timeout_s=2.0,
     snapshot_entries=100_000,
     snapshot_keep_entries=100,
+    progress_interval_s=0.0,  # There are no handshakes, and tests count entries.
 )
 
 

@@ -14,7 +14,15 @@ from kvorum.node.auth.login import Caller
 from kvorum.node.member import Member, Ports, register_member_metrics
 from kvorum.node.monitoring import labels_of
 from kvorum.node.options import NodeOptions
-from kvorum.node.ports import DataFiles, HostSample, LogStore, Origin, SnapshotStore, StateMark
+from kvorum.node.ports import (
+    DataFiles,
+    HostSample,
+    LogStore,
+    Origin,
+    RepairStore,
+    SnapshotStore,
+    StateMark,
+)
 from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.node.tracing import NodeTracing
 from kvorum.node.types import wait_until_caught_up
@@ -53,6 +61,7 @@ class Node:
         snapshots: SnapshotStore,
         state_mark: StateMark | None = None,
         files: DataFiles | None = None,
+        repairs: RepairStore | None = None,
         metrics: ServiceMetrics,
         assigned: Callable[[Assignment], None],
         host: Callable[[], HostSample] = HostSample,
@@ -88,6 +97,7 @@ class Node:
                 snapshots=snapshots,
                 state_mark=state_mark,
                 files=files,
+                repairs=repairs,
                 peers=self.transport,
                 clock=SystemClock(time.monotonic),
                 boot_clock=SystemClock(partial(time.clock_gettime, _BOOT_TIME)),

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 
 _TICKS_PER_HEARTBEAT = 10
 _RECONNECT_MS = (100, 1000)
+_PROGRESS_INTERVAL_S = 1.0
 _YEAR_S = 366 * 86_400
 
 
@@ -71,6 +72,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         snapshot_keep_entries=settings.snapshot_keep_entries,
         state_check_interval_s=settings.state_check_interval_s,
         scrub_interval_s=settings.scrub_interval_s,
+        progress_interval_s=_PROGRESS_INTERVAL_S,
         token_ttl_s=settings.token_ttl_s,
         stale_rights_s_max=settings.stale_rights_s_max,
         user_requests_per_s_max=settings.user_requests_per_s_max,

@@ -35,6 +35,7 @@ from kvorum.app.options import (
     rest_options,
     transport_options,
 )
+from kvorum.app.repair import fail_if_alone, open_repair_files, scratch_directory, set_data_aside
 from kvorum.app.security import (
     NodeTls,
     read_users,
@@ -46,12 +47,12 @@ from kvorum.app.security import (
 from kvorum.app.signals import Terminal
 from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.compiling import is_compiled
-from kvorum.errors import StartError
+from kvorum.errors import CorruptLog, StartError
 from kvorum.etcd.metrics import EtcdAliasRegistry
 from kvorum.listen import bind
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.audit import Audit
-from kvorum.node.ports import HostSample, origin_of
+from kvorum.node.ports import HostSample, RepairStore, origin_of
 from kvorum.node.snapshots import load_state
 from kvorum.node.status import Assignment
 from kvorum.rest.api import create_api
@@ -155,8 +156,8 @@ def run(settings: Settings) -> int:
     """Run one node until SIGTERM or SIGINT, and return the exit code.
 
     The node restarts in place if the cluster assigns it another member id, which happens when it
-    joins or is added again after a removal. Raises :class:`~kvorum.errors.StartError` if it cannot
-    start.
+    joins, is repaired, or is added again after a removal. Raises :class:`~kvorum.errors.StartError`
+    if it cannot start.
     """
     sys.setswitchinterval(_SWITCH_INTERVAL_S)
     # Otherwise every counter gets a second series with its creation time.
@@ -194,9 +195,12 @@ class _Sockets(NamedTuple):
 
 
 def _apply_assignment(directory: DataDirectory, assignment: Assignment, settings: Settings) -> None:
-    """Record the assigned member id in the data directory. Move a removed member's data aside."""
+    """Record the assigned member id in the data directory. Set a former member's data aside."""
     if not assignment.begins_anew:
         directory.adopt(assignment.member_id, assignment.cluster_id)
+        return
+    if assignment.doubt:
+        set_data_aside(directory, assignment, _new_uid(), segment_bytes=settings.wal_segment_bytes)
         return
     former = directory.identity.member_id
     directory.reinitialize(
@@ -243,6 +247,7 @@ class _Process:
         ports = 3 if sockets.etcd else 2
         self._connections_max = allow_descriptors() // ports
         self._stop = Event()
+        self._damage: CorruptLog | None = None  # why it runs on scratch storage, if it does
         self.assignment: Assignment | None = None  # the id to restart with
         self.is_signalled = False  # a stop signal cancels the restart
 
@@ -251,19 +256,21 @@ class _Process:
         self._audit = _open_audit(self._settings, self._metrics)
         log_worker, snapshot_worker = ThreadWorker("log"), ThreadWorker("snapshots")
         try:
-            with _sighup_handler(self._on_sighup):
-                storage = await open_storage(
-                    OsFileSystem(),
-                    self._directory,
-                    load_state,
-                    log_worker=log_worker,
-                    snapshot_worker=snapshot_worker,
-                    segment_bytes=self._settings.wal_segment_bytes,
-                    observe=self._metrics.disk.synced,
-                    reclaimer=SpaceReclaimer(),
-                )
+            with _sighup_handler(self._on_sighup), ExitStack() as scratch:
+                open_in = partial(self._open_storage, log_worker, snapshot_worker)
                 try:
-                    return await self._run_node(storage)
+                    storage = await open_in(self._directory)
+                except CorruptLog as damage:
+                    if not self._settings.auto_repair:
+                        raise
+                    self._damage = damage
+                    stand_in = scratch.enter_context(scratch_directory(self._directory, damage))
+                    storage = await open_in(stand_in)
+                try:
+                    repairs = open_repair_files(
+                        self._settings, self._directory, log_worker, self._damage
+                    )
+                    return await self._run_node(storage, repairs)
                 finally:
                     await storage.close()
         finally:
@@ -274,10 +281,24 @@ class _Process:
             if self._tracing is not None:
                 await asyncio.to_thread(self._tracing.close)
 
-    async def _run_node(self, storage: Storage[StateMachine]) -> int:
+    async def _open_storage(
+        self, log_worker: ThreadWorker, snapshot_worker: ThreadWorker, directory: DataDirectory
+    ) -> Storage[StateMachine]:
+        return await open_storage(
+            OsFileSystem(),
+            directory,
+            load_state,
+            log_worker=log_worker,
+            snapshot_worker=snapshot_worker,
+            segment_bytes=self._settings.wal_segment_bytes,
+            observe=self._metrics.disk.synced,
+            reclaimer=SpaceReclaimer(),
+        )
+
+    async def _run_node(self, storage: Storage[StateMachine], repairs: RepairStore) -> int:
         for warning in storage.warnings:
             _log.warning(warning)
-        found, members = storage.recovered, self._identity.members
+        found, members = storage.recovered, () if self._damage else self._identity.members
         if members not in ((), self._settings.members):
             if storage.snapshot is None and not found.entries:
                 _log.warning(_WRONG_FIRST_MEMBERS, ", ".join(members))
@@ -310,6 +331,7 @@ class _Process:
             snapshots=storage.snapshots,
             state_mark=storage.mark,
             files=storage.files,
+            repairs=repairs,
             metrics=self._metrics,
             assigned=self._on_assigned,
             host=host,
@@ -433,6 +455,8 @@ class _Process:
             yield "auth set-up", warn_of_open_peers(auth, requires_certificate=requires_certificate)
         if settings.tls_client_ca_file is not None and not requires_certificate:
             yield "auth set-up", warn_of_anonymous_access(auth, node.has_been_ready)
+        if self._damage is not None and not settings.other_nodes:
+            yield "repair", fail_if_alone(node.member.quarantine, self._damage)
         yield "etcd", etcd.run()
         yield "trim memory", _trim_when_settled(node)
 

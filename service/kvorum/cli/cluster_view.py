@@ -15,6 +15,7 @@ from kvorum.client.model import Member, Members, NodeStatus
 from kvorum.client.request import Call, Response
 from kvorum.client.retry import Router
 from kvorum.client.sync.shell import shell_of
+from kvorum.health_issues import Kind
 from kvorum.member_status import MemberStatusItem
 
 # --- Metrics ---------------------------------------------------------------------------------
@@ -110,6 +111,7 @@ class NodeSample(NodeStatus, frozen=True):
     process: Process = Process()
     former_name: str = ""  # its name in the previous sample
     security_warnings: tuple[str, ...] = ()
+    duplicates: tuple[str, ...] = ()  # the messages about members that run twice
     lag: int | None = None
 
     @property
@@ -229,7 +231,7 @@ def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
     found = []
     for each in status.members:
         is_self = each.name == status.node_id
-        if each.term is None:
+        if each.term is None and each.refusal is None:
             continue
         info = {  # the fields of `GET /cluster/info`
             "nodeId": each.name,
@@ -258,12 +260,16 @@ def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
             members=members if is_self else None,
             process=process,
             security_warnings=status.security_warnings if is_self else (),
+            duplicates=status.issues_of(Kind.DUPLICATE) if is_self else (),
             lag=each.lag,
         )
         found.append(sample)
     if not any(each.name == status.node_id for each in status.members):
         info = {"nodeId": status.node_id, "clusterId": status.cluster_id, "role": "no member"}
-        process = Process(is_serving=False, refusal="it is not a member of the cluster")
+        stopped = f"{status.node_id} stopped serving: "  # without a log, it knows no members
+        reasons = [text for text in status.issues_of(Kind.NOT_SERVING) if text.startswith(stopped)]
+        why = reasons[0].removeprefix(stopped) if reasons else "it is not a member of the cluster"
+        process = Process(is_serving=False, refusal=why)
         found.append(NodeSample(endpoint, info=info, process=process))
     return found
 

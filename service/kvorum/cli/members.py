@@ -289,7 +289,10 @@ class ClusterStatus(Struct, rename="camel"):
 
         They depend on the nodes' settings, which the CLI cannot see.
         """
-        kinds = (Kind.OPEN_PEERS, Kind.ANONYMOUS_ACCESS)
+        return self.issues_of(Kind.OPEN_PEERS, Kind.ANONYMOUS_ACCESS)
+
+    def issues_of(self, *kinds: Kind) -> tuple[str, ...]:
+        """Return the messages of the health issues of these kinds."""
         return tuple(each.text for each in self.findings if each.kind in kinds)
 
 

@@ -148,8 +148,10 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
         for store in (node.store for node in sample.reachable)
     ]
     releases = [node.process.release for node in sample.reachable if node.process.release]
+    duplicates = dict.fromkeys(text for node in sample.reachable for text in node.duplicates)
     found = [
         *_check_cluster_ids(sample),
+        *(HealthIssue(Kind.DUPLICATE, text) for text in duplicates),
         *health_issues.check_leadership(has_leader=bool(sample.leader_id)),
         *health_issues.check_releases(releases),
         *health_issues.check_stores(stores),

@@ -316,6 +316,7 @@ class Driver:
         self._ticker = Ticker(context.clock, self._options.tick_s, self._options.heartbeat_ticks)
         self._loop = asyncio.get_running_loop()
         self._inbox: list[Message] = []
+        self._is_isolated = False
         self._saving: Save | None = None
         self._written: Future[None] | None = None  # completes when _saving is durable
         self._ticks_since_batch = 0  # or since the last log write started
@@ -331,6 +332,8 @@ class Driver:
 
     def deliver(self, messages: Sequence[Message]) -> None:
         """Queue messages for the next step. Any beyond the limit are dropped; Raft resends them."""
+        if self._is_isolated:
+            return
         if self._tracing is not None:
             self._tracing.delivered(messages)
         room = self._options.inbox_max - len(self._inbox)
@@ -338,6 +341,15 @@ class Driver:
         self._scheduler.wake()
         if len(messages) > room:
             self._metrics.inbox_dropped(len(messages) - room)
+
+    def discard_messages(self, sender: NodeId) -> None:
+        """Drop the queued messages from ``sender``."""
+        self._inbox = [message for message in self._inbox if message.sender != sender]
+
+    def isolate(self) -> None:
+        """Ignore all messages from now on, so that this node neither votes nor acknowledges."""
+        self._is_isolated = True
+        self._inbox = []
 
     async def run(self) -> None:
         """Run the Raft loop until cancelled or until a step fails, then fail pending requests."""
@@ -639,5 +651,6 @@ class Driver:
         if state.membership is not self._membership:
             self._membership = state.membership
             self._peers.set_members(state.memberships.latest_index, state.membership.members)
+            self._periodic.progress.forget_removed(state.membership.members)
         if self._is_removed and not self._core.has_more():
             self._fence.raise_for("it was removed from the cluster")

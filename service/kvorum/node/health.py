@@ -403,6 +403,12 @@ class StateComparison:
         self._hashes: dict[Index, dict[NodeId, int]] = {}  # by index, oldest first
         self._reported: set[tuple[Index, NodeId, bool]] = set()  # the bool: there was a majority
         self.mismatches = 0  # since all voters last agreed
+        self._has_differed = False  # from the majority, in this process
+
+    @property
+    def is_confirmed(self) -> bool:
+        """Whether this process found the reason for ``doubt`` itself, instead of recalling it."""
+        return self._found_damage or self._has_differed
 
     @property
     def doubt(self) -> str | None:
@@ -410,7 +416,7 @@ class StateComparison:
         if self._diverged_index is None:
             return None
         if self._damage:
-            return f"{_IN_DOUBT}: {self._damage}. See docs/runbooks/damaged-data.md"
+            return f"{_IN_DOUBT}: {self._damage} (see docs/runbooks/damaged-data.md)"
         return _reason(self._diverged_index)
 
     def recall(self) -> None:
@@ -524,9 +530,11 @@ class StateComparison:
             "replicas differ: a node's state hash does not match the others",
             extra={"peer": self._name_of(node), "index": index, "majority": has_majority},
         )
-        if has_majority and node == self._core.state.node and self._diverged_index is None:
-            self._persist_mark(index)
-            self._fence_if_in_doubt()
+        if has_majority and node == self._core.state.node:
+            self._has_differed = True
+            if self._diverged_index is None:
+                self._persist_mark(index)
+                self._fence_if_in_doubt()
 
     def _on_match(self, index: Index) -> None:
         """Clear a recorded divergence, now that this node's state hash at ``index`` matched.
@@ -538,7 +546,7 @@ class StateComparison:
             doubt
             and diverged_index is not None
             and index > diverged_index
-            and not self._found_damage
+            and not self.is_confirmed
         ):
             self._persist_mark(None)
             self._fence.lower(doubt)
@@ -550,11 +558,7 @@ class StateComparison:
 
 
 def _reason(index: Index) -> str:
-    return (
-        f"its state at index {index} {_DIVERGED}. Stop it, keep a copy of "
-        "its data directory for the report, and replace it: see docs/how-to/manage-members.md, "
-        "'Replace a node'"
-    )
+    return f"its state at index {index} {_DIVERGED} (see docs/runbooks/state-mismatch.md)"
 
 
 def _log_failure(done: "Future[None]") -> None:

@@ -27,7 +27,9 @@ from kvorum.node.log_time import INTERNAL_TICKET, EmptyBatches, LeaseGrace
 from kvorum.node.membership import LeadershipTransfer, MembershipChanges
 from kvorum.node.options import NodeOptions
 from kvorum.node.overview import Reports, RoleHistory
+from kvorum.node.progress import ProgressTracker
 from kvorum.node.proposals import Proposals
+from kvorum.node.quarantine import Quarantine
 from kvorum.node.snapshots import SnapshotSender
 from kvorum.node.watches.hub import IsolationMonitor
 from kvorum.raft.log import RaftLog
@@ -252,10 +254,14 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     sender: SnapshotSender
     roles: RoleHistory
     reports: Reports
+    quarantine: Quarantine
+    progress: ProgressTracker
     log_memory: LogMemory
 
     def tick(self, late_s: float) -> None:
         """Run all periodic tasks. ``late_s`` is how late the event loop is for this tick."""
+        self.quarantine.tick()
+        self.progress.tick()
         self.stall.tick(late_s)
         self.monitor.tick(self.stall.writing_s())
         self.lease_grace.tick(latency_s=self.monitor.commit_s, waiting_s=self.monitor.commit_wait_s)

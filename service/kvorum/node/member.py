@@ -60,10 +60,13 @@ from kvorum.node.ports import (
     LogStore,
     Origin,
     Peers,
+    RepairStore,
     SnapshotStore,
     StateMark,
 )
+from kvorum.node.progress import ProgressTracker
 from kvorum.node.proposals import Proposals
+from kvorum.node.quarantine import Quarantine, SuspectPeers
 from kvorum.node.reads import RecentReads
 from kvorum.node.scrub import Scrubber
 from kvorum.node.service import Components
@@ -81,6 +84,7 @@ from kvorum.raft.messages import Message, Snapshot
 from kvorum.raft.types import CoreOptions, Index, NodeId, RandomTicks, Role
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.telemetry.metrics.raft import NodeSample
+from kvorum.telemetry.metrics.repairs import RepairSample
 from kvorum.telemetry.metrics.store import BackupSample, RestorableSample, StoreSample
 
 _log = logging.getLogger("kvorum.node")
@@ -103,6 +107,7 @@ class Ports(Struct, frozen=True):
     audit: Audit | None = None
     state_mark: StateMark | None = None  # without it, a restart forgets a divergence
     files: DataFiles | None = None  # without it, only memory is scrubbed
+    repairs: RepairStore | None = None  # without it, a quarantined node is never repaired
     boot_clock: Clock | None = None  # also runs during system suspend; defaults to `clock`
 
 
@@ -158,6 +163,10 @@ class Member:
         )
         self.state_check = StateComparison(context, mark=ports.state_mark)
         self.state_check.restored()
+        self.quarantine = Quarantine(
+            context, state_check=self.state_check, store=ports.repairs, isolate=self._isolate
+        )
+        self.suspects = SuspectPeers(clock, ports.name_of)
 
         # Requests
         self._batch_delay = batch_delay = BatchDelay(scheduler)
@@ -180,6 +189,12 @@ class Member:
         self._revocations = Revocations(context, self.proposals, self.hub)
         self.membership_changes = MembershipChanges(context)
         self.handover = LeadershipTransfer(context)
+        self.progress = ProgressTracker(
+            context,
+            write=InternalWrites("progress", options, self.proposals).write,
+            quarantine=self.quarantine,
+            discard_messages=self._discard_messages,
+        )
 
         # Snapshots
         self._state_lock = state_lock = StateLock()
@@ -204,6 +219,7 @@ class Member:
         self.driver = self._driver()
         self.fence.when_raised(self._on_fence_raised)
         self.fence.when_lowered(self._on_fence_lowered)
+        self.quarantine.recall()
         self.state_check.recall()
         newest = ports.snapshots.newest
         if newest is not None:
@@ -259,6 +275,21 @@ class Member:
     def _is_connected(self, member: NodeId) -> bool:
         return self._ports.peers.level_max_of(member) > 0
 
+    def _isolate(self) -> None:
+        self.driver.isolate()
+
+    def _discard_messages(self, sender: NodeId) -> None:
+        self.driver.discard_messages(sender)
+
+    def repair_sample(self) -> RepairSample:
+        store = self._ports.repairs
+        return RepairSample(
+            is_quarantined=bool(self.quarantine.reason),
+            duplicate_members=len(self.suspects.duplicates()),
+            repairs=0 if store is None else store.repairs,
+            last_repair_timestamp_seconds=None if store is None else store.repaired_at_s,
+        )
+
     def _on_fence_raised(self) -> None:
         self.eligibility.update()
         self.fail_pending_requests()
@@ -291,7 +322,15 @@ class Member:
     def _periodic_work(self) -> PeriodicWork:
         context = self._context
         roles = RoleHistory(context.core.state, context.clock)
-        own_report = OwnReport(context, roles, self.stall, self.state_check, self._ports.host)
+        own_report = OwnReport(
+            context,
+            roles,
+            self.stall,
+            self.state_check,
+            self._ports.host,
+            self.quarantine,
+            self.suspects,
+        )
         uid_writes = InternalWrites("cluster-uid", self.options, self.proposals)
         return PeriodicWork(
             empty_batches=EmptyBatches(context, stamps=self.stamps),
@@ -312,6 +351,8 @@ class Member:
             roles=roles,
             log_memory=self._log_memory,
             reports=Reports(context, own_report),
+            quarantine=self.quarantine,
+            progress=self.progress,
         )
 
     def _components(self) -> Components:
@@ -405,6 +446,7 @@ def register_member_metrics(
 ) -> None:
     """Register ``member`` as the source of the node, store and replication metrics."""
     metrics.node.sample_from(lambda: _node_sample(member, name_of))
+    metrics.repairs.sample_from(member.repair_sample)
     metrics.store.sample_from(lambda: _store_sample(member))
     metrics.replication.sample_from(lambda: replication_sample(member.core.state, name_of))
 

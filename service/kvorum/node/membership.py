@@ -2,8 +2,8 @@
 
 Any node accepts a change and proposes it like a write. The change is complete once its membership
 is committed and applied on this node, and joint consensus has ended (§4.3). The node also starts
-two kinds of change automatically: a leader replaces a member that returns with an empty disk, and
-any node adds a read replica that asks to join.
+two kinds of change automatically: a leader replaces a member that returns with an empty disk or
+asks for a repair, and any node adds a read replica that asks to join.
 
 The rules that validate a change on the leader are in :mod:`kvorum.raft.reconfiguration`.
 """
@@ -29,6 +29,8 @@ from kvorum.raft.membership import (
     Promote,
     Remove,
     Replace,
+    added_at_index,
+    address_of,
     encode_change,
 )
 from kvorum.raft.messages import Receipt
@@ -123,6 +125,7 @@ class MembershipChanges:
         self._replicas = RecurrenceTracker(context.clock.monotonic_s)  # that ask to be added
         self._asked: dict[str, float] = {}  # by peer: the earliest time of the next proposal
         self._to_promote: dict[str, float] = {}  # by address: until when it may still be added
+        self._repaired = ""  # the address of the member that this node last repaired
 
     def change(self, change: Change) -> "Future[None]":
         """Propose a membership change, and return a future for its completion.
@@ -270,6 +273,33 @@ class MembershipChanges:
 
         done = "replaced a lost member with a learner"
         self._propose_internally(Replace(member), member, done, failed)
+
+    def repair_member(self, member: NodeId) -> None:
+        """On the leader, propose to replace a quarantined member, unless another is catching up."""
+        if not self._leadership.is_leader or not self._may_propose_for(member):
+            return
+
+        def failed(why: object) -> None:
+            extra = {"peer": member, "why": str(why)}
+            _log.warning("cannot repair a quarantined member yet", extra=extra)
+
+        other = self._catching_up(member)
+        if other is not None:
+            failed(f"members are repaired one at a time, and {other} has not caught up")
+            return
+        self._repaired = address_of(member)
+        done = "replaced a quarantined member with a learner"
+        self._propose_internally(Replace(member), member, done, failed)
+
+    def _catching_up(self, member: NodeId) -> NodeId | None:
+        """Return a member whose repair or promotion must end before ``member`` is repaired."""
+        membership, state = self._core.membership, self._core.state
+        if member in membership.voters and membership.heirs:
+            return membership.heirs[0]
+        last = membership.at_address(self._repaired)
+        if last is None or last == member or last not in membership.learners:
+            return None
+        return None if state.progress[last].match >= added_at_index(last) else last
 
     def add_replica(self, address: str) -> None:
         """Propose to add the read replica at ``address``, which has asked to join."""

@@ -61,6 +61,7 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     state_check_interval_s: float  # 0 disables the comparison of state hashes
     initial_cluster_uid: str = ""  # proposed instead of a random one, if the cluster has none
     scrub_interval_s: float = 0  # the pause between passes over memory; 0 disables scrubbing
+    progress_interval_s: float = 0.0  # between records of the members' progress; 0 disables them
     is_read_replica: bool = False  # the node serves reads and does not vote
     level_max: int = NEWEST_LEVEL  # the newest format version that this release supports
     log_memory_bytes: int = 16 << 20  # the log's memory budget for a small store

@@ -25,6 +25,7 @@ from kvorum.node.context import NodeContext
 from kvorum.node.health import StateComparison
 from kvorum.node.latency import StallDetector
 from kvorum.node.ports import Clock, HostSample
+from kvorum.node.quarantine import Quarantine, SuspectPeers
 from kvorum.node.status import MembersView, MemberView
 from kvorum.node.types import complete
 from kvorum.raft.messages import StatusNote
@@ -81,6 +82,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     * ``has_open_peers``: clients must authenticate, but the peer port is open to anyone.
     * ``is_disk_stalled``: a log write is taking longer than an election timeout.
     * ``allows_anonymous``: a client CA is set, but clients without a certificate have full access.
+    * ``duplicates``: the members of which two processes call it.
     """
 
     state: str
@@ -103,6 +105,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     has_open_peers: bool = False
     is_disk_stalled: bool = False
     allows_anonymous: bool = False
+    duplicates: tuple[str, ...] = ()
 
 
 @dataclass
@@ -114,9 +117,12 @@ class OwnReport:
     _stall: StallDetector
     _state_check: StateComparison
     _host: Callable[[], HostSample]
+    _quarantine: Quarantine
+    suspects: SuspectPeers
 
     def __post_init__(self) -> None:
         self._started_s = self._context.clock.monotonic_s()
+        self.name = self._context.options.node_id
 
     def make(self) -> MemberReport:
         """Build this node's status report, querying the host for memory use and free disk space."""
@@ -136,7 +142,7 @@ class OwnReport:
             recent=self._roles.recent(),
             followers=self._followers(),
             store=MemberStoreItem(*usage),
-            refusal=context.fence.reason or "",
+            refusal=self._quarantine.describe() or context.fence.reason or "",
             mismatches=self._state_check.mismatches,
             release=host.release,
             url=host.url,
@@ -146,6 +152,7 @@ class OwnReport:
             has_open_peers=options.has_open_peers and is_secured,
             allows_anonymous=options.has_client_ca and not is_secured,
             is_disk_stalled=self._stall.is_disk_stalled,
+            duplicates=self.suspects.duplicates(),
         )
 
     def _followers(self) -> tuple[FollowerReport, ...]:
@@ -297,7 +304,11 @@ class Overviews:
         ]
         members = tuple(status for status, _ in found)
         reports = [(status, report) for status, report in found if report is not None]
-        issues = self._issues(membership, members, reports)
+        issues = list(self._issues(membership, members, reports))
+        if own.refusal and not members:  # Its log is damaged.
+            name = self._reports.own.name
+            seen = MemberHealth(name=name, health=Health.NOT_SERVING, why=own.refusal)
+            issues += health_issues.check_members([seen])
         return Overview(membership, members, tuple(worst_first(issues)))
 
     def _status(
@@ -319,6 +330,9 @@ class Overviews:
         else:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
+        if not status.answers:  # A quarantined member reports only in handshakes.
+            reason = self._reports.own.suspects.quarantine_of(member)
+            status = replace(status, refusal=reason or None)
         if last is None:
             return status, None
         report, age_ms = last
@@ -346,6 +360,10 @@ class Overviews:
         yield from health_issues.check_margin(health)
         open_peers = [each.name or each.id for each, report in reports if report.has_open_peers]
         anonymous = [each.name or each.id for each, report in reports if report.allows_anonymous]
+        duplicates = {member for _, report in reports for member in report.duplicates}
+        yield from health_issues.check_duplicates(
+            [each.name or each.id for each in members if each.id in duplicates]
+        )
         yield from health_issues.check_peers(open_peers)
         yield from health_issues.check_anonymous_access(anonymous)
         releases = (self._release(each) for each in members if each.answers)

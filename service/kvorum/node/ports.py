@@ -167,6 +167,27 @@ class StateMark(Protocol):
         """Durably set both values, or clear them with None. Fails with ``OSError``."""
 
 
+class RepairStore(Protocol):
+    """What the data directory records about its own defects and repairs."""
+
+    @property
+    def defect(self) -> str:
+        """Why the directory is unusable, as found at start-up, or ""."""
+
+    @property
+    def repairs(self) -> int: ...
+
+    @property
+    def repaired_at_s(self) -> float | None:
+        """The Unix time of the last repair, or None."""
+
+    def mark_outdated(self, reason: str) -> "Future[None]":
+        """Durably mark the directory as an old or cloned copy. Fails with ``OSError``."""
+
+    def obstacle(self) -> str:
+        """Return why this node must not be repaired now, or "" if it may be."""
+
+
 class Peers(Protocol):
     """The network connections to the other members."""
 

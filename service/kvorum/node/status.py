@@ -9,12 +9,16 @@ from contextlib import suppress
 from typing import Protocol
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Command, Introduce, decode_batch
+from kvorum.mvcc.member_progress import MemberProgress, Position
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.leader import Eligibility, Fence, KnownLeader
 from kvorum.node.membership import MembershipChanges
 from kvorum.node.options import NodeOptions
+from kvorum.node.progress import ProgressTracker
+from kvorum.node.quarantine import Quarantine, SuspectPeers
 from kvorum.raft.core import Core
 from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import Membership, decode_membership
@@ -259,11 +263,13 @@ class Assignment(Struct, frozen=True):
     """The member id that the cluster ``cluster_id`` has assigned to this node's address.
 
     ``begins_anew`` means that the node's data belongs to a removed member and must not be reused.
+    ``doubt`` says what is wrong with that data, if the assignment repairs this node.
     """
 
     member_id: NodeId
     cluster_id: str
     begins_anew: bool = False
+    doubt: str = ""
 
 
 class Parts(Protocol):
@@ -275,6 +281,10 @@ class Parts(Protocol):
     fence: Fence
     membership_changes: MembershipChanges
     eligibility: Eligibility
+    options: NodeOptions
+    quarantine: Quarantine
+    progress: ProgressTracker
+    suspects: SuspectPeers
 
 
 class LocalNodeState:
@@ -359,7 +369,7 @@ class LocalNodeState:
         An assignment that implies this node's removal is ignored while it still has a leader.
         """
         if self.member.leadership.is_leaderless() or not assignment.begins_anew:
-            self._assigned(assignment)
+            self._assigned(replace(assignment, doubt=self.member.quarantine.doubt))
 
     def on_excluded(self, *, is_excluded: bool) -> None:
         """Forbid campaigning while the cluster does not recognize this node, or allow it again."""
@@ -373,3 +383,49 @@ class LocalNodeState:
         """Stop serving because a peer reports this node's removal, unless it still has a leader."""
         if self.member.leadership.is_leaderless():
             self.member.fence.raise_for(f"it was removed from the cluster: {why}")
+
+    # --- Processes and their progress --------------------------------------------------
+
+    def incarnation(self) -> int:
+        return self.member.options.incarnation
+
+    def started_at(self) -> Position:
+        """Return the term and last log index that this process recovered from its disk."""
+        return self.member.progress.started_at
+
+    def known_progress(self, member: NodeId) -> tuple[MemberProgress, ...]:
+        """Return the records about ``member``, except those in entries that are not applied."""
+        return self.member.progress.known_progress(member)
+
+    def evidence(self, member: NodeId) -> tuple[MemberProgress, ...]:
+        """Return all records about ``member``. This may have to search the log."""
+        return self.member.progress.evidence(member)
+
+    def check_progress(self, records: Iterable[MemberProgress]) -> None:
+        """Quarantine this node if it cannot account for a peer's records about it."""
+        self.member.quarantine.has_peers = True
+        self.member.progress.check_self(records)
+
+    def quarantine(self) -> str:
+        """Return why this node is quarantined and what happens next, or "" if it is not."""
+        return self.member.quarantine.describe()
+
+    def wants_repair(self) -> bool:
+        return bool(self.member.quarantine.reason) and not self.member.quarantine.obstacle
+
+    def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
+        """Record the process of ``member`` whose messages the transport is about to deliver."""
+        self.member.progress.on_connected(member, uid, incarnation)
+        self.member.suspects.on_accepted(member)
+
+    def on_second_process(self, member: NodeId, *, is_quarantined: bool) -> None:
+        """Handle a call from a process of ``member`` while the link reaches another one."""
+        self.member.suspects.on_second_process(member, is_quarantined=is_quarantined)
+        if not is_quarantined:
+            self.member.progress.request_entry()
+
+    def on_peer_quarantined(self, member: NodeId, reason: str, *, wants_repair: bool) -> None:
+        """Report a quarantined member. A leader proposes to replace it, if it asks for that."""
+        self.member.suspects.on_quarantined(member, reason)
+        if wants_repair:
+            self.member.membership_changes.repair_member(member)

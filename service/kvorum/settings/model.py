@@ -273,6 +273,9 @@ class Settings(BaseSettings):
     scrub_interval_s: int = Field(10, ge=0, le=86_400)
     """Pause in seconds between background verifications of the data in memory. The pause for the
     files on disk is six times as long. 0: only verify snapshots and backups as they are taken."""
+    auto_repair: bool = True
+    """Whether a node with damaged, diverged or outdated data sets it aside and rejoins empty, once
+    a majority confirms that. If false, it waits for an operator."""
     log_level: LogLevel = "info"
     """Minimum log level: debug, info, warning or error."""
     log_format: LogFormat = "auto"

@@ -25,6 +25,7 @@ from kvorum.storage.layout import (
     FORMAT_VERSION,
     IDENTITY,
     LOCK,
+    MISMATCH,
     SNAPSHOTS,
     WAL,
     FormerIdentity,
@@ -40,6 +41,7 @@ from kvorum.storage.layout import (
 )
 from kvorum.storage.recover_cluster import finish_cluster_recovery
 from kvorum.storage.recovery import Recovered, is_empty, recover, with_damage
+from kvorum.storage.repair import OUTDATED, record_repair
 from kvorum.storage.scrub import StoredFiles
 from kvorum.storage.segment import SEGMENT_BYTES
 from kvorum.storage.snapshot_file import ForeignFile, Head
@@ -59,6 +61,12 @@ from kvorum.storage.worker import SpaceReclaimer, Worker
 
 FORMER = "former-"
 """The name prefix of the subdirectory that archives a former member's data."""
+DAMAGED = "damaged-"
+"""The same for a member that was repaired. These archives are never deleted."""
+
+
+def archive_path(path: Path, pending: PendingArchive) -> Path:
+    return path / f"{DAMAGED if pending.is_repair else FORMER}{pending.member_id}"
 
 
 def finish_reinitialize(
@@ -70,15 +78,20 @@ def finish_reinitialize(
     """
     pending = identity.putting_aside
     assert pending is not None, "no archiving is in progress"
-    archive = path / f"{FORMER}{pending.member_id}"
+    archive = archive_path(path, pending)
     if not pending.is_done:
         for part in (WAL, SNAPSHOTS):
             _move(fs, path / part, archive / part)
+        for mark in (MISMATCH, OUTDATED):
+            if fs.exists(path / mark):
+                fs.rename(path / mark, archive / mark)
+        fs.sync_directory(archive)
         identity = replace(identity, putting_aside=replace(pending, is_done=True))
         write_identity(fs, path, identity)  # From here on, the WAL is the new member's.
     make_empty(fs, path / WAL)
     create_log(fs, path / WAL, segment_bytes=segment_bytes)
-    _remove_others(fs, path, archive)
+    if not pending.is_repair:
+        _remove_others(fs, path, archive)
     finished = replace(identity, putting_aside=None)
     write_identity(fs, path, finished)
     return finished
@@ -105,7 +118,8 @@ def _remove_others(fs: FileSystem, path: Path, kept: Path) -> None:
             if fs.exists(part):
                 _remove_files(fs, part, fs.names(part))
                 fs.remove_directory(part)
-        _remove_files(fs, former, [each for each in fs.names(former) if each.startswith(IDENTITY)])
+        own = [each for each in fs.names(former) if each.startswith((IDENTITY, MISMATCH, OUTDATED))]
+        _remove_files(fs, former, own)
         if not fs.names(former):  # Keep files that an operator put there.
             fs.remove_directory(former)
     fs.sync_directory(path)
@@ -118,6 +132,8 @@ def _remove_files(fs: FileSystem, directory: Path, names: list[str]) -> None:
 
 
 # --- Opening the directory ----------------------------------------------------------------
+
+_SCRATCH_SEGMENT_BYTES = 8 << 10
 
 
 class DataDirectory:
@@ -181,7 +197,14 @@ class DataDirectory:
             write_identity(self._fs, self.path, identity)
         self.identity = identity
 
-    def reinitialize(self, member_id: str, uid: str, *, segment_bytes: int = SEGMENT_BYTES) -> None:
+    def reinitialize(
+        self,
+        member_id: str,
+        uid: str,
+        *,
+        segment_bytes: int = SEGMENT_BYTES,
+        is_repair: bool = False,
+    ) -> None:
         """Archive the data of a removed member, and start empty as the new member ``member_id``.
 
         This is for a node that was removed from the cluster and whose address was added again. The
@@ -189,10 +212,12 @@ class DataDirectory:
         Like an empty directory, the result may take the ID of a learner that has never voted.
 
         The old data stays in ``former-<member>``, a complete data directory, until the next archive
-        replaces it. Raises DataDirectoryError.
+        replaces it. With ``is_repair`` it stays in ``damaged-<member>`` for good. Raises
+        DataDirectoryError.
         """
         fs, path, former = self._fs, self.path, self.identity.member_id
-        archive = path / f"{FORMER}{former}"
+        putting_aside = PendingArchive(former, is_repair=is_repair)
+        archive = archive_path(path, putting_aside)
         new = replace(self.identity, member_id=member_id, uid=uid, members=())
         with _explain_errors(path):
             make_directory_synced(fs, archive)
@@ -202,9 +227,14 @@ class DataDirectory:
                     "Move it away, and start this node again."
                 )
             write_identity(fs, archive, self.identity)
-            pending = replace(new, putting_aside=PendingArchive(former))
+            pending = replace(new, putting_aside=putting_aside)
             write_identity(fs, path, pending)
             self.identity = finish_reinitialize(fs, path, pending, segment_bytes=segment_bytes)
+
+    def record_repair(self, reason: str, now_s: float) -> None:
+        """Count a repair that is about to begin, at Unix time ``now_s``. Raises as ``open``."""
+        with _explain_errors(self.path):
+            record_repair(self._fs, self.path, self.identity.member_id, reason, now_s)
 
     def use_level(self, level: int) -> None:
         """Durably record that the directory may hold data of this format level.
@@ -220,6 +250,20 @@ class DataDirectory:
     def close(self) -> None:
         """Release the lock on the data directory."""
         self._lock.close()
+
+
+def open_scratch_directory(fs: FileSystem, path: Path, identity: Identity) -> DataDirectory:
+    """Open an empty data directory for a node whose own is damaged. Nothing is stored in it."""
+    return DataDirectory.open(
+        fs,
+        path,
+        node_id=identity.node_id,
+        address=address_of(NodeId(identity.member_id)),
+        cluster_id=identity.cluster_id,
+        members=(),
+        uid=identity.uid,
+        segment_bytes=_SCRATCH_SEGMENT_BYTES,
+    )
 
 
 def make_directories(fs: FileSystem, path: Path) -> None:

@@ -61,10 +61,12 @@ class PendingArchive(Struct, frozen=True, gc=False):
     """An unfinished move of the former member ``member_id``'s data to an archive directory.
 
     ``is_done`` means that its files have been moved, so the ``wal`` directory is the new member's.
+    ``is_repair`` means that the member was replaced because its data was in doubt.
     """
 
     member_id: str
     is_done: bool = False
+    is_repair: bool = False
 
 
 class Identity(

@@ -1,19 +1,22 @@
 """Node start-up from a simulated disk, using the real recovery code."""
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 from msgspec import Struct
 
 from kvorum.app.options import bootstrap_cluster_id
+from kvorum.errors import CorruptLog
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.ports import Origin, origin_of
 from kvorum.node.snapshots import load_state
 from kvorum.node.status import Assignment
 from kvorum.raft.types import ORIGIN
-from kvorum.storage.datadir import DataDirectory, Storage, open_storage
+from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory, open_storage
 from kvorum.storage.layout import Identity
 from kvorum.storage.recovery import recover
+from kvorum.storage.repair import RepairFiles, damage_text
 from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.testing.checks import Durable
 from kvorum.testing.sim_disk import SimulatedDisk
@@ -21,6 +24,7 @@ from kvorum.testing.virtual_time import Gate
 
 DATA = Path("/data")
 WAL, SNAPSHOTS = DATA / "wal", DATA / "snapshots"
+_SCRATCH = Path("/scratch")
 SEGMENT_BYTES = 8 << 10
 """A small WAL segment size, so that segments are created and released often."""
 
@@ -39,12 +43,17 @@ class Tenant(Struct, frozen=True):
 
 
 class Booted(Struct, frozen=True):
-    """The identity, recovered state and open storage that a node starts with."""
+    """The identity, recovered state and open storage that a node starts with.
+
+    If its log has ``damage``, the state and the storage are empty stand-ins.
+    """
 
     identity: Identity
     origin: Origin
     storage: Storage[StateMachine]
     durable: Durable
+    repairs: RepairFiles | None = None
+    damage: CorruptLog | None = None
 
 
 async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
@@ -66,24 +75,43 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
     assigned = tenant.assigned
     if assigned is not None and directory.identity.member_id != assigned.member_id:
         if assigned.begins_anew:
-            directory.reinitialize(assigned.member_id, tenant.uid, segment_bytes=SEGMENT_BYTES)
+            is_repair = bool(assigned.doubt)
+            directory.reinitialize(
+                assigned.member_id, tenant.uid, segment_bytes=SEGMENT_BYTES, is_repair=is_repair
+            )
         else:
             directory.adopt(assigned.member_id, assigned.cluster_id)
-    storage = await open_storage(
+    identity, damage = directory.identity, None
+    open_in = partial(
+        open_storage,
         fs,
-        directory,
-        load_state,
+        load=load_state,
         log_worker=disk.worker(gate),
         snapshot_worker=disk.worker(gate),
         segment_bytes=SEGMENT_BYTES,
     )
-    recovered, members = storage.recovered, directory.identity.members
+    try:
+        storage = await open_in(directory)
+    except CorruptLog as error:
+        damage = error
+        storage = await open_in(open_scratch_directory(fs, _SCRATCH / identity.uid, identity))
+    repairs = RepairFiles(  # Repairs are not recorded, so the daily limit does not apply.
+        fs,
+        DATA,
+        identity.member_id,
+        disk.worker(gate),
+        is_enabled=True,
+        now_s=float,
+        space=lambda: None,
+        damage="" if damage is None else damage_text(damage),
+    )
+    recovered, members = storage.recovered, () if damage else identity.members
     origin = origin_of(
         members, storage.snapshot, storage.state, recovered.hard_state, recovered.entries
     )
     terms = [entry.term for entry in recovered.entries]
     durable = Durable(recovered.hard_state, origin.base, terms)
-    return Booted(directory.identity, origin, storage, durable)
+    return Booted(directory.identity, origin, storage, durable, repairs, damage)
 
 
 def durable_on(disk: SimulatedDisk, cluster_id: str) -> Durable:

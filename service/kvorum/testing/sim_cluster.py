@@ -58,6 +58,7 @@ NODE_OPTIONS = NodeOptions(
     snapshot_bytes=64 << 20,
     snapshot_keep_entries=10,
     state_check_interval_s=0.5,
+    progress_interval_s=0.5,
 )
 
 

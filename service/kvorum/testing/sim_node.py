@@ -25,6 +25,7 @@ from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.testing.checks import Durable, Invariants
+from kvorum.testing.memory_fs import MemoryFileSystem
 from kvorum.testing.sim_boot import Booted, Tenant, boot, durable_on
 from kvorum.testing.sim_clock import LoopClock, SkewedClock
 from kvorum.testing.sim_disk import SimulatedDisk
@@ -149,7 +150,11 @@ class SimulatedMachine:
         booted = await boot(self.disk, process.gate, self.tenant)
         identity, durable = booted.identity, booted.durable
         member_id = NodeId(identity.member_id)
-        if self._durable is not None:
+        if booted.damage is not None:
+            if not self.is_damaged:
+                raise booted.damage
+            self._invariants.disk_lost(member_id)
+        elif self._durable is not None:
             self._durable.require_in(durable, member_id)
         self._durable = durable
         transport = self._transport(process, identity, booted.origin)
@@ -171,9 +176,9 @@ class SimulatedMachine:
         self, process: NodeProcess, identity: Identity, origin: Origin
     ) -> SimulatedTransport:
         options = TransportOptions(
-            self_address=self.name,
+            self_address=self.tenant.name,
             listen_address=self.name,
-            node_id=self.name,
+            node_id=self.tenant.name,
             member_id=NodeId(identity.member_id),
             uid=identity.uid,
             cluster_id=identity.cluster_id,
@@ -188,6 +193,15 @@ class SimulatedMachine:
             delay_s, restart = self._random.uniform(0, _STOPPING_S_MAX), self._restart_with_new_id
             self._loop.call_later(delay_s, restart, process, assignment, context=self._context)
 
+        return self.new_transport(options, process, assigned)
+
+    def new_transport(
+        self,
+        options: TransportOptions,
+        process: NodeProcess,
+        assigned: Callable[[Assignment], None],
+        /,
+    ) -> SimulatedTransport:
         return SimulatedTransport(options, self._network, process.gate, self.clock, assigned)
 
     def _restart_with_new_id(self, process: NodeProcess, assignment: Assignment) -> None:
@@ -197,7 +211,8 @@ class SimulatedMachine:
         self._trace.tell(self.name, "is assigned", assignment.member_id)
         self.crash(power=False)
         if assignment.begins_anew:
-            self._trace.fault("begins anew", self.name, assignment.member_id)
+            what = "repair" if assignment.doubt else "begins anew"
+            self._trace.fault(what, self.name, assignment.member_id)
             self._forget()
             uid = f"{self._random.getrandbits(64):016x}"
             self.tenant = replace(self.tenant, uid=uid)
@@ -208,7 +223,7 @@ class SimulatedMachine:
         identity = booted.identity
         options = replace(
             self.options,
-            node_id=self.name,
+            node_id=self.tenant.name,
             cluster_id=identity.cluster_id,
             member=NodeId(identity.member_id),
             uid=identity.uid,
@@ -218,6 +233,7 @@ class SimulatedMachine:
             log=WatchedLog(booted.storage.log, booted.durable),
             snapshots=booted.storage.snapshots,
             state_mark=booted.storage.mark,
+            repairs=booted.repairs,
             peers=transport,
             clock=self.clock,
             random_ticks=self._random.randint,
@@ -255,6 +271,13 @@ class SimulatedMachine:
         self._forget()
         self.disk.wipe()
         self.tenant = replace(self.tenant, uid=uid, assigned=None)
+
+    def restore_disk(self, image: MemoryFileSystem) -> None:
+        """Replace the disk's contents with an earlier copy of them."""
+        assert self.process is None, "a disk is changed while the machine is off"
+        self._forget()
+        self.disk.fs = image
+        self.is_damaged = True
 
     def _forget(self) -> None:
         """Notify the invariant checks that this machine's disk has lost its Raft state."""

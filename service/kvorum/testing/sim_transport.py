@@ -45,6 +45,7 @@ class Link:
         self.peer = peer
         self.address = address_of(peer)
         self.connection: Connection | None = None
+        self.incarnation = 0  # The process that replied.
         self.uid = ""  # The UID from the peer's reply.
         self.level_max = 0  # The highest format version that the peer supports.
         self.release = ""
@@ -82,7 +83,7 @@ class SimulatedTransport:
         self.gate = gate
         self._network = network
         self._clock = clock
-        self._own_node = own_node = LocalNodeState(assigned)
+        self.own_node = own_node = LocalNodeState(assigned)
         self._handshake = handshake = Handshake(options, own_node)
         self._known, self._names = handshake.known, handshake.names
         self._links: dict[NodeId, Link] = {}
@@ -90,7 +91,7 @@ class SimulatedTransport:
 
     def attach(self, member: Member) -> None:
         """Join the network and start delivering messages to ``member``."""
-        self._own_node.member = member
+        self.own_node.member = member
         self._deliver = member.deliver
         self._network.join(self.address, self)
         self._sweep()
@@ -130,6 +131,11 @@ class SimulatedTransport:
         link = self._links.get(member)
         return "" if link is None else link.release
 
+    def linked_to(self, member: NodeId) -> int:
+        """Return the incarnation that the link to a member has reached, or 0."""
+        link = self._links.get(member)
+        return link.incarnation if link is not None and link.is_open else 0
+
     def receive(self, connection: Connection, batch: Sequence[Message]) -> None:
         if connection.is_open and not self._known.exclusion:
             self._deliver(batch)
@@ -143,12 +149,14 @@ class SimulatedTransport:
     def _review(self) -> None:
         self._known.release(self._clock.monotonic_s())
         for connection in self._callers.values():
-            if connection.is_open and self._handshake.recheck(connection.hello) is not None:
+            hello = connection.hello
+            if connection.is_open and self._handshake.recheck(hello, self.linked_to(hello.member)):
                 connection.close()
         self._keep_links()
         self._names.keep(list(self._links))
         for link in self._links.values():
-            if link.is_open and self._own_node.uid_of(link.peer) not in (None, link.uid):
+            is_other = self.own_node.uid_of(link.peer) not in (None, link.uid)
+            if link.is_open and (is_other or self.own_node.quarantine()):
                 link.close()
             self._dial(link)
 
@@ -184,8 +192,10 @@ class SimulatedTransport:
         """Handle a handshake from another node."""
         there = self._callers.get(hello.sender_address)
         streaming_as = there.hello.node_id if there is not None and there.is_open else None
-        rejection = self._handshake.check_caller(hello, streaming_as=streaming_as)
-        reply = self._handshake.reply(rejection)
+        rejection = self._handshake.check_caller(
+            hello, streaming_as=streaming_as, linked_to=self.linked_to(hello.member)
+        )
+        reply = self._handshake.reply(rejection, hello.member)
         connection = None
         if rejection is None:
             connection = self._accept(hello, caller)
@@ -196,7 +206,7 @@ class SimulatedTransport:
 
     def _accept(self, hello: Hello, caller: "SimulatedTransport") -> Connection:
         self._names.learn(hello.member, hello.node_id)
-        self._known.note_address(hello)
+        self._handshake.accept(hello)
         former = self._callers.get(hello.sender_address)
         if former is not None:
             former.close()
@@ -222,4 +232,8 @@ class SimulatedTransport:
             return
         self._names.learn(link.peer, reply.node_id)
         link.connection, link.uid, link.level_max = connection, reply.uid, reply.level_max
-        link.release = reply.release
+        link.release, link.incarnation = reply.release, reply.incarnation
+        self._opened()
+
+    def _opened(self) -> None:
+        """Do nothing. A subclass can observe that a peer has accepted one of its links."""

@@ -18,7 +18,7 @@ Modules:
 - ``transport`` assembles the parts, and ``options`` holds their configuration.
 - ``links`` is the sending side, and ``server`` the receiving side. ``connections`` opens the
   connections of both.
-- ``hello``, ``handshake`` and ``members`` decide which nodes may talk to each other.
+- ``hello``, ``handshake``, ``members`` and ``processes`` decide which nodes may talk to each other.
 - ``codec`` converts Raft messages to and from protobuf.
 - ``grpcio_bridge`` passes everything except peer streams to grpcio.
 - ``watch`` serves client watches on the same port. The rules for peers do not apply to them.

@@ -18,6 +18,10 @@ returns at a new address calls this node, which ends the wait.
 Hints cannot help if every record is stale. For that case a peer can have an *alias*: a second name
 with a fixed IP address, such as that of a Kubernetes Service for one pod. The alias is tried first.
 If it does not resolve, or keeps failing, the peer's own name is used too.
+
+The membership can name another address for a member that has moved. If that address fails although
+the member calls this node, it is dialled where it says that it listens. A mistyped address thus
+does not cut a running member off.
 """
 
 import asyncio
@@ -35,6 +39,7 @@ from typing import Final, NamedTuple, TypeVar, cast
 from kvorum.addresses import is_wildcard, split_address
 from kvorum.tls.certificates import Certificates
 from kvorum.tls.connection import Gate, dial
+from kvorum.transport.hello import Hello
 
 SCHEME: Final = "http"
 _BACKLOG: Final = 2048
@@ -247,6 +252,25 @@ def direct_host(local_host: str, self_address: str, listen_address: str) -> str:
     listen_host, listen_port = split_address(listen_address)
     listens = listen_port == port and (is_wildcard(listen_host) or listen_host == local_host)
     return local_host if listens and not _is_ip_address(name) else ""
+
+
+def listens_at(local_host: str, listen_address: str) -> str:
+    """Return where this node accepts peers on the IP address ``local_host``, or "" if nowhere."""
+    host, port = split_address(listen_address)
+    if not local_host or not (is_wildcard(host) or host == local_host):
+        return ""
+    return f"[{local_host}]:{port}" if ":" in local_host else f"{local_host}:{port}"
+
+
+def fallback_address(hello: Hello, source_host: str) -> str:
+    """Return where to dial an accepted caller if the address that it has moved to fails.
+
+    That is where it listens, unless a proxy or NAT is in between, and otherwise its SELF_ADDRESS.
+    """
+    with suppress(ValueError):  # It is empty, or not an address.
+        if split_address(hello.listens_at)[0] == source_host:
+            return hello.listens_at
+    return hello.sender_address
 
 
 def _is_ip_address(host: str) -> bool:

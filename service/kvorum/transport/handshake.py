@@ -31,7 +31,8 @@ Rejections also drive membership changes, through ``ReplyEffects``:
 - An empty node that finds an existing cluster among its initial members excludes itself, so that
   several empty nodes cannot form a second cluster.
 
-The rules about members and data directories are in ``members``.
+The rules about members and data directories are in ``members``, and those about copies of a data
+directory in ``processes``.
 """
 
 from dataclasses import dataclass
@@ -55,6 +56,7 @@ from kvorum.transport.members import (
     name,
 )
 from kvorum.transport.options import PROTOCOL_VERSION, TransportOptions
+from kvorum.transport.processes import ProcessRules
 
 _PERSISTENT = frozenset(
     {
@@ -65,6 +67,8 @@ _PERSISTENT = frozenset(
         RejectionKind.REMOVED,
         RejectionKind.LOST_DISK,
         RejectionKind.OTHER_DATA,
+        RejectionKind.QUARANTINED,
+        RejectionKind.SECOND_PROCESS,
         RejectionKind.OTHER_EXECUTED_KEY,
         RejectionKind.DUPLICATE_ID,
     }
@@ -163,7 +167,7 @@ class ReplyEffects:
                 f"this node has not been added to the cluster of {peer}; {advice}, or check "
                 "OTHER_NODES on both"
             )
-        return f"{peer} refuses this node: {shown(reply.reason, REASON_CHARACTERS_MAX)}"
+        return _rejected_text(peer, reply)
 
     def _prevent_second_cluster(self, peer: NodeId, reply: HelloReply) -> None:
         """Stop this node from voting, because one of its initial members is in another cluster.
@@ -254,6 +258,11 @@ class ReplyEffects:
         return (is_ours or bool(ours & named)) and self._disks.is_other(peer, reply.uid)
 
 
+def _rejected_text(peer: NodeId, reply: HelloReply) -> str:
+    what = "is quarantined" if reply.refusal == RejectionKind.QUARANTINED else "refuses this node"
+    return f"{peer} {what}: {shown(reply.reason, REASON_CHARACTERS_MAX)}"
+
+
 def _assigned(reply: HelloReply) -> NodeId | None:
     """Return the member id that the reply assigns to the caller, or None."""
     try:
@@ -286,6 +295,7 @@ class Handshake:
         self.known = known = KnownMembers(options, own_node)
         self._disks = disks = KnownDisks(known, own_node)
         self._rules = MemberRules(options, known, own_node, disks)
+        self._processes = ProcessRules(options, known, own_node)
         self._reply_effects = ReplyEffects(options, known, own_node, disks)
 
     @property
@@ -313,9 +323,14 @@ class Handshake:
             level_max=options.level_max,
             asks_to_join=self._asks_to_join,
             moved_to="" if dialled_at == options.self_address else dialled_at,
+            incarnation=self.own_node.incarnation(),
+            started_at=self.own_node.started_at(),
+            receiver_progress=self.own_node.evidence(receiver),
+            quarantine=self.own_node.quarantine(),
         )
 
-    def reply(self, rejection: Rejection | None) -> HelloReply:
+    def reply(self, rejection: Rejection | None, caller: NodeId | None = None) -> HelloReply:
+        """Build the reply to a hello. ``caller`` is its member id, if it is authenticated."""
         options, known = self.options, self.known
         return HelloReply(
             accepted=rejection is None,
@@ -333,19 +348,31 @@ class Handshake:
             level_max=options.level_max,
             etcd_address=options.etcd_address,
             release=options.release,
+            incarnation=self.own_node.incarnation(),
+            caller_progress=() if caller is None else self.own_node.evidence(caller),
+            wants_repair=self.own_node.wants_repair(),
         )
 
-    def check_caller(self, hello: Hello, *, streaming_as: str | None) -> Rejection | None:
+    def check_caller(
+        self, hello: Hello, *, streaming_as: str | None, linked_to: int = 0
+    ) -> Rejection | None:
         """Check a calling peer's handshake. Return why it is rejected, or None to accept it.
 
         ``streaming_as`` is the SELF_ID of the stream that is already open from the caller's
-        address, if there is one.
+        address, if there is one. ``linked_to`` is the incarnation that this node's own link to the
+        caller's member has reached, or 0.
         """
         rules = self._rules
         rejection = (
             self._check_version(hello)
             or rules.check_identity(hello)
             or self._check_addresses(hello)
+            or self._processes.check_self(hello)
+        )
+        if self.own_node.quarantine():
+            return rejection
+        rejection = (
+            rejection
             or rules.check_empty_caller(hello)
             or rules.check_renamed(hello)
             or self._check_cluster(hello)
@@ -354,6 +381,7 @@ class Handshake:
             or rules.check_target(hello)
             or self._check_executed_key(hello)
             or self._check_caller_id(hello, streaming_as)
+            or self._processes.check_caller(hello, linked_to)
         )
         if rejection is None:
             return None
@@ -369,11 +397,11 @@ class Handshake:
     def check_unverified_caller(self, hello: Hello, *, streaming_as: str | None) -> Rejection:
         """Return the rejection for a calling peer whose address no known member lists.
 
-        Its certificate proves only that address, so it can neither add itself to the cluster nor
-        assign this node an id.
+        Its certificate proves only that address, so it can neither add itself to the cluster,
+        assign this node an id nor cast doubt on its data.
         """
         own = self.options
-        restricted = replace(hello, receiver_vacant=False, asks_to_join=False)
+        restricted = replace(hello, receiver_vacant=False, asks_to_join=False, receiver_progress=())
         rejection = self.check_caller(restricted, streaming_as=streaming_as)
         if rejection is None:
             return Rejection(
@@ -396,20 +424,35 @@ class Handshake:
 
         Call this after the handshake reply was sent.
         """
-        if rejection.kind is RejectionKind.RENAMED and rejection.assigned is not None:
+        if rejection.kind is not RejectionKind.RENAMED or rejection.assigned is None:
+            return
+        if self.own_node.quarantine():
+            self._processes.start_over(rejection.assigned)
+        else:
             self._reply_effects.take_id(rejection.assigned, hello.cluster_id)
 
-    def recheck(self, hello: Hello) -> Rejection | None:
-        """Check that a connected peer is still a member and supports the cluster's format.
+    def accept(self, hello: Hello) -> None:
+        """Record the caller whose messages are delivered from now on. Call it before the first."""
+        self.known.note_address(hello)
+        self.own_node.on_connected(hello.member, hello.uid, hello.incarnation)
+
+    def recheck(self, hello: Hello, linked_to: int = 0) -> Rejection | None:
+        """Check that a connected peer is still the sound process of a member, in a usable release.
 
         Its log is no longer assumed to be empty. Return the rejection, or None.
         """
-        return self._check_level(name(hello), hello.level_max) or self._rules.check_member(
-            replace(hello, has_empty_log=False)
+        return (
+            self._check_level(name(hello), hello.level_max)
+            or self._rules.check_member(replace(hello, has_empty_log=False))
+            or self._processes.recheck(hello, linked_to)
         )
 
     def check_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """Check and act on a peer's handshake reply. Return None if both sides accept."""
+        if (rejection := self._processes.check_self_by_reply(reply)) is not None:
+            return rejection
+        if reply.refusal == RejectionKind.QUARANTINED:
+            self._processes.note_quarantined_peer(peer, reply)
         self._reply_effects.apply_reply(peer, reply)
         if not reply.accepted:
             return self._rejected_by(peer, reply)
@@ -440,7 +483,6 @@ class Handshake:
         is_ours = reply.cluster_id == self.options.cluster_id
         if is_ours and is_successor(reply.member, peer):
             return Rejection(RejectionKind.RENAMED, f"{shown(reply.member)} has replaced it")
-        reason = shown(reply.reason, REASON_CHARACTERS_MAX)
         try:
             kind = RejectionKind(reply.refusal)
         except ValueError:
@@ -448,7 +490,7 @@ class Handshake:
         may_join = kind in _MAY_JOIN and (is_ours or self.own_node.has_empty_log())
         return Rejection(
             kind,
-            f"peer {peer} refuses this node: {reason}",
+            f"peer {_rejected_text(peer, reply)}",
             is_joining=bool(reply.assigned) or (may_join and self._asks_to_join),
         )
 

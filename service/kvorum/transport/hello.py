@@ -7,12 +7,14 @@ documents each field. ``handshake`` explains how they are used.
 from collections.abc import Mapping
 from enum import StrEnum
 from hmac import compare_digest
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar
 
-from msgspec import Struct, convert, to_builtins
+from msgspec import Struct, convert
+from msgspec.structs import astuple
 
 from kvorum.addresses import split_address
 from kvorum.mvcc.format_level import FIRST_LEVEL
+from kvorum.mvcc.member_progress import MemberProgress, Position
 from kvorum.raft.types import Index, NodeId
 from kvorum.tls.peer_certificate import PeerCertificate
 from kvorum.transport.codec import log_index, malformed, parse, shown
@@ -30,6 +32,11 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
         asks_to_join: Whether the caller is a read replica that asks to be added.
         direct_host: The caller's IP address on this connection if it accepts peers there, or "".
         moved_to: The address at which to dial the caller, if that is not ``sender_address``.
+        incarnation: The random id of the caller's process, or 0 if its release has none.
+        started_at: The caller's term and last log index when its process started.
+        receiver_progress: The caller's records about ``receiver_member``.
+        quarantine: Why the caller is quarantined, or "".
+        listens_at: The IP address and port at which a caller that has moved accepts peers, or "".
     """
 
     protocol_version: int
@@ -49,6 +56,11 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
     asks_to_join: bool = False
     direct_host: str = ""
     moved_to: str = ""
+    incarnation: int = 0
+    started_at: Position = Position(0, 0)
+    receiver_progress: tuple[MemberProgress, ...] = ()
+    quarantine: str = ""
+    listens_at: str = ""
 
 
 class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
@@ -61,6 +73,8 @@ class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
         etcd_address: Where the receiver serves etcd's API, or "".
         release: The receiver's release, or "" if it is too old to report it.
         member_hosts: The IP addresses of other members, by member id.
+        caller_progress: The receiver's records about the caller's member.
+        wants_repair: Whether the receiver is quarantined and asks the leader to replace it.
     """
 
     accepted: bool
@@ -79,6 +93,9 @@ class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
     etcd_address: str = ""
     release: str = ""
     member_hosts: dict[str, str] = {}
+    incarnation: int = 0
+    caller_progress: tuple[MemberProgress, ...] = ()
+    wants_repair: bool = False
 
 
 class RejectionKind(StrEnum):
@@ -96,6 +113,9 @@ class RejectionKind(StrEnum):
     LOST_DISK = "lost-disk"  # the caller lost its data directory
     DISOWNED = "disowned"  # the receiver has excluded itself from the cluster
     OTHER_DATA = "other-data"
+    QUARANTINED = "quarantined"  # the receiver's data is in doubt
+    CALLER_QUARANTINED = "caller-quarantined"
+    SECOND_PROCESS = "second-process"  # another process of the caller's member is connected
     TOO_MANY_GUESTS = "too-many-guests"
     OTHER_EXECUTED_KEY = "other-executed-key"
     DUPLICATE_ID = "duplicate-id"
@@ -128,7 +148,7 @@ _Handshake = TypeVar("_Handshake", Hello, HelloReply)
 
 
 def encode_hello(hello: Hello) -> bytes:
-    return pb.PeerFrame(hello=pb.Hello(**to_builtins(hello))).SerializeToString()
+    return pb.PeerFrame(hello=pb.Hello(**_to_protobuf(hello))).SerializeToString()
 
 
 def decode_hello(raw: bytes) -> Hello:
@@ -146,7 +166,7 @@ def decode_hello(raw: bytes) -> Hello:
 
 
 def encode_reply(reply: HelloReply) -> bytes:
-    return pb.StreamReply(hello=pb.HelloReply(**to_builtins(reply))).SerializeToString()
+    return pb.StreamReply(hello=pb.HelloReply(**_to_protobuf(reply))).SerializeToString()
 
 
 def decode_reply(raw: bytes) -> HelloReply:
@@ -159,13 +179,44 @@ def decode_reply(raw: bytes) -> HelloReply:
     return _from_protobuf(HelloReply, reply.hello)
 
 
+def _to_protobuf(message: Hello | HelloReply) -> dict[str, Any]:
+    found = dict(zip(message.__struct_encode_fields__, astuple(message), strict=True))
+    if isinstance(message, Hello):
+        found["startedAt"] = _encode_position(message.started_at)
+        found["receiverProgress"] = list(map(_encode_progress, message.receiver_progress))
+    else:
+        found["callerProgress"] = list(map(_encode_progress, message.caller_progress))
+    return found
+
+
 def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _Handshake:
     log_index(wire.membershipIndex)
     found = {name: getattr(wire, name) for name in kind.__struct_encode_fields__}
     found |= {"members": tuple(wire.members), "levelMax": wire.levelMax or FIRST_LEVEL}
     if isinstance(wire, pb.HelloReply):
         found["memberHosts"] = dict(wire.memberHosts)
+        found["callerProgress"] = tuple(map(_decode_progress, wire.callerProgress))
+    else:
+        found["startedAt"] = _decode_position(wire.startedAt)
+        found["receiverProgress"] = tuple(map(_decode_progress, wire.receiverProgress))
     return convert(found, kind)
+
+
+def _encode_position(position: Position) -> pb.Position:
+    return pb.Position(term=position.term, lastIndex=position.last_index)
+
+
+def _decode_position(wire: pb.Position) -> Position:
+    return Position(wire.term, wire.lastIndex)
+
+
+def _encode_progress(record: MemberProgress) -> pb.MemberProgress:
+    position = _encode_position(record.position)
+    return pb.MemberProgress(uid=record.uid, incarnation=record.incarnation, position=position)
+
+
+def _decode_progress(wire: pb.MemberProgress) -> MemberProgress:
+    return MemberProgress(wire.uid, wire.incarnation, _decode_position(wire.position))
 
 
 # --- Authentication -------------------------------------------------------------------------------

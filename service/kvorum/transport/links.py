@@ -39,7 +39,7 @@ from kvorum.transport.codec import (
     Outbox,
     shown,
 )
-from kvorum.transport.connections import SCHEME, Dialler, PeerConnector, direct_host
+from kvorum.transport.connections import SCHEME, Dialler, PeerConnector, direct_host, listens_at
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import (
     STREAM_METHOD,
@@ -110,13 +110,15 @@ class RepeatedWarnings:
 
 Flush = Callable[[], None]
 
-_TRANSIENT = (RejectionKind.RENAMED, RejectionKind.NOT_READY)  # these resolve by themselves
+_TRANSIENT = (RejectionKind.RENAMED, RejectionKind.NOT_READY, RejectionKind.SECOND_PROCESS)
+"""Rejections that resolve by themselves."""
 
-_PROBLEMS = ("dial", "unreachable", "lost", "too-large", "plain")
+_PROBLEMS = ("dial", "unreachable", "lost", "too-large", "plain", "moved")
 
 _DIRECT_MESSAGES_MAX = 8
 """Longer bursts are queued, because they may need several frames."""
 
+_ATTEMPTS_PER_ADDRESS = 2  # with optional TLS, one with it and one without
 _FAILURES_BEFORE_WARNING = 8  # a few seconds, including backoff
 
 
@@ -179,6 +181,11 @@ class OutgoingLink:
         self._call: ClientCall | None = None
         self._idle_call: tuple[ClientCall, Flush] | None = None  # set while nothing is queued
         self._uid: str | None = None  # the connected peer's data directory
+        self._fallback = ""  # where the peer said that it listens, when it last called
+        self._uses_fallback = False  # in the current attempt
+        self._attempts = 0  # since the last connection, whether they failed or were rejected
+        self.incarnation = 0
+        """The connected peer's process, or 0 while disconnected or if its release has none."""
         self.level_max = 0
         """The newest format version that the peer supports, or 0 while disconnected."""
         self.etcd_address = ""
@@ -225,11 +232,13 @@ class OutgoingLink:
         """The peer's IP address, or "" if it is not known."""
         return self._dialler.hint
 
-    def retry_soon(self, hint: str) -> None:
+    def retry_soon(self, hint: str, fallback: str = "") -> None:
         """Redial the peer without waiting for the backoff, because it is known to be up.
 
-        ``hint`` is the IP address to dial, or "" to use DNS.
+        ``hint`` is the IP address to dial, or "" to use DNS. If the peer has moved, attempts
+        alternate between its new address and ``fallback``.
         """
+        self._fallback = fallback or self._fallback
         self._dialler.set_hint(hint)
         self._retry.set()
 
@@ -242,8 +251,13 @@ class OutgoingLink:
 
     def expect(self, uid: str | None) -> None:
         """Disconnect if the peer's data directory id is not ``uid``, which the Raft log records."""
-        if self._call is not None and self._uid is not None and uid not in (None, self._uid):
-            self._call.cancel()  # the next handshake reports the reason on both sides
+        if uid not in (None, self._uid):
+            self.disconnect()
+
+    def disconnect(self) -> None:
+        """End an accepted stream. The next handshake reports the reason on both sides."""
+        if self._call is not None and self._uid is not None:
+            self._call.cancel()
 
     async def run(self) -> None:
         try:
@@ -269,7 +283,7 @@ class OutgoingLink:
     async def _session(self) -> bool:
         """Connect and send until the stream ends. Return True if the handshake was rejected."""
         self._observer.dialled(self._peer)
-        self._dialler.move_to(self._handshake.known.peer_address(self._peer))
+        self._choose_address()
         try:
             async with self._dialled() as (call, client):
                 local = client.transport.get_extra_info("sockname")  # None if already closed
@@ -284,6 +298,14 @@ class OutgoingLink:
             self._dialler.try_other_name()
         self._log_rejection(rejection)
         return True
+
+    def _choose_address(self) -> None:
+        """Dial the peer's address in the membership or, after a move there failed, its fallback."""
+        address = self._handshake.known.peer_address(self._peer)
+        may_fall_back = address != self._address and self._fallback not in ("", address)
+        self._uses_fallback = may_fall_back and self._attempts // _ATTEMPTS_PER_ADDRESS % 2 == 1
+        self._attempts += 1
+        self._dialler.move_to(self._fallback if self._uses_fallback else address)
 
     def _log_rejection(self, rejection: Rejection) -> None:
         """Log a rejected handshake. One that is normal while joining must persist to be logged."""
@@ -330,27 +352,33 @@ class OutgoingLink:
             yield call, client
         finally:
             self._call = self._idle_call = self._uid = None
-            self.level_max = 0
+            self.level_max = self.incarnation = 0
             client.transport.abort()  # the peer may have stopped reading
             await client.close()
 
     async def _shake_hands(self, call: ClientCall, local_host: str) -> Rejection | None:
         """Return why either side rejects the handshake, or None. Raises _Ended or TimeoutError."""
         options = self._options
+        hello = self._handshake.hello(self._peer, self._address)
         hello = replace(
-            self._handshake.hello(self._peer, self._address),
+            hello,
             direct_host=direct_host(local_host, options.self_address, options.listen_address),
+            listens_at=listens_at(local_host, options.listen_address) if hello.moved_to else "",
         )
         async with asyncio.timeout(options.handshake_timeout_ms / 1000):
             await call.send(encode_hello(hello))
             reply = decode_reply(await _read(call))
         uid = self._handshake.own_node.uid_of(self._peer)
-        if self._dialler.is_hinted and (reply.member != self._peer or uid not in (None, reply.uid)):
-            # Only the node that DNS names may cause a member to be replaced or removed.
-            raise _Ended("another node responded at its last known IP address")
+        # Only the node that the membership and DNS name may get a member replaced or removed.
+        if self._dialler.is_hinted or self._uses_fallback:
+            if reply.member != self._peer or uid not in (None, reply.uid):
+                raise _Ended("another node responded at its last known IP address")
+            if reply.refusal == RejectionKind.QUARANTINED:
+                raise _Ended("the node at its last known IP address is quarantined")
         rejection = self._handshake.check_reply(self._peer, reply)
         if rejection is None:
             self._uid, self.level_max = reply.uid, reply.level_max
+            self.incarnation = reply.incarnation
             self.etcd_address, self.release = reply.etcd_address, reply.release
             self._names.learn(self._peer, reply.node_id)
             self._on_member_hosts(reply.member_hosts)
@@ -361,13 +389,14 @@ class OutgoingLink:
     async def _serve(self, call: ClientCall, flush: Flush) -> None:
         """Open the send queue and send messages until the stream ends."""
         started_s = time.monotonic()
-        self._failures = 0
+        self._failures = self._attempts = 0
         self._dialler.learn(has_responded=True)
         self._warnings.clear(("dial", self._peer))
         self._warnings.clear(("unreachable", self._peer))
         where = f" at {self.hint}, without a DNS lookup" if self._dialler.is_hinted else ""
         self._logger.info("connected to peer %s%s", self._peer_name(), where)
         self._warn_if_untrusted()
+        self._warn_if_misplaced()
         self._retry.clear()
         self._outbox.open()
         self._observer.connected(self._peer, True)
@@ -392,6 +421,16 @@ class OutgoingLink:
             "which would disconnect the two nodes"
         )
         self._warnings.warn(("plain", self._peer), text)
+
+    def _warn_if_misplaced(self) -> None:
+        """Warn if the peer was reached at its fallback address instead of the membership's."""
+        if self._uses_fallback:
+            text = (
+                f"peer {self._peer_name()} does not respond at its peer address "
+                f"{self._handshake.known.peer_address(self._peer)}, but at {self._fallback}. If "
+                "that address is mistyped, correct it with `etcdctl member update`"
+            )
+            self._warnings.warn(("moved", self._peer), text)
 
     async def _pump(self, call: ClientCall, flush: Flush) -> None:
         """Send queued messages to the peer as the connection accepts them.

@@ -39,7 +39,7 @@ from kvorum.transport.codec import (
     encode_vote_response,
     shown,
 )
-from kvorum.transport.connections import PeerConnector
+from kvorum.transport.connections import PeerConnector, fallback_address
 from kvorum.transport.grpcio_bridge import CODES, CallCounter, Context, Handler, Relays, metadata_of
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import (
@@ -69,6 +69,11 @@ Deliver = Callable[[Sequence[Message]], None]
 """Receives the messages of one frame on the event loop. It must not block or raise."""
 
 MALFORMED = "malformed"
+_REPORTED_ELSEWHERE: Final = (
+    RejectionKind.NOT_READY,  # by the caller, if it persists
+    RejectionKind.SECOND_PROCESS,  # as a duplicate, if it persists
+    RejectionKind.QUARANTINED,  # when the quarantine began
+)
 MEMBER_LIST_AGE_S_MAX: Final = 10.0
 """How old a caller's member list may get while this node has no leader."""
 
@@ -120,14 +125,17 @@ class IncomingStreams:
         deliver: Deliver,
         observer: TransportObserver,
         warnings: RepeatedWarnings,
-        on_caller: Callable[[NodeId, str], None],
+        on_caller: Callable[[NodeId, str, str], None],
+        linked_to: Callable[[NodeId], int],
         member_hosts: Callable[[], dict[str, str]],
         authenticator: PeerAuthenticator,
         traces: FrameTraces | None = None,
     ) -> None:
         """Create the handler of incoming peer streams, which passes Raft messages to ``deliver``.
 
-        ``on_caller`` receives each accepted member and its verified IP address, or "".
+        ``on_caller`` receives each accepted member, its verified IP address or "", and the address
+        to dial if the one in the membership fails. ``linked_to`` returns the incarnation that the
+        outgoing link to a member has reached, or 0.
         ``member_hosts`` returns the IP addresses that are passed on to accepted callers.
         """
         self._handshake = handshake
@@ -137,6 +145,7 @@ class IncomingStreams:
         self._observer = observer
         self._warnings = warnings
         self._on_caller = on_caller
+        self._linked_to = linked_to
         self._member_hosts = member_hosts
         self._authenticator = authenticator
         self._traces = traces
@@ -152,7 +161,8 @@ class IncomingStreams:
     def review(self) -> None:
         """Abort the streams of callers that would no longer pass the handshake."""
         for caller in self._callers.values():
-            rejection = None if caller.cut else self._handshake.recheck(caller.hello)
+            linked_to = self._linked_to(caller.member)
+            rejection = None if caller.cut else self._handshake.recheck(caller.hello, linked_to)
             if rejection is not None:
                 caller.cut = True
                 caller.call.fail(Status.PERMISSION_DENIED, rejection.text)
@@ -173,9 +183,10 @@ class IncomingStreams:
             return
         caller = _Caller(hello, call, hello.sender_address, hello.member)
         self._callers[caller.address] = caller
-        self._handshake.known.note_address(hello)
-        is_direct = hello.direct_host == host_of(call.peer)  # no proxy or NAT in between
-        self._on_caller(caller.member, hello.direct_host if is_direct else "")
+        self._handshake.accept(hello)
+        source = host_of(call.peer)
+        hint = hello.direct_host if hello.direct_host == source else ""  # no proxy or NAT
+        self._on_caller(caller.member, hint, fallback_address(hello, source))
         try:
             await call.receive_all(partial(self._take, caller))
         finally:
@@ -196,8 +207,9 @@ class IncomingStreams:
             return None
         hello = decode_hello(raw)
         rejection = self._authenticator.check(call.certificate, call.metadata, hello.sender_address)
+        authenticated = hello.member if rejection is None else None
         rejection = rejection or self._check(hello, call.certificate)
-        reply = self._handshake.reply(rejection)
+        reply = self._handshake.reply(rejection, authenticated)
         if rejection is None:
             self._handshake.names.learn(hello.member, hello.node_id)
             reply = replace(reply, member_hosts=self._member_hosts())
@@ -217,7 +229,9 @@ class IncomingStreams:
         if not is_proven and not self._is_listed(hello.sender_address):
             self._refresh_member_lists()
             return self._handshake.check_unverified_caller(hello, streaming_as=streaming_as)
-        rejection = self._handshake.check_caller(hello, streaming_as=streaming_as)
+        rejection = self._handshake.check_caller(
+            hello, streaming_as=streaming_as, linked_to=self._linked_to(hello.member)
+        )
         if rejection is not None or self._known.knows(hello.member):
             return rejection
         if there or len(self.unknown_peers) < self._options.guests_max:
@@ -263,8 +277,8 @@ class IncomingStreams:
 
     def _log_rejection(self, hello: Hello, rejection: Rejection) -> None:
         self._observer.rejected(rejection.kind)
-        if rejection.kind is RejectionKind.NOT_READY:
-            return  # transient; the caller reports it if it persists
+        if rejection.kind in _REPORTED_ELSEWHERE:
+            return
         if rejection.is_joining and not self._warnings.lasting.is_long(hello.sender_address):
             return
         known = self._known.at(hello.sender_address)
@@ -392,6 +406,8 @@ class UnaryService:
             return rejection
         if known.exclusion:
             return Rejection(RejectionKind.DISOWNED, known.exclusion)
+        if reason := self._handshake.own_node.quarantine():
+            return Rejection(RejectionKind.QUARANTINED, reason)
         if sender in known.peers:
             return None
         text = f"{shown(sender)} is not one of this node's peers ({', '.join(known.peers)})"

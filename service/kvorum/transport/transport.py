@@ -76,6 +76,7 @@ class Transport:
             observer=self._observer,
             warnings=self._warnings,
             on_caller=self._on_caller,
+            linked_to=self._linked_to,
             member_hosts=self._member_hosts,
             authenticator=self._authenticator,
             traces=traces,
@@ -180,17 +181,23 @@ class Transport:
         self.names.keep(self._links.by_member.keys())
         for member, link in self._links.by_member.items():
             link.expect(self._own_node.uid_of(member))
+            if self._own_node.quarantine():
+                link.disconnect()
 
     def _keep_links(self) -> None:
         self._links.keep(dict.fromkeys((*self._known.peers, *self._incoming.unknown_peers)))
 
-    def _on_caller(self, member: NodeId, hint: str) -> None:
+    def _on_caller(self, member: NodeId, hint: str, fallback: str) -> None:
         """Dial back at once a peer that has just connected, at the IP address ``hint`` if given.
 
         This is also how a peer that is not in this node's membership gets responses.
         """
         self._keep_links()
-        self._links.by_member[member].retry_soon(hint)
+        self._links.by_member[member].retry_soon(hint, fallback)
+
+    def _linked_to(self, member: NodeId) -> int:
+        link = self._links.by_member.get(member)
+        return 0 if link is None else link.incarnation
 
     def _member_hosts(self) -> dict[str, str]:
         hints = ((member, link.hint) for member, link in self._links.by_member.items() if link.hint)

@@ -64,3 +64,25 @@ def test_members_reach_each_other_at_their_new_addresses(tmp_path: Path) -> None
         for node in cluster.nodes:
             urls = listed[node.environ["SELF_ID"]]["peerURLs"]
             assert urls == [f"https://{node.environ['LISTEN_ADDRESS']}"]
+
+
+def test_a_member_with_a_mistyped_address_still_counts_for_the_quorum(tmp_path: Path) -> None:
+    """It has moved before, so its SELF_ADDRESS does not lead to it either."""
+    with LocalCluster(tmp_path) as cluster:
+        one, two, three = cluster.nodes
+        one.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
+        cluster.start_all()
+        eventually("members can be moved", lambda: level(one) >= MOVES_LEVEL)
+        member = call(one, "list")[three.environ["SELF_ID"]]["ID"]
+        listening = three.environ["LISTEN_ADDRESS"] = f"127.0.0.1:{free_port()}"
+        call(one, "update", ID=member, peerURLs=[f"http://{listening}"])
+        call(one, "update", ID=member, peerURLs=[f"http://127.0.0.1:{free_port()}"])
+
+        for node in cluster.nodes:
+            node.stop()
+        one.launch()
+        three.launch()
+        cluster.await_ready((1, 3))
+        assert not two.is_running
+        assert "correct it with `etcdctl member update`" in one.log
+        call(one, "update", ID=member, peerURLs=[f"http://{listening}"])

@@ -1,6 +1,9 @@
 """A fake of the node state that a transport reads."""
 
+from collections.abc import Iterable
+
 from kvorum.mvcc.format_level import FIRST_LEVEL
+from kvorum.mvcc.member_progress import MemberProgress, Position
 from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
@@ -27,6 +30,14 @@ class FakeOwnFacts(LocalNodeState):
         self.removed: list[str] = []
         self.refused: list[str] = []
         self.is_excluded = False
+        self.process = 0  # Its incarnation. 0 is a release before format level 9.
+        self.start = Position(0, 0)
+        self.progress: dict[NodeId, tuple[MemberProgress, ...]] = {}
+        self.checked: list[MemberProgress] = []
+        self.quarantined = ""
+        self.connected: list[tuple[NodeId, int]] = []
+        self.seconds: list[tuple[NodeId, bool]] = []
+        self.suspects: list[tuple[NodeId, bool]] = []
 
     def has_empty_log(self) -> bool:
         return self.log_is_empty
@@ -75,3 +86,32 @@ class FakeOwnFacts(LocalNodeState):
 
     def on_removed(self, why: str) -> None:
         self.removed.append(why)
+
+    def incarnation(self) -> int:
+        return self.process
+
+    def started_at(self) -> Position:
+        return self.start
+
+    def known_progress(self, member: NodeId) -> tuple[MemberProgress, ...]:
+        return self.progress.get(member, ())
+
+    evidence = known_progress
+
+    def check_progress(self, records: Iterable[MemberProgress]) -> None:
+        self.checked += records
+
+    def quarantine(self) -> str:
+        return self.quarantined
+
+    def wants_repair(self) -> bool:
+        return bool(self.quarantined)
+
+    def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
+        self.connected.append((member, incarnation))
+
+    def on_second_process(self, member: NodeId, *, is_quarantined: bool) -> None:
+        self.seconds.append((member, is_quarantined))
+
+    def on_peer_quarantined(self, member: NodeId, reason: str, *, wants_repair: bool) -> None:
+        self.suspects.append((member, wants_repair))

@@ -20,6 +20,7 @@ from kvorum.telemetry.metrics.process import (
     TlsMetrics,
 )
 from kvorum.telemetry.metrics.raft import NodeMetrics, PeerMetrics, RaftMetrics, ReplicationMetrics
+from kvorum.telemetry.metrics.repairs import RepairMetrics
 from kvorum.telemetry.metrics.requests import ClientMetrics, GrpcMetrics, RestMetrics, UserMetrics
 from kvorum.telemetry.metrics.store import (
     DiskMetrics,
@@ -42,10 +43,11 @@ class MemberMetrics:
         self.users = UserMetrics(registry)
         self.state = StateMetrics(registry)
         self.scrub = ScrubMetrics(registry)
+        self.repairs = RepairMetrics(registry)
 
     @property
     def topics(self) -> tuple[Topic, ...]:
-        store = self.store, self.watches, self.users, self.state, self.scrub
+        store = self.store, self.watches, self.users, self.state, self.scrub, self.repairs
         return self.node, self.raft, self.replication, *store
 
 

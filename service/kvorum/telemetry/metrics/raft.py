@@ -255,8 +255,8 @@ _GAUGES: dict[str, str] = {
     "has_leader": "1 if this node knows a leader, else 0. Without one it serves neither writes "
     "nor linearizable reads. If it is 0 for more than a few seconds, check that a majority is up "
     "and connected.",
-    "is_serving": "1 if this node is serving. 0 if it was removed from the cluster or its state "
-    "has diverged; see its log.",
+    "is_serving": "1 if this node is serving. 0 if it was removed from the cluster or its data "
+    "is in doubt; see its log.",
     "is_disk_stalled": "1 while a log write has taken longer than an election timeout, else 0. "
     "Meanwhile a follower does not campaign, and a leader hands over if other voters are faster.",
     "election_timeout_seconds": "MAX_ELECTION_TIMEOUT_MS plus the extension for measured disk and "
@@ -319,8 +319,8 @@ class _Link:
 _REJECTION_KINDS = (
     "`malformed`, `protocol-version`, `bad-identity`, `other-cluster`, `not-ready`, "
     "`wrong-receiver`, `stranger`, `removed`, `assigned`, `renamed`, `lost-disk`, `disowned`, "
-    "`other-data`, `too-many-guests`, `other-executed-key`, `duplicate-id`, "
-    "`bad-certificate`, `bad-secret`"
+    "`other-data`, `quarantined`, `caller-quarantined`, `second-process`, `too-many-guests`, "
+    "`other-executed-key`, `duplicate-id`, `bad-certificate`, `bad-secret`"
 )
 _DROPS = "`disconnected`, `queue-full`, `too-large`, `unknown-peer`, `disowned`"
 

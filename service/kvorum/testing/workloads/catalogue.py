@@ -3,9 +3,13 @@
 from random import Random
 
 from kvorum.testing.workloads.base import Workload
+from kvorum.testing.workloads.copies import Copies
 from kvorum.testing.workloads.etcd import Etcd
 
-WORKLOADS: tuple[type[Workload], ...] = (Etcd,)
+WORKLOADS: tuple[type[Workload], ...] = (
+    Copies,
+    Etcd,
+)
 
 
 def workloads_of(seed: int) -> list[type[Workload]]:

@@ -660,6 +660,58 @@ class StatusNote(_message.Message):
 Global___StatusNote: _TypeAlias = StatusNote  # noqa: Y015
 
 @_typing.final
+class Position(_message.Message):
+    """A member's current term and its last log index."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    TERM_FIELD_NUMBER: _builtins.int
+    LASTINDEX_FIELD_NUMBER: _builtins.int
+    term: _builtins.int
+    lastIndex: _builtins.int
+    def __init__(
+        self,
+        *,
+        term: _builtins.int = ...,
+        lastIndex: _builtins.int = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["lastIndex", b"lastIndex", "term", b"term"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___Position: _TypeAlias = Position  # noqa: Y015
+
+@_typing.final
+class MemberProgress(_message.Message):
+    """A position that one process of a member has durably reached."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    UID_FIELD_NUMBER: _builtins.int
+    INCARNATION_FIELD_NUMBER: _builtins.int
+    POSITION_FIELD_NUMBER: _builtins.int
+    uid: _builtins.str
+    incarnation: _builtins.int
+    @_builtins.property
+    def position(self) -> Global___Position: ...
+    def __init__(
+        self,
+        *,
+        uid: _builtins.str = ...,
+        incarnation: _builtins.int = ...,
+        position: Global___Position | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["position", b"position"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["incarnation", b"incarnation", "position", b"position", "uid", b"uid"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+Global___MemberProgress: _TypeAlias = MemberProgress  # noqa: Y015
+
+@_typing.final
 class Hello(_message.Message):
     """The first frame of a stream. It identifies the caller and the member that it expects to
     reach. The receiver rejects a caller that does not belong to its cluster, and gives the
@@ -688,6 +740,11 @@ class Hello(_message.Message):
     ASKSTOJOIN_FIELD_NUMBER: _builtins.int
     DIRECTHOST_FIELD_NUMBER: _builtins.int
     MOVEDTO_FIELD_NUMBER: _builtins.int
+    INCARNATION_FIELD_NUMBER: _builtins.int
+    STARTEDAT_FIELD_NUMBER: _builtins.int
+    RECEIVERPROGRESS_FIELD_NUMBER: _builtins.int
+    QUARANTINE_FIELD_NUMBER: _builtins.int
+    LISTENSAT_FIELD_NUMBER: _builtins.int
     protocolVersion: _builtins.int
     clusterId: _builtins.str
     """must be the receiver's own"""
@@ -720,9 +777,27 @@ class Hello(_message.Message):
     """
     movedTo: _builtins.str
     """where to dial the caller, if its membership says that it has moved"""
+    incarnation: _builtins.int
+    """random id of the caller's process; 0 before format level 9"""
+    quarantine: _builtins.str
+    """why the caller is quarantined; it then only calls to report that"""
+    listensAt: _builtins.str
+    """The IP address and port at which a caller that has moved accepts peers. It is dialled if
+    movedTo fails, and only if the receiver sees the connection come from that IP address.
+    """
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """the caller's view of the membership; need not match"""
+
+    @_builtins.property
+    def startedAt(self) -> Global___Position:
+        """what the caller's data directory held when its process started"""
+
+    @_builtins.property
+    def receiverProgress(self) -> _containers.RepeatedCompositeFieldContainer[Global___MemberProgress]:
+        """The caller's records about receiverMember. A receiver that cannot account for them runs on
+        an old or cloned copy of its data, and quarantines itself.
+        """
 
     def __init__(
         self,
@@ -744,10 +819,15 @@ class Hello(_message.Message):
         asksToJoin: _builtins.bool = ...,
         directHost: _builtins.str = ...,
         movedTo: _builtins.str = ...,
+        incarnation: _builtins.int = ...,
+        startedAt: Global___Position | None = ...,
+        receiverProgress: _abc.Iterable[Global___MemberProgress] | None = ...,
+        quarantine: _builtins.str = ...,
+        listensAt: _builtins.str = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "levelMax", b"levelMax", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -793,6 +873,9 @@ class HelloReply(_message.Message):
     ETCDADDRESS_FIELD_NUMBER: _builtins.int
     RELEASE_FIELD_NUMBER: _builtins.int
     MEMBERHOSTS_FIELD_NUMBER: _builtins.int
+    INCARNATION_FIELD_NUMBER: _builtins.int
+    CALLERPROGRESS_FIELD_NUMBER: _builtins.int
+    WANTSREPAIR_FIELD_NUMBER: _builtins.int
     accepted: _builtins.bool
     reason: _builtins.str
     """human-readable; empty if accepted"""
@@ -815,11 +898,19 @@ class HelloReply(_message.Message):
     """where the receiver serves etcd's API; empty if it does not"""
     release: _builtins.str
     """the receiver's release; empty for 0.2.0 or older"""
+    incarnation: _builtins.int
+    """as in Hello, for the receiver"""
+    wantsRepair: _builtins.bool
+    """the receiver is quarantined, and asks the leader to replace it"""
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     @_builtins.property
     def memberHosts(self) -> _containers.ScalarMap[_builtins.str, _builtins.str]:
         """Member id -> directHost, as far as the receiver knows. Only sent to accepted callers."""
+
+    @_builtins.property
+    def callerProgress(self) -> _containers.RepeatedCompositeFieldContainer[Global___MemberProgress]:
+        """as Hello.receiverProgress, about the caller"""
 
     def __init__(
         self,
@@ -840,10 +931,13 @@ class HelloReply(_message.Message):
         etcdAddress: _builtins.str = ...,
         release: _builtins.str = ...,
         memberHosts: _abc.Mapping[_builtins.str, _builtins.str] | None = ...,
+        incarnation: _builtins.int = ...,
+        callerProgress: _abc.Iterable[Global___MemberProgress] | None = ...,
+        wantsRepair: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "clusterId", b"clusterId", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "reason", b"reason", "refusal", b"refusal", "release", b"release", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "callerProgress", b"callerProgress", "clusterId", b"clusterId", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "reason", b"reason", "refusal", b"refusal", "release", b"release", "uid", b"uid", "wantsRepair", b"wantsRepair"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

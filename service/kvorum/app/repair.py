@@ -1,0 +1,102 @@
+"""The process's side of an automatic repair: running without a log, and setting data aside.
+
+A node whose log is damaged starts all the same, quarantined and on empty scratch storage. It can
+then report the damage through its probes and metrics, and ask its peers for a repair
+(:mod:`kvorum.node.quarantine`). Its own files are not touched until they confirm it.
+"""
+
+import asyncio
+import logging
+import shutil
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from kvorum.errors import CorruptLog, DataDirectoryError
+from kvorum.node.quarantine import RUNBOOK, Quarantine
+from kvorum.node.status import Assignment
+from kvorum.settings import Settings
+from kvorum.storage.datadir import DAMAGED, DataDirectory, open_scratch_directory
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.repair import RepairFiles, Space, damage_text
+from kvorum.storage.worker import Worker
+
+_log = logging.getLogger("kvorum.node")
+
+ALONE_S = 3.0
+"""How long a node without OTHER_NODES waits for a peer. Members redial at least once a second."""
+
+
+@contextmanager
+def scratch_directory(directory: DataDirectory, damage: CorruptLog) -> Iterator[DataDirectory]:
+    """Provide an empty, temporary stand-in for a damaged directory, or else raise ``damage``."""
+    with ExitStack() as stack:
+        try:
+            path = Path(stack.enter_context(TemporaryDirectory(prefix="kvorum-")))
+            scratch = open_scratch_directory(OsFileSystem(), path, directory.identity)
+        except (OSError, DataDirectoryError) as error:
+            _log.error("cannot repair this node without a temporary directory: %s", error)
+            raise damage from error
+        yield stack.enter_context(closing(scratch))
+
+
+def open_repair_files(
+    settings: Settings, directory: DataDirectory, worker: Worker, damage: CorruptLog | None
+) -> RepairFiles:
+    """Read the directory's records of repairs. Raises DataDirectoryError."""
+    try:
+        return RepairFiles(
+            OsFileSystem(),
+            directory.path,
+            directory.identity.member_id,
+            worker,
+            is_enabled=settings.auto_repair,
+            now_s=time.time,
+            space=partial(_space, directory),
+            damage="" if damage is None else damage_text(damage),
+        )
+    except OSError as error:
+        raise DataDirectoryError(
+            f"{error.filename or directory.path} cannot be read: {error.strerror}. Fix the error, "
+            "or start with an empty directory to replace this member."
+        ) from error
+
+
+def _space(directory: DataDirectory) -> Space | None:
+    """Measure the log, the snapshots and the free space, or return None if that fails."""
+    parts = filter(Path.is_dir, (directory.wal_path, directory.snapshots_path))
+    try:
+        sizes = [file.stat().st_size for part in parts for file in part.iterdir()]
+        return Space(sum(sizes), shutil.disk_usage(directory.path).free)
+    except OSError:
+        return None
+
+
+async def fail_if_alone(quarantine: Quarantine, damage: CorruptLog) -> None:
+    """Raise ``damage`` unless a member calls soon, because only peers can repair this node."""
+    await asyncio.sleep(ALONE_S)
+    if not quarantine.has_peers:
+        raise damage
+
+
+def set_data_aside(
+    directory: DataDirectory, assignment: Assignment, uid: str, *, segment_bytes: int
+) -> None:
+    """Repair the node: keep its data in an archive, and prepare an empty log for its new id."""
+    former = directory.identity.member_id
+    directory.record_repair(assignment.doubt, time.time())
+    directory.reinitialize(assignment.member_id, uid, segment_bytes=segment_bytes, is_repair=True)
+    _log.error(
+        "repairing this node: it rejoins empty, and its old data was set aside. Check its disk and "
+        "memory; see %s",
+        RUNBOOK,
+        extra={
+            "member": assignment.member_id,
+            "former": former,
+            "aside": str(directory.path / f"{DAMAGED}{former}"),
+            "why": assignment.doubt,
+        },
+    )

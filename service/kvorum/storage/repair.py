@@ -1,0 +1,137 @@
+"""The data directory's side of an automatic repair: its records, and the limits on repairs.
+
+``outdated.json`` marks the directory as an old or cloned copy. It names the member, so it does not
+apply to a later owner. ``repairs.json`` counts the repairs, and has the time of the last one. The
+data that a repair sets aside goes to ``damaged-<member>``, which a node never deletes.
+"""
+
+from asyncio import Future
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Final, TypeVar
+
+import msgspec
+from msgspec import Struct
+
+from kvorum.errors import CorruptLog
+from kvorum.sizes import duration_text, size_text
+from kvorum.storage.fs import FileSystem, write_file
+from kvorum.storage.worker import Worker
+
+OUTDATED: Final = "outdated.json"
+REPAIRS: Final = "repairs.json"
+REPAIR_INTERVAL_S: Final = 24 * 3600
+"""A second fault within this time suggests failing hardware, which a repair would only hide."""
+
+_Record = TypeVar("_Record", bound=Struct)
+
+
+class _Outdated(Struct, frozen=True):
+    member_id: str
+    reason: str
+
+
+class Repairs(Struct, frozen=True):
+    """The number of repairs in this directory, and the Unix time and details of the last one."""
+
+    count: int = 0
+    time_s: float = 0.0
+    member_id: str = ""
+    reason: str = ""
+
+
+class Space(Struct, frozen=True):
+    """The size of a node's log and snapshots, and the free space beside them."""
+
+    used_bytes: int
+    free_bytes: int
+
+
+def repair_obstacle(last: Repairs, *, is_enabled: bool, now_s: float, space: Space | None) -> str:
+    """Return why a node must not be repaired now, or "" if it may be.
+
+    A last repair in the future counts as recent, so a clock that steps back only delays repairs.
+    """
+    if not is_enabled:
+        return "AUTO_REPAIR is off"
+    if last.count and now_s - last.time_s < REPAIR_INTERVAL_S:
+        wait = duration_text(last.time_s + REPAIR_INTERVAL_S - now_s)
+        return f"it was repaired less than a day ago (the next repair is allowed in {wait})"
+    if space is not None and space.free_bytes < space.used_bytes:
+        return (
+            f"its disk has {size_text(space.free_bytes)} free, but needs "
+            f"{size_text(space.used_bytes)} for a new copy beside the old data"
+        )
+    return ""
+
+
+def damage_text(damage: CorruptLog) -> str:
+    """Describe a damaged log as the reason for a quarantine."""
+    return f"its log is damaged: {damage.file} at byte {damage.offset}: {damage.reason}"
+
+
+def read_repairs(fs: FileSystem, path: Path, now_s: float) -> Repairs:
+    """Return the record of repairs. A damaged one counts as a repair at ``now_s``."""
+    return _read(fs, path / REPAIRS, Repairs, Repairs(1, now_s)) or Repairs()
+
+
+def record_repair(fs: FileSystem, path: Path, member_id: str, reason: str, now_s: float) -> None:
+    """Count the repair of a member, once even if it is interrupted. Raises OSError."""
+    last = read_repairs(fs, path, now_s)
+    count = last.count + (last.member_id != member_id)
+    _write(fs, path / REPAIRS, Repairs(count, now_s, member_id, reason))
+
+
+class RepairFiles:
+    """The implementation of ``node.ports.RepairStore`` on a data directory.
+
+    ``damage`` says why the node's log could not be recovered, if it could not. ``now_s`` is the
+    wall clock. Creating this reads two small files, and raises OSError.
+    """
+
+    def __init__(
+        self,
+        fs: FileSystem,
+        path: Path,
+        member_id: str,
+        worker: Worker,
+        *,
+        is_enabled: bool,
+        now_s: Callable[[], float],
+        space: Callable[[], Space | None],
+        damage: str = "",
+    ) -> None:
+        self._mark = partial(_write, fs, path / OUTDATED)
+        self._member_id = member_id
+        self._worker = worker
+        self._is_enabled = is_enabled
+        self._now_s = now_s
+        self._space = space
+        self._last = last = read_repairs(fs, path, now_s())
+        self.repairs = last.count
+        self.repaired_at_s = last.time_s if last.count else None
+        unreadable = _Outdated(member_id, f"its data directory has a damaged {OUTDATED}")
+        mark = _read(fs, path / OUTDATED, _Outdated, unreadable)
+        self.defect = damage or (mark.reason if mark and mark.member_id == member_id else "")
+
+    def mark_outdated(self, reason: str) -> "Future[None]":
+        return self._worker.submit(partial(self._mark, _Outdated(self._member_id, reason)))
+
+    def obstacle(self) -> str:
+        return repair_obstacle(
+            self._last, is_enabled=self._is_enabled, now_s=self._now_s(), space=self._space()
+        )
+
+
+def _read(fs: FileSystem, file: Path, kind: type[_Record], if_damaged: _Record) -> _Record | None:
+    if not fs.exists(file):
+        return None
+    try:
+        return msgspec.json.decode(fs.read(file), type=kind)
+    except (msgspec.DecodeError, UnicodeDecodeError):
+        return if_damaged
+
+
+def _write(fs: FileSystem, file: Path, record: Struct) -> None:
+    write_file(fs, file, msgspec.json.format(msgspec.json.encode(record)) + b"\n")

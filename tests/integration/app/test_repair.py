@@ -1,0 +1,176 @@
+"""Real nodes with cloned, rolled-back or damaged data stay out, and are repaired automatically."""
+
+import json
+import shutil
+import signal
+from contextlib import suppress
+from pathlib import Path
+
+import httpx
+import pytest
+from prometheus_client.parser import text_string_to_metric_families
+
+from kvorum.mvcc.format_level import PROGRESS_LEVEL
+from tests.support.command_line import kvorum
+from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.ports import free_port
+from tests.support.wait import eventually
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with LocalCluster(tmp_path) as made:
+        yield made
+
+
+def start(cluster):
+    """Start all nodes, and return the leader and the followers once progress is recorded."""
+    cluster.start_all()
+    leader = cluster.leader()
+    eventually("the format is raised", lambda: metric(leader, "format_level") >= PROGRESS_LEVEL)
+    return leader, *(node for node in cluster.nodes if node is not leader)
+
+
+def data_of(node):
+    return Path(node.environ["DATA_DIR"])
+
+
+def copy_data(source, target):
+    shutil.copytree(source, target, ignore=shutil.ignore_patterns("*.sock"))
+
+
+def metric(node, name):
+    """Return a metric without labels, or -1 if the node does not report it."""
+    with suppress(httpx.TransportError):
+        families = text_string_to_metric_families(node.request("GET", "/metrics").text)
+        found = [s.value for f in families for s in f.samples if s.name == f"kvorum_{name}"]
+        return found[0] if found else -1
+    return -1
+
+
+def issues(node):
+    found = node.request("GET", "/cluster/status").json()["findings"]
+    return {each["kind"]: each["text"] for each in found}
+
+
+def write(node, count):
+    for number in range(count):
+        assert node.put(f"order-{number}", number).status_code == 200
+
+
+def damage_log(node):
+    """Flip a bit in the first record of a stopped node's log, and return the file's content."""
+    content = bytearray(node.wal.read_bytes())
+    content[content.index(node.environ["SELF_ID"].encode())] ^= 1
+    node.wal.write_bytes(content)
+    return bytes(content)
+
+
+def await_repair(node):
+    eventually("the node is repaired", lambda: metric(node, "repairs_total") == 1, within_s=60)
+    node.await_ready()
+    (archive,) = data_of(node).glob("damaged-*")
+    return archive
+
+
+def test_a_clone_at_another_address_never_replaces_its_original(cluster, tmp_path):
+    for number, node in enumerate(cluster.nodes, 2):
+        # 127.2 resolves to 127.0.0.2 but is no IP literal, so peers accept address hints for it.
+        port = node.environ["SELF_ADDRESS"].partition(":")[2]
+        node.environ["SELF_ADDRESS"] = f"127.{number}:{port}"
+        node.environ["LISTEN_ADDRESS"] = f"127.0.0.{number}:{port}"
+    for node in cluster.nodes:
+        node.environ["OTHER_NODES"] = ",".join(n.environ["SELF_ADDRESS"] for n in cluster.nodes)
+    leader, original, third = start(cluster)
+    port = original.environ["SELF_ADDRESS"].partition(":")[2]
+    moved = {"LISTEN_ADDRESS": f"127.0.0.1:{port}", "REST_ADDRESS": f"localhost:{free_port()}"}
+    clone = cluster.add(4, original.environ | moved | {"DATA_DIR": str(tmp_path / "clone")})
+    copy_data(data_of(original), data_of(clone))
+    clone.launch()
+
+    eventually("the duplicate is reported", lambda: "duplicate-member" in issues(third))
+    assert "old or cloned copy" in clone.request("GET", "/readyz").text
+    assert 1 in (metric(leader, "duplicate_members"), metric(third, "duplicate_members"))
+    status = kvorum("status", "--once", "--endpoint", third.url)
+    assert status.returncode != 0
+    assert f"two processes run as {original.environ['SELF_ID']}" in status.stdout
+
+    original.stop()
+    clone.stop()
+    clone.launch()  # It is now the member's only process, and remembers its quarantine.
+    eventually("the clone is reported", lambda: "not-serving" in issues(third))
+    original.start()
+    third.stop()
+    write(leader, 3)
+    assert (metric(original, "repairs_total"), metric(clone, "is_quarantined")) == (0, 1)
+    assert not list(data_of(clone).glob("damaged-*"))
+
+
+def test_an_old_disk_image_is_repaired_after_all_nodes_have_restarted(cluster, tmp_path):
+    leader, member, third = start(cluster)
+    copy_data(data_of(member), tmp_path / "image")
+    write(member, 10)
+    acknowledged = metric(leader, "last_index")
+    member.stop(signal.SIGKILL)
+    eventually("its progress is recorded", lambda: metric(third, "applied_index") > acknowledged)
+    for node in (leader, third):
+        node.stop(signal.SIGKILL)
+    shutil.rmtree(data_of(member))
+    copy_data(tmp_path / "image", data_of(member))
+    for node in cluster.nodes:
+        node.launch()
+
+    archive = await_repair(member)
+    assert "old or cloned copy" in json.loads((archive / "outdated.json").read_text())["reason"]
+    assert "repairing this node" in member.log
+    assert member.request("GET", "/key/order-9").json()["value"] == 9
+    eventually("the cluster is healthy", lambda: not issues(third))
+
+
+def test_a_damaged_log_is_repaired_once_a_day_and_only_with_a_majority(cluster):
+    leader, member, third = start(cluster)
+    write(leader, 3)
+    third.stop()
+    member.stop()
+    segment, damaged = member.wal, damage_log(member)
+    member.launch()
+
+    eventually("the damage is reported", lambda: "damaged" in issues(leader).get("not-serving", ""))
+    status = kvorum("status", "--once", "--endpoint", member.url)
+    assert "its log is damaged" in status.stdout
+    assert "docs/runbooks/quarantined.md" in member.request("GET", "/readyz").text
+    assert member.request("GET", "/key/order-0", params={"consistency": "stale"}).status_code == 503
+    assert segment.read_bytes() == damaged
+
+    third.launch()
+    archive = await_repair(member)
+    assert (archive / "wal" / segment.name).read_bytes() == damaged
+    assert member.request("GET", "/key/order-2").json()["value"] == 2
+
+    member.stop()
+    damage_log(member)
+    assert "damaged at byte" in member.refuses_to_start(AUTO_REPAIR="false")
+    member.launch()
+    obstacle = "repaired less than a day ago"
+    eventually("the limit is reported", lambda: obstacle in issues(third).get("not-serving", ""))
+
+    # The operator's replacement is not limited, and deletes no archive.
+    leader, address = cluster.leader(), member.environ["SELF_ADDRESS"]
+    for change in (("remove", member.environ["SELF_ID"], "--yes"), ("add", address)):
+        changed = kvorum("member", *change, "--endpoint", leader.url)
+        assert changed.returncode == 0, changed
+    eventually("it starts over", lambda: metric(member, "repairs_total") == 2)
+    assert len(list(data_of(member).glob("damaged-*"))) == 2
+
+
+def test_a_damaged_node_without_peers_exits(tmp_path):
+    node = NodeProcess(tmp_path)
+    try:
+        node.start()
+        write(node, 3)
+        node.stop()
+        damaged = damage_log(node)
+        assert "damaged at byte" in node.refuses_to_start()
+        assert node.wal.read_bytes() == damaged
+    finally:
+        node.close()
