@@ -566,7 +566,7 @@ def recover(
     CorruptLog, without changing anything, if acknowledged batches are damaged or missing. Raises
     OSError if the disk fails.
     """
-    names = fs.names(directory)
+    names = fs.names(directory) if fs.exists(directory) else []
     firsts = sorted(first for name in names if (first := first_sequence(name)) is not None)
     whole = _is_whole(directory, firsts, base)
     replay = Replay(base, whole=whole)

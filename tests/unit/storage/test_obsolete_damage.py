@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.errors import CorruptLog
+from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.recovery import recover
 from kvorum.storage.segment import ALIGNMENT, HEADER_BYTES, RECORDS_OFFSET, SECTOR_BYTES
 from kvorum.testing.memory_fs import MemoryFileSystem
@@ -118,3 +119,8 @@ def test_a_value_that_looks_like_a_record_is_not_replayed() -> None:
         batches = [batch(entry(1, data=b"p" * (64 + padding) + lookalike)), *BATCHES[1:5]]
         recovered = recover(damaged(batches, RECORDS_OFFSET + 40), WAL, at(3))
         assert recovered.hard_state == state(1, "n", 4)
+
+
+def test_a_missing_log_directory_is_reported_as_a_corrupt_log(tmp_path: Path) -> None:
+    with pytest.raises(CorruptLog, match="first segment of the log is missing"):
+        recover(OsFileSystem(), tmp_path / "wal", SNAPSHOT)

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import errno
+import os
 from collections.abc import Sequence
 from itertools import pairwise
 from pathlib import Path
@@ -414,3 +415,28 @@ async def test_appends_do_not_wait_for_all_segments_that_go(worker: Worker) -> N
     await released
     assert len(segments(fs)) == 2
     await wal.close()
+
+
+# --- A lost directory -------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("how", ["deleted", "segment replaced"])
+async def test_a_log_without_its_directory_reports_that_and_touches_no_other_file(
+    wal_path: Path, worker: Worker, how: str
+) -> None:
+    """Until the node notices, a full segment must not end the process."""
+    log, _ = open_log(OsFileSystem(), wal_path, worker, segment_bytes=4096)
+    assert await log.is_in_place(wal_path)
+    assert not await log.is_in_place(wal_path / "missing")
+    [segment] = wal_path.iterdir()  # noqa: ASYNC240 - a test
+    content = segment.read_bytes()
+    segment.unlink()
+    if how == "deleted":
+        wal_path.rmdir()  # noqa: ASYNC240 - a test
+    else:
+        segment.write_bytes(content)
+    for index in range(1, 9):
+        await log.append(state(1), [entry(index, data=b"d" * 1000)])
+    assert not await log.is_in_place()
+    assert how == "deleted" or os.listdir(wal_path) == [segment.name]
+    await log.close()

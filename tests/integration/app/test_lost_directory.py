@@ -1,0 +1,50 @@
+"""Real nodes whose data directory is deleted or replaced while they run."""
+
+import shutil
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from kvorum.app.restore_backup import load_backup
+from kvorum.storage.fs import OsFileSystem
+from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.wait import eventually
+
+
+def replace_with_copy(data: Path) -> None:
+    moved = data.rename(data.with_name("moved"))
+    shutil.copytree(moved, data, ignore=shutil.ignore_patterns("*.sock"))
+
+
+@pytest.mark.parametrize("lose", [shutil.rmtree, replace_with_copy])
+def test_a_sole_voter_stops_acknowledging_and_still_gives_a_backup(
+    tmp_path: Path, lose: Callable[[Path], None]
+) -> None:
+    with closing(NodeProcess(tmp_path)) as node:
+        node.start()
+        assert node.put("kept", 1).status_code == 200
+        lose(node.wal.parent.parent)
+        eventually("it is not ready", lambda: not node.is_ready())
+        assert "deleted, replaced or unmounted" in node.request("GET", "/readyz").text
+        assert node.put("lost", 1).status_code == 503
+        assert node.request("GET", "/livez").status_code == 200
+        metrics = node.request("GET", "/metrics").text
+        assert 'kvorum_corruptions_total{location="directory"} 1' in metrics
+        backup = tmp_path / "backup"
+        backup.write_bytes(node.request("GET", "/snapshot").raise_for_status().content)
+        machine = load_backup(OsFileSystem(), backup, lambda _done, _total: None).machine
+        assert [key for key, _ in machine.store] == [b"kept"]
+
+
+def test_a_member_exits_and_rejoins_after_its_restart(tmp_path: Path) -> None:
+    with LocalCluster(tmp_path) as cluster:
+        cluster.start_all()
+        node = cluster.leader()
+        assert node.put("kept", 1).status_code == 200
+        shutil.rmtree(node.wal.parent.parent)
+        assert node.exit_code() == 1
+        assert "deleted, replaced or unmounted" in node.log
+        node.start()
+        assert node.request("GET", "/key/kept").status_code == 200

@@ -1,0 +1,186 @@
+"""Background scrubs of whole nodes with real storage code. Time is virtual."""
+
+import asyncio
+import errno
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, closing
+from pathlib import Path
+from random import Random
+
+import pytest
+from msgspec.structs import replace
+
+from kvorum.errors import Stopped
+from kvorum.storage.inspection import Damage, read_log
+from kvorum.testing.memory_faults import flip_value, flipped
+from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
+from kvorum.testing.sim_clock import LoopClock
+from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
+from kvorum.testing.sim_node import RunningNode, SimulatedMachine
+from kvorum.testing.trace import Trace
+from tests.support.virtual_time import in_virtual_time
+
+TIMEOUT_S = 60.0
+
+
+class SoleVoter:
+    """A cluster of one node with 30 keys."""
+
+    def __init__(self, **changes: object) -> None:
+        options = replace(NODE_OPTIONS, **{"scrub_interval_s": 1.0, **changes})
+        trace = Trace(LoopClock(asyncio.get_running_loop()))
+        self.cluster = SimulatedCluster(ClusterOptions(nodes=1, node=options), Random(1), trace)
+        self.machine: SimulatedMachine = self.cluster.machines[0]
+
+    @property
+    def node(self) -> RunningNode:
+        assert self.machine.node is not None
+        return self.machine.node
+
+    async def restart(self) -> None:
+        self.machine.crash(power=True)
+        self.cluster.start(self.machine)
+        await self.cluster.until(lambda: self.cluster.leader, TIMEOUT_S, "a leader")
+
+    async def until_fenced(self) -> str:
+        await self.cluster.until(lambda: self.node.member.fence.reason, TIMEOUT_S, "fenced")
+        return self.node.member.fence.reason or ""
+
+    async def until_found(self, location: str) -> None:
+        found = self.node.member._context.metrics.scrub.corruptions.values
+        await self.cluster.until(lambda: found[location,], TIMEOUT_S, "detection")
+        await asyncio.sleep(20)
+
+    def files(self, directory: Path) -> list[Path]:
+        return [directory / name for name in sorted(self.machine.disk.fs.names(directory))]
+
+    def damage(self, path: Path, text: bytes = b"value") -> None:
+        """Flip a bit in the last occurrence of ``text``."""
+        self.machine.is_damaged = True
+        with closing(self.machine.disk.fs.open(path)) as file:
+            file.write_durably([flipped(text)], self.machine.disk.fs.read(path).rindex(text))
+
+    async def assert_all_survives_a_restart(self) -> None:
+        await self.restart()
+        assert (await self.node.service.get("", b"k29")).record is not None
+        assert self.node.machine.key_count == 30
+
+
+@asynccontextmanager
+async def sole_voter(**changes: object) -> AsyncIterator[SoleVoter]:
+    voter = SoleVoter(**changes)
+    try:
+        await voter.restart()
+        for number in range(30):
+            await voter.node.service.put(f"w{number}", b"k%d" % number, b'"value"' + b" " * 500)
+        yield voter
+        voter.cluster.check()
+    finally:
+        voter.cluster.close()
+
+
+@in_virtual_time
+async def test_a_damaged_record_that_no_snapshot_covers_is_replaced_from_memory() -> None:
+    async with sole_voter() as voter:
+        assert not voter.files(SNAPSHOTS)
+        voter.damage(voter.files(WAL)[-1])
+        await voter.until_found("log")
+        assert voter.node.member.fence.reason is None
+        assert not [one for one in read_log(voter.machine.disk.fs, WAL) if isinstance(one, Damage)]
+        await voter.assert_all_survives_a_restart()
+
+
+@in_virtual_time
+async def test_a_deleted_segment_is_replaced_from_memory() -> None:
+    async with sole_voter() as voter:
+        voter.machine.is_damaged = True
+        voter.machine.disk.fs.remove(voter.files(WAL)[1])
+        await voter.until_found("log")
+        await voter.assert_all_survives_a_restart()
+
+
+@pytest.mark.parametrize("harm", ["flipped", "deleted", "bad sector"])
+@in_virtual_time
+async def test_an_idle_node_replaces_both_its_snapshots(harm: str) -> None:
+    async with sole_voter(snapshot_entries=8) as voter:
+        await asyncio.sleep(0.1)
+        fs, paths = voter.machine.disk.fs, voter.files(SNAPSHOTS)
+        assert len(paths) == 2
+
+        def bad_sector(operation: str, path: Path) -> None:
+            if operation == "rename":
+                paths[:] = [one for one in paths if one.name[:16] != path.name[:16]]
+            if operation == "read" and path in paths:
+                raise OSError(errno.EIO, "Input/output error")
+
+        voter.machine.is_damaged = True
+        if harm == "bad sector":
+            fs.fault = bad_sector
+        else:
+            for path in paths:
+                voter.damage(path) if harm == "flipped" else fs.remove(path)
+        await voter.until_found("snapshot")
+        assert voter.node.member.fence.reason is None
+        await voter.assert_all_survives_a_restart()
+
+
+@in_virtual_time
+async def test_a_node_that_cannot_replace_a_damaged_file_stops_serving_but_stays_up() -> None:
+    async with sole_voter() as voter:
+        segments = voter.files(WAL)
+        voter.damage(segments[-1])
+        voter.machine.disk.fails_with = errno.ENOSPC
+        assert "a damaged file cannot be replaced" in await voter.until_fenced()
+        assert voter.files(WAL) == segments
+        voter.machine.disk.fails_with = None
+        with closing(await voter.node.service.open_backup()) as backup:
+            assert backup.revision == voter.node.machine.revision
+
+
+@in_virtual_time
+async def test_damaged_memory_stops_the_node_until_a_restart_reloads_the_data() -> None:
+    async with sole_voter() as voter:
+        flip_value(voter.node.machine, b"k7")
+        assert "the keys and values in its memory are damaged" in await voter.until_fenced()
+        assert voter.node.service.readiness.has_diverged
+        for request in (lambda: voter.node.service.get("", b"k7"), voter.node.service.open_backup):
+            with pytest.raises(Stopped, match="damaged"):
+                await request()
+        await asyncio.sleep(1)
+        assert b'"damage":"the keys' in voter.machine.disk.fs.read(DATA / "mismatch.json")
+        await voter.assert_all_survives_a_restart()
+        assert not voter.machine.disk.fs.exists(DATA / "mismatch.json")
+
+
+@in_virtual_time
+async def test_a_snapshot_of_damaged_memory_replaces_no_intact_one_even_without_scrubs() -> None:
+    async with sole_voter(snapshot_entries=8, scrub_interval_s=0) as voter:
+        await asyncio.sleep(0.1)
+        intact = voter.files(SNAPSHOTS)
+        flip_value(voter.node.machine, b"k7")
+        assert not await voter.node.member._taker.take()
+        assert "damaged" in await voter.until_fenced()
+        assert voter.files(SNAPSHOTS) == intact
+
+
+@in_virtual_time
+async def test_a_scrub_is_paced_and_gives_way_to_a_backup_that_completes_its_pass(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with sole_voter() as voter:
+        member, loop = voter.node.member, asyncio.get_running_loop()
+        scrub, completed = member._scrubber._memory, []
+        monkeypatch.setattr(member._context.metrics.scrub, "completed", completed.append)
+
+        def start_slow_step() -> None:
+            scrub._step_started_s = voter.machine.clock.monotonic_s() - 0.05
+
+        monkeypatch.setattr(scrub, "_start_step", start_slow_step)
+        began_s = loop.time()
+        await voter.cluster.until(member._state_lock.locked, TIMEOUT_S, "a frozen state")
+        assert loop.time() - began_s > 2 * 0.05 * 200, "two steps, at under half a percent"
+        began_s = loop.time()
+        assert "memory" not in completed
+        (await voter.node.service.open_backup()).close()
+        await voter.cluster.until(lambda: "memory" in completed, 1, "a complete pass")
+        assert loop.time() - began_s < 1
