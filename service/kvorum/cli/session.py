@@ -84,13 +84,15 @@ class Access(Credentials, total=False):
 
 
 def access_of(arguments: Namespace) -> Access:
-    return Access(
+    access = Access(
         ca_file=arguments.cacert,
         cert_file=arguments.cert_file,
         key_file=arguments.key_file,
-        cluster_uid=arguments.cluster_uid,
         **credentials_of(arguments),
     )
+    if arguments.cluster_uid:
+        access["cluster_uid"] = arguments.cluster_uid
+    return access
 
 
 def timeout_of(arguments: Namespace) -> float:

@@ -69,6 +69,7 @@ class KnownCluster:
         self.after_index = 0
         """A log index that the cluster has reached, which dates the attempts of later writes."""
         self._confirmed: set[str] = set()  # Endpoints that have led to this cluster.
+        self._lineage: set[str] = set()  # The IDs and UIDs, without suffix, that it has had.
         self._warnings: dict[str, str] = {}  # The last one for each endpoint.
 
     def needs_probe(self, endpoint: str) -> bool:
@@ -111,7 +112,7 @@ class KnownCluster:
             return not own_uid or uid == own_uid
         if not uid:
             return False
-        is_copy = uid.partition(".")[0] in (own_id, own_uid.partition(".")[0])
+        is_copy = uid.partition(".")[0] in self._lineage
         return uid in (own_id, own_uid) or (is_copy and endpoint in self._confirmed)
 
     def _follow(self, endpoint: str, tag: str) -> None:
@@ -121,6 +122,7 @@ class KnownCluster:
                 *(endpoint, self.tag, tag),
             )
             self.after_index = 0  # Its log may be shorter.
+        self._lineage.update((cluster_id_of(tag), uid_of(tag).partition(".")[0]))
         self.tag = tag or self.tag
 
     def _warn(self, endpoint: str, mismatch: Mismatch) -> None:

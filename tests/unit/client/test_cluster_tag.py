@@ -57,6 +57,11 @@ def test_decision_about_a_tag(
         assert cluster.tag == (known if mismatch else seen or known)
 
 
+def test_backups_from_before_and_after_an_upgrade_can_be_restored_in_turn() -> None:
+    cluster = KnownCluster()
+    assert [cluster.observe(A, tag) for tag in ("x:u", "y:x", "z:u")] == [None] * 3
+
+
 def test_a_node_without_data_does_not_decide_the_cluster() -> None:
     cluster = KnownCluster()
     assert cluster.observe(A, "none") is None
