@@ -10,7 +10,9 @@ import signal
 import sys
 from collections import Counter
 from contextlib import AbstractContextManager, nullcontext
+from functools import cache
 from pathlib import Path
+from typing import Any
 
 from kvorum.cli.main import main
 
@@ -19,8 +21,21 @@ BLOCKS = "allocated blocks"
 """All small allocations. They include objects that the garbage collector does not track."""
 
 
+@cache
+def _bounded_caches() -> list[Any]:
+    """Find the functions with a bounded ``lru_cache``, such as Litestar's router."""
+    gc.unfreeze()
+    kind = type(_bounded_caches)
+    found = [each for each in gc.get_objects() if type(each) is kind and each.cache_info().maxsize]
+    gc.collect()
+    gc.freeze()
+    return found
+
+
 def write_census(file: Path) -> None:
-    """Count the live objects by type. Those that existed at start-up are frozen, and omitted."""
+    """Count the live objects by type. Those that the first census has frozen are omitted."""
+    for each in _bounded_caches():  # They would look like leaks until they are full.
+        each.cache_clear()
     gc.collect()
     blocks = sys.getallocatedblocks()
     types = Counter(map(type, gc.get_objects()))
