@@ -12,7 +12,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: compiled-package programs runtime run-tiers types rules
 
 .PHONY: image image-test kind kind-down kubelet dist installs wheels test-compiled soak
-.PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim chaos upgrade coverage check fix generate lock clean explore mutants pods bench
+.PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean explore mutants pods bench
 
 help: ## show this help
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -75,6 +75,9 @@ kubelet: setup ## check the chart on a real single-node Kubernetes, as root (ARG
 
 sim: setup ## run random simulation seeds until one fails (SEED=7 replays one with a trace)
 	@$(BIN)/python -m kvorum.testing.simulate $(if $(SEED),--seed=$(SEED)) $(ARGS)
+
+sim-coverage: setup ## report what the fixed simulation seeds do not reach (ARGS="etcd node" adds packages)
+	@$(BIN)/python -m tests.simulation.reach $(ARGS)
 
 bench: setup ## benchmark kvorum against etcd, an hour (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
 	@$(BIN)/python -m bench run $(if $(QUICK),--quick) $(if $(ROUNDS),--rounds $(ROUNDS)) \

@@ -6,7 +6,8 @@ from tests.mutants.coordination import COORDINATION
 from tests.mutants.disks import DISKS
 from tests.mutants.reconfiguration import RECONFIGURATION
 from tests.mutants.requests import REQUESTS
+from tests.mutants.workloads import WORKLOADS
 
-_ALL = (*CONSENSUS, *RECONFIGURATION, *REQUESTS, *DISKS, *COORDINATION, *CONNECTIONS)
+_ALL = (*CONSENSUS, *RECONFIGURATION, *REQUESTS, *DISKS, *COORDINATION, *CONNECTIONS, *WORKLOADS)
 
 MUTANTS = {mutant.name: mutant for mutant in _ALL}

@@ -21,6 +21,7 @@ from tests.mutants.snapshot_kit import restore
 from tests.mutants.soak_kit import abandon, find_leak
 from tests.mutants.state_kit import freeze
 from tests.mutants.twin_kit import compare
+from tests.mutants.workload_kits import WORKLOAD_KITS
 from tests.support.raft_chaos import Chaos, long_schedule
 
 Kit = Callable[[int], object]
@@ -92,6 +93,7 @@ KITS: Mapping[str, Kit] = {
     "state": freeze,
     "twin": compare,
     "rules": keep_to,
+    **WORKLOAD_KITS,
     "soak": find_leak,
     "abandoned": abandon,
 }

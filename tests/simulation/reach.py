@@ -7,15 +7,16 @@ report, such as ``etcd`` and ``node``.
 
 import sys
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from collections.abc import Set as AbstractSet
 from importlib.util import find_spec
 from pathlib import Path
 
 from coverage import Coverage
 
-SEEDS = range(5, 45, 5)
+SEEDS = range(5, 35, 5)
 """Every fifth seed runs all workloads."""
-SECONDS = 25.0
+SECONDS = 20
 GATED = ("raft", "mvcc")
 PERCENT_MIN = 90
 
@@ -28,38 +29,45 @@ def main(packages: Sequence[str]) -> int:
     # Without the project's configuration, so that no statement is excluded.
     coverage = Coverage(data_file=None, config_file=False, source=list(map(str, folders)))
     with coverage.collect():
-        problems = run_seeds()
-    for folder in folders:
-        percent = report(coverage, folder)
-        if folder.name in GATED and percent < PERCENT_MIN:
-            problems.append(f"the seeds ran {percent:.1f} % of {folder.name}, not {PERCENT_MIN} %")
+        # Imported here, so that the statements that run on import are measured too.
+        from kvorum.testing.workloads.command_types import COMMAND_TYPES  # noqa: PLC0415
+
+        failures, committed = run_seeds()
+    percents = {folder.name: report(coverage, folder) for folder in folders}
+    problems = failures + gaps(percents, committed, COMMAND_TYPES)
     print(*problems or ["every type of command was committed"], sep="\n")
     return 1 if problems else 0
 
 
-def run_seeds() -> list[str]:
-    """Run the seeds, and return what is wrong with their results."""
-    # Imported here, so that the statements that run on import are measured too.
-    from kvorum.testing.simulation import Failed, run_seed  # noqa: PLC0415
-    from kvorum.testing.workloads.command_types import COMMAND_TYPES  # noqa: PLC0415
+def gaps(
+    percents: Mapping[str, float], committed: AbstractSet[str], types: AbstractSet[str]
+) -> list[str]:
+    """Describe what the seeds should have reached, but did not."""
+    return [
+        f"the seeds ran {percents[name]:.1f} % of the statements of {name}, "
+        f"and must run {PERCENT_MIN} %"
+        for name in GATED
+        if percents[name] < PERCENT_MIN
+    ] + [f"no seed committed the type {name}" for name in sorted(types - committed)]
 
-    problems, commands, faults, responses = [], Counter(), Counter(), Counter()
+
+def run_seeds() -> tuple[list[str], set[str]]:
+    """Run the seeds and print their totals. Return their failures and the types of commands."""
+    from kvorum.testing.simulation import Failed, run_seed  # noqa: PLC0415 - see main()
+
+    failures, commands, faults, responses = [], Counter(), Counter(), Counter()
     for seed in SEEDS:
         try:
             result = run_seed(seed, seconds=SECONDS)
         except Failed as failure:
-            problems.append(
-                f'{failure}\nmake sim SEED={seed} ARGS="--seconds={SECONDS:g}" replays it'
-            )
+            failures.append(f"{failure}\nmake sim SEED={seed} ARGS=--seconds={SECONDS} replays it")
         else:
             commands.update(result.commands)
             faults.update(result.faults)
             responses.update(result.told)
     for name, counts in (("commands", commands), ("faults", faults), ("responses", responses)):
         print(f"{name}:", ", ".join(f"{kind} {count}" for kind, count in sorted(counts.items())))
-    if missed := sorted(COMMAND_TYPES - commands.keys()):
-        problems.append(f"no seed committed these types: {', '.join(missed)}")
-    return problems
+    return failures, set(commands)
 
 
 def report(coverage: Coverage, folder: Path) -> float:

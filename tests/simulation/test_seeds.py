@@ -1,68 +1,40 @@
-"""Run simulated clusters with fixed seeds and with fresh random ones.
+"""Run simulated clusters with fixed seeds, whose reach is measured, and with fresh random ones.
 
 A failure names its seed, and ``make sim SEED=…`` prints the trace.
 """
 
-import multiprocessing
 import secrets
-from collections import Counter
-from collections.abc import Iterator
-from concurrent.futures import Executor, Future, ProcessPoolExecutor
+import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
-from kvorum.testing.simulation import Report, run_seed
+from kvorum.testing.simulation import run_seed
+from tests.simulation import reach
+from tests.support.compiled import skip_if_compiled
 
-BATCH = 5
-FIXED = [range(first, first + BATCH) for first in range(0, 5, BATCH)]
-FRESH_BATCHES = 1
-
-
-class Played:
-    """Batches of seeds. The next batch is started early to keep all cores busy."""
-
-    def __init__(self, executor: Executor) -> None:
-        self.batches = [*FIXED]
-        for _ in range(FRESH_BATCHES):
-            first = secrets.randbits(32)
-            self.batches.append(range(first, first + BATCH))
-        self._executor = executor
-        self._playing: dict[int, list[Future[Report]]] = {}
-
-    def reports(self, number: int) -> list[Report]:
-        """Return the reports of a batch of seeds.
-
-        A violation raises an error that names its seed.
-        """
-        for each in range(number, min(number + 2, len(self.batches))):
-            if each not in self._playing:
-                seeds = self.batches[each]
-                self._playing[each] = [self._executor.submit(run_seed, seed) for seed in seeds]
-        return [future.result() for future in self._playing[number]]
+FRESH_SEEDS = 2
 
 
-@pytest.fixture(scope="module")
-def played() -> Iterator[Played]:
-    context = multiprocessing.get_context("spawn")
-    with ProcessPoolExecutor(mp_context=context) as pool:
-        yield Played(pool)
-        pool.shutdown(cancel_futures=True)
+@pytest.mark.timeout(900)  # It uses half a minute of CPU time, at a low priority in CI.
+def test_the_fixed_seeds_pass_and_reach_raft_mvcc_and_every_command() -> None:
+    skip_if_compiled("kvorum.mvcc.apply")  # Compiled statements cannot be measured.
+    # A new process, because this one has run the modules' top-level statements already.
+    command, root = [sys.executable, "-m", reach.__name__], Path(__file__).parents[2]
+    result = subprocess.run(command, cwd=root, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.parametrize(
-    "number", range(len(FIXED)), ids=[f"{seeds[0]}-{seeds[-1]}" for seeds in FIXED]
-)
-def test_fixed_seeds(played: Played, number: int) -> None:
-    reports = played.reports(number)
-    faults = sum((Counter(report.faults) for report in reports), Counter[str]())
-    operations = sum(report.operations for report in reports)
-    print(f"{operations} operations checked; faults: {dict(faults)}")
-    assert operations > 100 * BATCH
-    assert len(faults) > 10, "a batch of seeds meets most kinds of faults"
+def test_too_little_reach_is_a_problem() -> None:
+    types = {"Put", "EtcdTxn"}
+    assert reach.gaps({"raft": 90.0, "mvcc": 95.0, "etcd": 10.0}, types, types) == []
+    assert reach.gaps({"raft": 89.9, "mvcc": 95.0}, {"Put"}, types) == [
+        "the seeds ran 89.9 % of the statements of raft, and must run 90 %",
+        "no seed committed the type EtcdTxn",
+    ]
 
 
-@pytest.mark.parametrize("batch", range(FRESH_BATCHES))
-def test_fresh_seeds(played: Played, batch: int) -> None:
-    seeds = played.batches[len(FIXED) + batch]
-    print(f"seeds {seeds[0]} to {seeds[-1]}")
-    played.reports(len(FIXED) + batch)
+@pytest.mark.parametrize("number", range(FRESH_SEEDS))
+def test_a_fresh_seed(number: int) -> None:
+    assert run_seed(secrets.randbits(32) + number).entries

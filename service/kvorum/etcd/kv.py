@@ -23,7 +23,7 @@ from kvorum.etcd.errors import EtcdError, check, failure_of
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.ranges import CountCache, LocalState, Ranges, check_range, is_simple_get
-from kvorum.etcd.slicing import Reservation, Scheduler, Steps, Then, finish
+from kvorum.etcd.slicing import TIME_SLICE_S, Reservation, Scheduler, Steps, Then, finish
 from kvorum.etcd.txn import (
     Request,
     RequestLimits,
@@ -169,7 +169,8 @@ class SharedState(NamedTuple):
         """Create the shared state. ``own`` is the node's unrestricted service."""
         state, responses = LocalState(own, leases), CachedResponses(headers)
         turns: _Turns = WeakValueDictionary()
-        return cls(headers, responses, state, Scheduler(), turns, leases, CountCache(), limits)
+        scheduler = Scheduler(min(TIME_SLICE_S, own.options.long_slice_s))
+        return cls(headers, responses, state, scheduler, turns, leases, CountCache(), limits)
 
 
 # --- Request execution ----------------------------------------------------------------------------

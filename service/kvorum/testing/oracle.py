@@ -28,7 +28,7 @@ from kvorum.mvcc.types import Status, prefix_range
 from kvorum.raft.types import Entry, EntryKind
 from kvorum.testing.history import ANSWERS, History, WrongAnswer
 from kvorum.testing.plain_store import Kept, PlainStore
-from kvorum.testing.plain_users import PlainUsers
+from kvorum.testing.plain_users import PlainUsers, contents_of
 
 
 class Result(Struct, frozen=True):
@@ -176,7 +176,7 @@ def check_state(oracle: Oracle, machine: StateMachine, node: str) -> None:
         raise WrongAnswer(f"{node} has the alarms {machine.alarms}, not {store.alarms}")
     if not store.alarms and machine.is_full is not store.is_full:
         raise WrongAnswer(f"{node} has is_full {machine.is_full}, not {store.is_full}")
-    if difference := oracle.users.difference_from(machine.users):
+    if difference := oracle.users.difference_from(contents_of(machine.users)):
         raise WrongAnswer(f"the auth table of {node} has {difference}")
     leases = {lease.id: lease.deadline_ms for lease in machine.leases("", 1 << 20)}
     deadlines = {id_: lease.deadline_ms for id_, lease in store.leases.items()}

@@ -2,6 +2,7 @@
 
 from bisect import bisect_left, bisect_right
 from math import inf
+from operator import itemgetter
 
 from msgspec import Struct
 
@@ -67,6 +68,22 @@ class _Token(Struct):
     overlap_end_ms: float = inf
 
 
+Contents = tuple[object, ...]
+"""The mode, and each user's roles and password, role's permissions and token's secrets."""
+
+
+def contents_of(table: UsersTable) -> Contents:
+    """Copy what the model also knows from a node's auth table."""
+    users = table.users.values()
+    return (
+        table.mode,
+        {user.name: frozenset(user.roles) for user in users},
+        {user.name: (user.password_hash, user.generation) for user in users},
+        {name: {p.keys: p.access for p in role.permissions} for name, role in table.roles.items()},
+        {id_: [each.digest for each in one.secrets] for id_, one in table.tokens.by_id.items()},
+    )
+
+
 def _require(holds: object) -> None:
     if not holds:
         raise KeyError
@@ -83,6 +100,8 @@ class PlainUsers:
         self._revoked_index = 0
         self._states = [_State()]
         self._made_by = [0]  # The log index that created each state.
+        self._contents: list[tuple[int, Contents]] = []  # After each change, with its log index.
+        self._record_contents(0)
 
     # --- Queries ---
 
@@ -113,22 +132,16 @@ class PlainUsers:
             not is_read or self.may(user, Access.READ, command.key, index)
         )
 
-    def difference_from(self, table: UsersTable) -> str:
-        """Describe how a node's auth table differs from the model, or return ""."""
-        state, users = self._states[-1], table.users.values()
-        found = (
-            table.mode,
-            {user.name: frozenset(user.roles) for user in users},
-            {user.name: (user.password_hash, user.generation) for user in users},
-            {
-                role.name: {each.keys: each.access for each in role.permissions}
-                for role in table.roles.values()
-            },
-            {id_: [each.digest for each in one.secrets] for id_, one in table.tokens.by_id.items()},
-        )
-        digests = {id_: token.digests for id_, token in self._tokens.items()}
-        expected = self._mode, state.roles, self._passwords, state.permissions, digests
+    def difference_from(self, found: Contents, index: float = inf) -> str:
+        """Describe how an auth table differs from the model after entry ``index``, or return ""."""
+        _, expected = self._contents[bisect_right(self._contents, index, key=itemgetter(0)) - 1]
         return next((f"{a}, not {b}" for a, b in zip(found, expected, strict=True) if a != b), "")
+
+    def _record_contents(self, index: int) -> None:
+        state = self._states[-1]
+        digests = {id_: token.digests for id_, token in self._tokens.items()}
+        contents = self._mode, state.roles, dict(self._passwords), state.permissions, digests
+        self._contents.append((index, contents))
 
     # --- Changes ---
 
@@ -143,6 +156,7 @@ class PlainUsers:
             self._revoked_index = index
         self._states.append(state)
         self._made_by.append(index)
+        self._record_contents(index)
         return Status.SUCCESS
 
     def expire_tokens(self, index: int) -> None:
@@ -157,6 +171,7 @@ class PlainUsers:
                 continue
             if not token.idle_ms:
                 self._revoked_index = index
+            self._record_contents(index)
 
     def _change(self, state: _State, change: Change, index: int) -> bool:
         """Apply a change and return whether it revokes access. Raises ``KeyError`` to reject it."""

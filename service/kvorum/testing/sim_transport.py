@@ -174,7 +174,8 @@ class SimulatedTransport:
 
     def _dial(self, link: Link) -> None:
         now_s = self._clock.monotonic_s()
-        if link.is_open or now_s < link.again_s:
+        # A real connection takes longer to open than the driver takes to report its membership.
+        if link.is_open or now_s < link.again_s or not self._known.is_loaded:
             return
         link.reply_s = now_s + 2 * self._network.options.delay_s[1]
         link.again_s = link.reply_s + _REPLY_TIMEOUT_S

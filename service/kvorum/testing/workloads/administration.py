@@ -1,7 +1,7 @@
 """The workload of an administrator, who changes users, roles and tokens, and raises alarms.
 
 Changes are drawn blindly from a few names, so the store must reject many of them. The reference
-model decides every status, and what the auth table holds in the end.
+model decides every status, and what the auth table holds after each change.
 """
 
 import asyncio
@@ -37,13 +37,16 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import BCRYPT_LEVEL
 from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.service import KvService
+from kvorum.testing.history import WrongAnswer
+from kvorum.testing.oracle import Oracle
+from kvorum.testing.plain_users import Contents, contents_of
 from kvorum.testing.sim_users import Warden
 from kvorum.testing.workloads.base import Workload
 from kvorum.testing.workloads.etcd_port import EtcdPort
 
 _USERS = ("ann", "ann", "bob")
 _ROLES = ("readers", "readers", "readers", "writers", "kvorum:backup", "kvorum:other")
-_RANGES = (prefix_range(b"a/"), prefix_range(b"z/"))
+_RANGES = (prefix_range(b"a/"), prefix_range(b"a/"), prefix_range(b"z/"))
 _ALARMED_MEMBER = 7
 
 
@@ -52,6 +55,7 @@ class Administration(Workload):
         # A seed with a warden leaves the mode to it, and the first two users.
         self._warden = next((u for u in self.cluster.users if isinstance(u, Warden)), None)
         self._is_set_up = False
+        self._tables: dict[int, Contents] = {}  # Copies from running nodes, by applied index.
         self._port = EtcdPort(self.cluster, self.line, self.random)
         self.add_client(*[self._change_users] * 16, self._change_mode, self._alarm, pause_s=0.2)
 
@@ -63,6 +67,11 @@ class Administration(Workload):
         while not await self.write(lambda kv, id_: kv.set_alarm(id_, _ALARMED_MEMBER, is_on=False)):
             pass
 
+    def check(self, oracle: Oracle) -> None:
+        for index, contents in self._tables.items():
+            if difference := oracle.users.difference_from(contents, index):
+                raise WrongAnswer(f"the auth table after entry {index} has {difference}")
+
     async def _change(self, change: Change) -> Outcome | None:
         def ask(service: KvService, request_id: str) -> Awaitable[Outcome]:
             if service.format_level < BCRYPT_LEVEL:
@@ -71,6 +80,9 @@ class Administration(Workload):
 
         outcome = await self.write(ask)
         self.counts["auth changes"] += outcome is not None and outcome.success
+        for node in self.cluster.running[:1]:
+            if not node.machine.is_applying:
+                self._tables[node.machine.applied_index] = contents_of(node.machine.users)
         return outcome
 
     async def _change_users(self) -> None:

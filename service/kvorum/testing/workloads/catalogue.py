@@ -2,13 +2,27 @@
 
 from random import Random
 
+from kvorum.testing.workloads.administration import Administration
 from kvorum.testing.workloads.base import Workload
+from kvorum.testing.workloads.bulk import Bulk
+from kvorum.testing.workloads.continuous_backup import ContinuousBackup
 from kvorum.testing.workloads.copies import Copies
 from kvorum.testing.workloads.etcd import Etcd
+from kvorum.testing.workloads.members import Moves, ReadReplicas, Upgrade
+from kvorum.testing.workloads.quorum_loss import QuorumLoss
+from kvorum.testing.workloads.values import Values
 
 WORKLOADS: tuple[type[Workload], ...] = (
     Copies,
     Etcd,
+    Bulk,
+    Values,
+    Administration,
+    ContinuousBackup,
+    Upgrade,
+    ReadReplicas,
+    Moves,
+    QuorumLoss,  # Last, because its epilogue stops the cluster.
 )
 
 

@@ -26,7 +26,7 @@ class Etcd(Workload):
     def start(self) -> None:
         port, requests = EtcdPort(self.cluster, self.line, self.random), Requests(self.random)
         self._keys = keys = KeyClients(self, port, requests)
-        writes = (keys.put, keys.delete, *[keys.transact] * 4)
+        writes = (keys.put, keys.delete, *[keys.transact] * 5)
         self.add_client(*writes, keys.get, keys.get, pause_s=0.4)
         self.add_client(*writes * 3, *[keys.get] * 10, keys.compact, pause_s=0.4)
         self._leases = leases = LeaseClient(self, port, requests)

@@ -5,6 +5,7 @@ revision, and must produce the same response and events. A value is never sent t
 also show whether a write was applied twice, or although it was rejected.
 """
 
+import asyncio
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import suppress
@@ -52,11 +53,21 @@ class KeyClients:
         await self._call_one("Put", "put", self._requests.put())
 
     async def delete(self) -> None:
-        await self._call_one("DeleteRange", "delete_range", self._requests.delete())
+        """Delete a key or a range. Read a range meanwhile, because deleting it may take slices."""
+        request = self._requests.delete()
+        read = pb.RangeRequest(key=request.key, range_end=request.range_end, serializable=True)
+
+        async def read_soon() -> None:
+            await asyncio.sleep(self._workload.random.random() * 0.2)
+            await self._call_one("Range", "range", read)
+
+        reads = [read_soon() for _ in range(4 if request.range_end else 0)]
+        await asyncio.gather(self._call_one("DeleteRange", "delete_range", request), *reads)
 
     async def transact(self) -> None:
         draw = self._requests
-        request = self._workload.random.choice((draw.txn, draw.txn, draw.update, draw.fill))()
+        kinds = draw.txn, draw.txn, draw.update, draw.guarded, draw.fill
+        request = self._workload.random.choice(kinds)()
         start_s = self._workload.loop.time()
         try:
             response = await self._port.call("Txn", request)

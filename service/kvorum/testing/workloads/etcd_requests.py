@@ -87,6 +87,13 @@ class Requests:
             failure=[pb.RequestOp(request_range=pb.RangeRequest(key=key))],
         )
 
+    def guarded(self) -> pb.TxnRequest:
+        """Put a key if no key of a large range has changed in the last few revisions."""
+        since = self.revision - self._random.randrange(8)
+        unchanged = pb.Compare(key=PREFIX, range_end=PREFIX_END, mod_revision=since)
+        unchanged.target, unchanged.result = pb.Compare.MOD, pb.Compare.LESS
+        return pb.TxnRequest(compare=[unchanged], success=[pb.RequestOp(request_put=self.put())])
+
     def txn(self) -> pb.TxnRequest:
         """Draw a transaction with nested ones, which never writes a key twice."""
         keys = self._random.sample(_KEYS, len(_KEYS)) if self._chance(0.8) else []
@@ -112,10 +119,11 @@ class Requests:
         return pb.RequestOp(request_delete_range=delete)
 
     def _compare(self) -> pb.Compare:
-        random, (key, end) = self._random, self._span(0.4)
+        random, (key, end) = self._random, self._span(0.5)
         results = pb.Compare.CompareResult.values()
         compare = pb.Compare(key=key, range_end=end, result=random.choice(results))
-        seen = self.seen.get(key, pb.KeyValue(mod_revision=self.revision + 1))
+        inside = [kv for kv in self.seen.values() if kv.key == key or key < kv.key < end]
+        seen = random.choice(inside or [pb.KeyValue(mod_revision=self.revision + 1)])
         compare.target, field = random.choice(
             (
                 (pb.Compare.VERSION, "version"),

@@ -1,0 +1,51 @@
+"""Kits that run one workload of the simulator alone, which takes a fraction of a full seed."""
+
+from collections.abc import Callable, Mapping
+from functools import partial
+
+from msgspec.structs import replace
+
+from kvorum.mvcc.thresholds import Thresholds
+from kvorum.testing.sim_clients import ClientOptions
+from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions
+from kvorum.testing.sim_faults import FaultOptions
+from kvorum.testing.simulation import Focus, Report, run_seed
+from kvorum.testing.workloads.administration import Administration
+from kvorum.testing.workloads.base import Workload
+from kvorum.testing.workloads.bulk import Bulk
+from kvorum.testing.workloads.continuous_backup import ContinuousBackup
+from kvorum.testing.workloads.etcd import Etcd
+from kvorum.testing.workloads.members import Moves, ReadReplicas
+from kvorum.testing.workloads.quorum_loss import QuorumLoss
+from kvorum.testing.workloads.values import Values
+
+SECONDS = 12.0
+SMALL = Thresholds(delete_keys_max=4, step_keys=2, step_shards=1024, puts_min=2)
+NODE = replace(NODE_OPTIONS, thresholds=SMALL, long_slice_s=0.0, range_slice_keys=3)
+CLUSTER = ClusterOptions(
+    node=NODE, spares=1, clients=ClientOptions(clients=1, coordinators=0), apply_step_s=0.004
+)
+
+
+def alone(workload: type[Workload], faults: tuple[str, ...], seed: int) -> Report:
+    """Run a workload on three nodes with small thresholds, few other clients and few faults."""
+
+    def configure(drawn: ClusterOptions) -> ClusterOptions:
+        return replace(CLUSTER, node=replace(NODE, begins_at_one=drawn.node.begins_at_one))
+
+    chosen = FaultOptions(kinds=faults, pause_s=2.0, lasting_s=(1.0, 2.5))
+    focus = Focus(workloads=[workload], faults=chosen, configure=configure)
+    return run_seed(seed, seconds=SECONDS, focus=focus)
+
+
+WORKLOAD_KITS: Mapping[str, Callable[[int], Report]] = {
+    "etcd": partial(alone, Etcd, ()),
+    "etcd with stalls": partial(alone, Etcd, ("stalled disk", "isolate the leader")),
+    "bulk": partial(alone, Bulk, ()),
+    "values": partial(alone, Values, ()),
+    "administration": partial(alone, Administration, ()),
+    "continuous backup": partial(alone, ContinuousBackup, ()),
+    "replicas": partial(alone, ReadReplicas, ()),
+    "moves": partial(alone, Moves, ()),
+    "quorum loss": partial(alone, QuorumLoss, ()),
+}
