@@ -133,7 +133,7 @@ def report(
     if isinstance(error, DeadlineExceeded) and not (
         is_unreachable(error) or isinstance(error, WrongCluster)
     ):
-        hint = CACERT_HINT if UNKNOWN_CA in error.reasons.values() else ""
+        hint = CACERT_HINT if has_unknown_ca(error) else ""
     if takes_request_id and isinstance(error, OutcomeUnknown) and error.request_id:
         hint = (
             f"Retry with --request-id {error.request_id}, so that the write is applied only once."
@@ -167,6 +167,10 @@ def _is_missing(error: ClientError) -> bool:
     return (
         problem is not None and problem.kind == "user-change-refused" and problem.detail in _MISSING
     )
+
+
+def has_unknown_ca(error: ClientError) -> bool:
+    return any(reason.startswith(UNKNOWN_CA) for reason in error.reasons.values())
 
 
 def is_unreachable(error: ClientError) -> bool:

@@ -12,13 +12,12 @@ from msgspec import Struct, structs
 
 from kvorum.addresses import split_address
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CACERT_HINT, CommandFailed, failed, hint_of
+from kvorum.cli.errors import CACERT_HINT, CommandFailed, failed, has_unknown_ca, hint_of
 from kvorum.cli.output import columns, counted
 from kvorum.cli.session import Access, Run, access_of, reports_errors
 from kvorum.client import Client, calls
 from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
-from kvorum.client.http import UNKNOWN_CA
 from kvorum.client.model import Member, Members
 from kvorum.client.request import Call, Response, decoded
 from kvorum.client.retry import single_endpoint_router
@@ -120,7 +119,7 @@ def _failure(error: ClientError) -> CommandFailed:
         )
     if isinstance(error, DeadlineExceeded):
         lines = [_endpoint_error(endpoint, reason) for endpoint, reason in error.reasons.items()]
-        if UNKNOWN_CA in error.reasons.values():
+        if has_unknown_ca(error):
             lines.append(CACERT_HINT)
         elif not all(reason.startswith(_NOT_NOW) for reason in error.reasons.values()):
             lines.append(_HINT)

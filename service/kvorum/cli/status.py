@@ -138,7 +138,7 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
     if not sample.reachable:
         if not all(node.error.startswith("cannot be reached") for node in sample.nodes):
             text = "no endpoint returned a status"
-        elif any(node.error == UNKNOWN_CA for node in sample.nodes):
+        elif any(node.error.startswith(UNKNOWN_CA) for node in sample.nodes):
             text = "no endpoint can be reached: pass their CA certificate with --cacert"
         else:
             text = "no endpoint can be reached: is a node running there?"

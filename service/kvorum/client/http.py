@@ -34,6 +34,7 @@ from httptools import (
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import NoResponse, Send
+from kvorum.saved_text import with_home
 
 if TYPE_CHECKING:
     import httpx
@@ -50,6 +51,7 @@ _USER_AGENT = ("user-agent", "kvorum-client")
 NO_REST_PORT = "this port does not speak plain HTTP: use the node's REST_ADDRESS"
 
 UNKNOWN_CA = "cannot be reached: its certificate is signed by an unknown CA"
+"""The start of the reason for that failure."""
 
 _REJECTED = "the node rejected the client certificate"
 _CERTIFICATE_ERRORS = (
@@ -75,7 +77,8 @@ def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = Fa
         message = "timed out"
     for fragment, reason in _CERTIFICATE_ERRORS:  # No request is read before the handshake.
         if fragment in message:
-            return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True)
+            detail = reason + _missing_ca_file() if reason == UNKNOWN_CA else reason
+            return NoResponse(detail, was_sent=False, no_server=True, is_permanent=True)
     if was_sent:
         return NoResponse(message, was_sent=True)
     if _NO_TLS.search(message):
@@ -83,6 +86,14 @@ def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = Fa
         return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True)
     reason, is_permanent = f"cannot be reached: {message}", "certificate verify failed" in message
     return NoResponse(reason, was_sent=False, no_server=no_server, is_permanent=is_permanent)
+
+
+def _missing_ca_file() -> str:
+    """Return a remark if KVORUM_CACERT names a missing file, which is not an error by itself."""
+    file = with_home(os.environ.get("KVORUM_CACERT", ""))
+    if not file or os.path.exists(file):  # noqa: PTH110  # Path's method can raise
+        return ""
+    return f" (KVORUM_CACERT names {file}, which does not exist)"
 
 
 def timeout_failure(step: Send, *, has_started: bool = False) -> NoResponse:

@@ -1,5 +1,6 @@
 """Client TLS of a real process, on the REST and etcd ports."""
 
+import os
 import signal
 import socket
 import ssl
@@ -8,6 +9,7 @@ import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest.mock import patch
 
 import grpc
 import httpx
@@ -317,6 +319,17 @@ def test_a_certificate_of_a_foreign_authority_is_refused_at_once(
 
     looked = run("status", code=5).out
     assert "with --cacert" in looked
+
+    run.environ["KVORUM_CACERT"] = str(tmp_path / "typo.crt")
+    remark = f"KVORUM_CACERT names {tmp_path}/typo.crt, which does not exist"
+    with patch.dict(os.environ, run.environ):
+        for words in (("get", "x"), ("member", "list"), ("status",)):
+            ran = run(*words, code=5)
+            assert remark in ran.out + ran.err
+            assert "--cacert" in ran.out + ran.err
+        with Client.from_env() as client, pytest.raises(Unavailable, match=remark):
+            client.get("x")
+    del run.environ["KVORUM_CACERT"]
 
     stranger = Authority(tmp_path, "stranger").user("alice")
     shown = ("--cacert", str(authority.ca), "--cert", str(stranger.certificate))
