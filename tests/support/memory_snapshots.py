@@ -34,6 +34,7 @@ class MemorySnapshots:
     def __init__(self) -> None:
         self.kept: list[tuple[Snapshot, bytes]] = []  # oldest first
         self.error: OSError | None = None  # If set, writes fail with this error.
+        self.memory_error: OSError | None = None  # The same for ``create_in_memory``.
         self._parts: dict[Snapshot, bytes] = {}
         self._open: dict[Snapshot, bytes] = {}  # Snapshots being sent, even if no longer kept.
         self.readers: dict[Snapshot, int] = {}  # The number of pending ``release_snapshot`` calls.
@@ -48,6 +49,9 @@ class MemorySnapshots:
 
     def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> "MemorySink":
         return (MemorySink if keep else TemporarySink)(self, last, membership)
+
+    def create_in_memory(self, last: EntryId, membership: Membership) -> "MemorySink":
+        return DisklessSink(self, last, membership)
 
     def hand_out(self, snapshot: Snapshot, data: bytes) -> None:
         self._open[snapshot] = data
@@ -145,3 +149,11 @@ class MemorySink:
 class TemporarySink(MemorySink):
     def _keep(self, snapshot: Snapshot, data: bytes) -> None:
         self._store.hand_out(snapshot, data)
+
+
+class DisklessSink(TemporarySink):
+    def write(self, block: bytes) -> "Future[None]":
+        if self._store.memory_error is not None:
+            return failed(self._store.memory_error)
+        self._blocks.append(block)
+        return done(None)

@@ -79,6 +79,9 @@ class SnapshotStore(Protocol):
         temporary, as for a backup: ``finish`` verifies it, and ``release_snapshot`` deletes it.
         """
 
+    def create_in_memory(self, last: EntryId, membership: Membership) -> SnapshotSink:
+        """Start a temporary snapshot that needs no disk. It fails if memory is short."""
+
     def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
         """Yield the blocks of a retained or completely received snapshot, in order.
 

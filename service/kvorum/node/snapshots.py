@@ -18,6 +18,7 @@ import logging
 from asyncio import Future
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import aclosing
+from functools import partial
 from typing import Final, Literal
 
 from msgspec import Struct
@@ -31,6 +32,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock, SnapshotSink, SnapshotStore
 from kvorum.raft.core import Core
+from kvorum.raft.membership import Membership
 from kvorum.raft.messages import ChunkWanted, InstallSnapshot, InstallSnapshotResponse, Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId
 
@@ -666,14 +668,10 @@ class Backups(_Component):
             _fail(waiters + self._waiters, Stopped(_STOPPED))
 
     async def _make(self, waiters: "Sequence[Future[_SharedFile]]") -> None:
-        last = last_applied(self._core, self._machine)
-        sink = self._store.create(last, self._core.membership_at(last.index), keep=False)
         try:
-            snapshot = await write_state(self._machine.freeze(with_past=False), sink, self._clock)
-        except (OSError, SnapshotDamaged) as error:
-            _log.warning("cannot write a backup: %s", error)
-            reason = getattr(error, "strerror", None) or error
-            _fail(waiters, Rejected(f"the node cannot write the backup to its disk: {reason}"))
+            snapshot = await self._write()
+        except Rejected as error:
+            _fail(waiters, error)
             return
         except StateDamaged as damage:
             self._damaged(damage)
@@ -686,6 +684,28 @@ class Backups(_Component):
                 file.readers += 1
                 one.set_result(file)
         file.release()
+
+    async def _write(self) -> Snapshot:
+        """Write a backup to the disk or, failing that, to memory. Raises ``Rejected``."""
+        try:
+            return await self._write_to(partial(self._store.create, keep=False))
+        except (OSError, SnapshotDamaged) as error:
+            _log.warning("cannot write a backup to the disk, so it is held in memory: %s", error)
+            reason = getattr(error, "strerror", None) or error
+        await between_entries(self._machine)
+        try:
+            return await self._write_to(self._store.create_in_memory)
+        except OSError as error:
+            _log.warning("cannot hold a backup in memory: %s", error)
+            raise Rejected(
+                f"the node cannot write the backup to its disk: {reason}; nor can it hold it in "
+                f"memory: {error.strerror}"
+            ) from error
+
+    async def _write_to(self, create: Callable[[EntryId, Membership], SnapshotSink]) -> Snapshot:
+        last = last_applied(self._core, self._machine)
+        sink = create(last, self._core.membership_at(last.index))
+        return await write_state(self._machine.freeze(with_past=False), sink, self._clock)
 
 
 def _fail(waiters: "Sequence[Future[_SharedFile]]", error: Exception) -> None:

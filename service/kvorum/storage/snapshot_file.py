@@ -19,6 +19,7 @@ from kvorum.raft.membership import Membership, decode_membership, encode_members
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId, Index, Term
 from kvorum.storage.fs import FileSystem, Opener, SequentialFile
+from kvorum.storage.memory_snapshot import MemoryFile
 from kvorum.storage.segment import crc32c, unknown_version
 
 extend_crc: Callable[[int, bytes], int] = google_crc32c.extend
@@ -128,12 +129,12 @@ class ForeignFile(SnapshotDamaged):
     """A snapshot file has another cluster ID or format, which no crash or disk fault explains."""
 
 
-class SnapshotWriter:
-    """Writes a new snapshot file. ``finish`` makes its content durable, but not its name."""
+class SnapshotEncoder:
+    """Writes a snapshot to an empty file, which it closes."""
 
-    def __init__(self, fs: FileSystem, path: Path, head: Head) -> None:
+    def __init__(self, file: SequentialFile | MemoryFile, head: Head) -> None:
         self._head = head
-        self._file = SequentialFile(fs.create(path))
+        self._file = file
         self._checksum = 0
         self._blocks = 0
         self._data_bytes = 0
@@ -167,6 +168,13 @@ class SnapshotWriter:
         self._file.append(*buffers)
         for buffer in buffers:
             self._checksum = extend_crc(self._checksum, buffer)
+
+
+class SnapshotWriter(SnapshotEncoder):
+    """Writes a new snapshot file. ``finish`` makes its content durable, but not its name."""
+
+    def __init__(self, fs: FileSystem, path: Path, head: Head) -> None:
+        super().__init__(SequentialFile(fs.create(path)), head)
 
 
 class SnapshotScan:

@@ -28,9 +28,11 @@ from kvorum.storage.fs import (
     SequentialFile,
     make_directory_synced,
 )
+from kvorum.storage.memory_snapshot import MemoryFile, available_bytes
 from kvorum.storage.snapshot_file import (
     ForeignFile,
     Head,
+    SnapshotEncoder,
     SnapshotScan,
     SnapshotWriter,
     parse_name,
@@ -241,6 +243,10 @@ class Snapshots:
         parts = self._files, self._worker, self._reclaimer, self._inbound, self._readers
         return _Sink(*parts, head, keep)
 
+    def create_in_memory(self, last: EntryId, membership: Membership) -> "_MemorySink":
+        head = Head(self._files.cluster_id, last, membership)
+        return _MemorySink(self._worker, self._readers, head)
+
     async def load(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
         """Yield a snapshot's blocks, reading ahead and letting other tasks run between blocks."""
         loading: _Loading | None = None
@@ -420,12 +426,37 @@ class _Sink:
             self._close()
 
 
+class _MemorySink:
+    """The ``SnapshotSink`` of a temporary snapshot that does not touch the disk."""
+
+    def __init__(self, worker: Worker, readers: "_Readers", head: Head) -> None:
+        self._worker = worker
+        self._readers = readers
+        self._file = MemoryFile(available_bytes)
+        self._encoder = SnapshotEncoder(self._file, head)
+
+    def write(self, block: bytes) -> "Future[None]":
+        return self._worker.submit(partial(self._encoder.write, block))
+
+    def finish(self) -> "Future[Snapshot]":
+        return self._worker.submit(self._finish)
+
+    def abort(self) -> "Future[None]":
+        return self._worker.submit(self._encoder.close)
+
+    def _finish(self) -> Snapshot:
+        snapshot = self._encoder.finish()
+        self._readers.add_in_memory(snapshot, self._file)
+        return snapshot
+
+
 class _Readers:
     """Reference-counted open files of snapshots that are being sent. Used only on the worker."""
 
     def __init__(self, files: SnapshotFiles) -> None:
         self._files = files
         self._open: dict[str, Reader] = {}
+        self._in_memory: dict[str, MemoryFile] = {}
         self._count: Counter[str] = Counter()  # readers per snapshot
 
     def join(self, snapshot: Snapshot) -> None:
@@ -441,6 +472,12 @@ class _Readers:
             self._open[name] = reader
         self._count[name] += 1
 
+    def add_in_memory(self, snapshot: Snapshot, file: MemoryFile) -> None:
+        """Serve a snapshot from ``file``, and increment its reference count."""
+        name = snapshot_name(snapshot)
+        self._in_memory.setdefault(name, file)
+        self._count[name] += 1
+
     def leave(self, snapshot: Snapshot) -> None:
         name = snapshot_name(snapshot)
         self._count[name] -= 1
@@ -454,11 +491,13 @@ class _Readers:
         return self._open[name]
 
     def read(self, snapshot: Snapshot, offset: int, size_bytes: int) -> bytes:
-        return self.open(snapshot).read(offset, size_bytes)
+        file = self._in_memory.get(snapshot_name(snapshot)) or self.open(snapshot)
+        return file.read(offset, size_bytes)
 
     def close(self, snapshot: Snapshot) -> None:
         """Close a snapshot's file, regardless of its reference count."""
         self._count.pop(snapshot_name(snapshot), None)
+        self._in_memory.pop(snapshot_name(snapshot), None)
         reader = self._open.pop(snapshot_name(snapshot), None)
         if reader is not None:
             reader.close()

@@ -524,11 +524,13 @@ async def test_a_cancelled_backup_leaves_no_file_open() -> None:
         assert given, "the last one had it"
 
 
-async def test_a_disk_that_fails_fails_the_backup_alone() -> None:
+async def test_a_backup_fails_only_without_both_disk_and_memory() -> None:
     async with DriverBench() as bench, serving(bench) as backups:
         await bench.lead()
         bench.snapshots.error = OSError("no space left")
-        with pytest.raises(Rejected, match="cannot write the backup to its disk: no space left"):
+        (await backups.open()).close()
+        bench.snapshots.memory_error = OSError(12, "too little")
+        with pytest.raises(Rejected, match=r"its disk: no space left; .* memory: too little"):
             await backups.open()
         bench.snapshots.error = None
         (await backups.open()).close()

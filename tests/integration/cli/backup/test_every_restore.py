@@ -110,18 +110,19 @@ def test_every_backup_restores_from_a_file_and_from_s3(
         assert record.value == b'"%b"' % (b"x" * 100_000)
 
 
-def test_a_backup_that_the_node_cannot_write_fails_with_the_cause(
+def test_a_node_that_cannot_write_to_its_disk_gives_a_backup(
     source: NodeProcess, tmp_path: Path
 ) -> None:
     snapshots = Path(source.environ["DATA_DIR"], SNAPSHOTS)
     moved = snapshots.rename(tmp_path / "moved")
     try:
         for words in (("snapshot", "save"), ("backup",)):
-            run = CommandLine(source.url)(*words, str(tmp_path), "--timeout", "900ms", code=5)
-            assert "cannot write the backup to its disk: No such file or directory" in run.err
+            CommandLine(source.url)(*words, str(tmp_path))
     finally:
         moved.rename(snapshots)
-    assert not list(tmp_path.iterdir())
+    saved = [load_backup(OsFileSystem(), file, lambda *_: None) for file in tmp_path.iterdir()]
+    assert [backup.machine.get(b"precious") is not None for backup in saved] == [True, True]
+    assert "so it is held in memory" in source.log
 
 
 def test_three_nodes_start_from_an_etcd_snapshot_with_its_users(
