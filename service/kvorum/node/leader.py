@@ -7,6 +7,7 @@ whether it may become the leader.
 
 import logging
 from collections.abc import Callable
+from math import inf
 
 from kvorum.errors import Stopped
 from kvorum.node.latency import Latency
@@ -30,18 +31,24 @@ class Freshness:
     the bound to that time once the index is applied.
 
     A leader obtains such an index from regular ReadIndex rounds (§6.4). A follower takes it from
-    the leader's messages. After a silence, those messages may be as old as the silence, so
-    ``needs_confirmation`` is set and they are ignored until a ReadIndex request has succeeded.
+    the leader's messages, but only for two election timeouts after it sent a ReadIndex request that
+    succeeded. That bounds the error if the messages are delayed, or if their sender has been
+    replaced and has extended its timeout for a quorum. It also stops trusting them after a silence,
+    since they may be as old as the silence. ``needs_confirmation`` asks for the next request, which
+    is due halfway through that period.
     """
 
     __slots__ = (
         *("_asked_s", "_clock", "_complete_s", "_first_ticket", "_heard_s", "_last_asked_s"),
-        *("_silence_s_max", "_target", "_ticket", "needs_confirmation"),
+        *("_silence_s_max", "_target", "_ticket", "_trusted_s", "_trusted_until_s"),
+        "needs_confirmation",
     )
 
     def __init__(self, options: NodeOptions, clock: Clock) -> None:
         self._clock = clock
         self._silence_s_max = options.election_timeout_s_min
+        self._trusted_s = 2 * options.election_timeout_s_max
+        self._trusted_until_s = -inf
         self._complete_s: float | None = None
         # A commit index that is not applied yet, its term, and when it was current.
         self._target: tuple[Index, Term, float] | None = None
@@ -58,13 +65,15 @@ class Freshness:
         if self._heard_s is None or now_s - self._heard_s > self._silence_s_max:
             self.invalidate()
         self._heard_s = now_s
-        if not self.needs_confirmation:
+        if now_s >= self._trusted_until_s - self._trusted_s / 2:
+            self.needs_confirmation = True
+        if now_s < self._trusted_until_s:
             self._set_target(log, commit, term, now_s)
 
     def invalidate(self) -> None:
         """Stop updating the staleness bound from leader messages until a new ReadIndex succeeds."""
         self.needs_confirmation = True
-        self._asked_s = None
+        self._asked_s, self._trusted_until_s = None, -inf
 
     def request_confirmation(self) -> Ticket | None:
         """Return the ID (ticket) for a ReadIndex request that measures this node's staleness.
@@ -88,6 +97,7 @@ class Freshness:
         self._asked_s = None
         if read.index is not None:
             self.needs_confirmation = False
+            self._trusted_until_s = asked_s + self._trusted_s
             self._set_target(log, read.index, term, asked_s)
 
     def age_s(self, log: RaftLog) -> float | None:

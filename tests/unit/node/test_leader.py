@@ -169,7 +169,7 @@ def test_a_lagging_node_is_stale_despite_contact_with_the_leader() -> None:
     assert freshness.age_s(log) == 25
     log.take_committed(2, 1 << 30)
     assert freshness.age_s(log) == 24.75  # It was current when it first fell behind.
-    freshness.on_leader_commit(log, Index(3), TERM)
+    answer(freshness, log, 3)
     assert freshness.age_s(log) == 0
 
 
