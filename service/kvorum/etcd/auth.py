@@ -44,7 +44,6 @@ from kvorum.mvcc.commands import (
     SetMode,
     SetPassword,
 )
-from kvorum.mvcc.format_level import BCRYPT_LEVEL
 from kvorum.mvcc.types import EVERYTHING, single_key
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
@@ -109,7 +108,7 @@ class Auth:
             await users.set_password(request.name, request.password, characters_min=1)
         elif request.hashedPassword:
             self._node.check_role(ROOT, Action("changeUsers"))  # the hash sets the cost of logins
-            await users.change(SetPassword(request.name, self._decoded(request.hashedPassword)))
+            await users.set_bcrypt_hash(request.name, self._decoded(request.hashedPassword))
         elif (
             request.name == ROOT and needs_password and (await users.status()).mode is not Mode.OFF
         ):
@@ -122,12 +121,11 @@ class Auth:
         """Return the bcrypt hash in a ``hashedPassword`` field, or raise ``CallFailed``."""
         with suppress(ValueError):
             found = BCRYPT_HASH.fullmatch(b64decode(hashed, validate=True))
-            if found and self._node.store_info().format_level >= BCRYPT_LEVEL:
+            if found:
                 return found[0].decode()
         raise CallFailed(
             Status.INVALID_ARGUMENT,
-            "hashedPassword must be a Base64 bcrypt hash with a cost of 4 to 16, and needs format "
-            f"level {BCRYPT_LEVEL}",
+            "hashedPassword must be a Base64 bcrypt hash with a cost of 4 to 16",
         )
 
     async def _get_user(self, request: pb.AuthUserGetRequest) -> pb.AuthUserGetResponse:

@@ -1,20 +1,20 @@
 """The ``etcdserverpb.Lease`` service, and the lookup of leases by their etcd numbers."""
 
 import asyncio
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Iterable, Sequence
 from functools import partial
 from heapq import merge
 from itertools import islice
 from typing import Final, TypeVar
 
-from kvorum.errors import LeaseNotFound, PermissionDenied
-from kvorum.etcd.api import Callers, Headers, Messages, Reply, async_unary, service, stream, unary
+from kvorum.errors import LeaseNotFound
+from kvorum.etcd.api import Headers, Reply, async_unary, service, unary
 from kvorum.etcd.convert import lease_id, lease_number
 from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import Handlers, StreamCall, UnaryCall
+from kvorum.http2.calls import Handlers, UnaryCall
 from kvorum.mvcc.leases import Lease
-from kvorum.mvcc.types import Outcome, Status
+from kvorum.mvcc.types import Outcome
 from kvorum.node.service import KvService
 from kvorum.node.types import LeaseView, wait_until_caught_up
 from kvorum.node.writes import TTL_MS_MAX
@@ -22,6 +22,8 @@ from kvorum.node.writes import TTL_MS_MAX
 LEASES_PER_SLICE: Final = 1000
 CACHE_MAX: Final = 10_000
 """The size of each of the two caches: numbers that were found, and numbers that were not."""
+_CACHED_LOOKUPS_MAX: Final = 16
+"""Confirming a cached miss can take a millisecond, so more numbers than this share a scan."""
 
 _T = TypeVar("_T")
 
@@ -75,19 +77,9 @@ class LeaseIndex:
         This scans all leases if necessary. Concurrent lookups share a scan.
         """
         await self._node.catch_up()
-        if (lease := self.get(number)) is not None or number <= 0:
-            return lease  # hashed numbers are always positive
-        if self._is_known_missing(number):
-            return None
-        search = self._next
-        search.wanted.add(number)
-        async with self._scan_lock:
-            if not search.is_over:  # also if the lookup that started it was cancelled
-                await self._scan(search)
-        if number in search.found:
-            _cache_put(self._found, number, search.found[number])
-        elif search.newest is not None:
-            _cache_put(self._missed, number, search.newest)
+        if (lease := self.get(number)) is not None:
+            return lease
+        await self._search((number,))
         return self.get(number)
 
     async def find_for_write(self, caller: KvService, number: int) -> LeaseView | None:
@@ -96,6 +88,46 @@ class LeaseIndex:
         Permission to write depends on the lease's keys, so restricted callers need current state.
         """
         return (None if caller.is_bounded else self.get(number)) or await self.find(number)
+
+    async def find_all_for_write(self, caller: KvService, numbers: Sequence[int]) -> dict[int, str]:
+        """Like :meth:`find_for_write`, but return the IDs of many leases, by number."""
+        found: dict[int, str] = {}
+        unknown = numbers if caller.is_bounded else await self._get_all(numbers, found)
+        if unknown:
+            await self._node.catch_up()
+            found.update(await self._search(await self._get_all(unknown, found)))
+        return found
+
+    async def _get_all(self, numbers: Sequence[int], found: dict[int, str]) -> Sequence[int]:
+        """Add the IDs of the leases that :meth:`get` finds to ``found``, and return the others."""
+        unknown: list[int] = []
+        for count, number in enumerate(numbers, 1):
+            if (lease := self.get(number)) is None:
+                unknown.append(number)
+            else:
+                found[number] = lease.id
+            if not count % LEASES_PER_SLICE:
+                await asyncio.sleep(0)
+        return unknown
+
+    async def _search(self, numbers: Sequence[int]) -> dict[int, str]:
+        """Scan all leases for those whose IDs hash to these numbers, and return them by number."""
+        wanted = [number for number in numbers if number > 0]  # Hashes are always positive.
+        if len(wanted) <= _CACHED_LOOKUPS_MAX:
+            wanted = [number for number in wanted if not self._is_known_missing(number)]
+        if not wanted:
+            return {}
+        search = self._next
+        search.wanted.update(wanted)
+        async with self._scan_lock:
+            if not search.is_over:  # also if the lookup that started it was cancelled
+                await self._scan(search)
+        for number in wanted[:LEASES_PER_SLICE]:
+            if number in search.found:
+                _cache_put(self._found, number, search.found[number])
+            elif search.newest is not None:
+                _cache_put(self._missed, number, search.newest)
+        return {number: search.found[number] for number in wanted if number in search.found}
 
     def _is_known_missing(self, number: int) -> bool:
         """Return whether an earlier scan still proves that no lease has this numeric ID."""
@@ -129,10 +161,6 @@ def _cache_put(memory: dict[int, _T], number: int, what: _T) -> None:
     if len(memory) >= CACHE_MAX:
         del memory[next(iter(memory))]
     memory[number] = what
-
-
-KEEPALIVE_BATCH_MAX: Final = 256
-"""The most keepalives of one stream to handle together, which takes a few milliseconds."""
 
 
 class Leases:
@@ -206,89 +234,3 @@ class Leases:
             response.leases.extend(pb.LeaseStatus(ID=lease_number(lease)) for _, lease in page)
             await asyncio.sleep(0)
         return response
-
-
-async def renew_lease(node: KvService, leases: LeaseIndex, number: int) -> int:
-    """Renew a lease and return its TTL in seconds, or 0 if it does not exist.
-
-    Raises ``PermissionDenied``.
-    """
-    lease = await leases.find_for_write(node, number)
-    if lease is None:
-        return 0
-    outcome = await node.keep_alive(node.new_request_id(), lease.id)
-    if outcome.status is Status.LEASE_NOT_FOUND:
-        return 0
-    check(outcome)
-    return lease.ttl_ms // 1000
-
-
-class KeepAlives:
-    """The ``LeaseKeepAlive`` stream. Every message is checked against current permissions."""
-
-    def __init__(self, callers: Callers, headers: Headers, leases: LeaseIndex) -> None:
-        self._callers = callers
-        self._headers = headers
-        self._leases = leases
-
-    def handlers(self) -> Handlers:
-        handler = stream(pb.LeaseKeepAliveRequest, self._keep_alive)
-        return service("etcdserverpb.Lease", stream={"LeaseKeepAlive": handler})
-
-    async def _keep_alive(self, messages: Messages[pb.LeaseKeepAliveRequest]) -> None:
-        """Renew the requested leases in batches, and respond in the order of the requests.
-
-        Clients renew all their leases on one stream, and repeat a request until they get a
-        response. They treat TTL 0 as expiry, and may stop renewing after an error.
-        """
-        waiting = asyncio.Queue[int | Exception | None](KEEPALIVE_BATCH_MAX)
-        reading = asyncio.ensure_future(_read(messages, waiting))
-        is_first = True
-        try:
-            while True:
-                requests = [await waiting.get()]
-                while not waiting.empty():
-                    requests.append(waiting.get_nowait())
-                numbers = [number for number in requests if isinstance(number, int)]
-                ttls = await self._renew_all(messages.call, set(numbers))
-                for number in numbers:
-                    ttl_s = ttls[number]
-                    if isinstance(ttl_s, PermissionDenied) and not is_first:
-                        ttl_s = 0  # an error would stop the renewal of the other leases too
-                    if isinstance(ttl_s, BaseException):
-                        raise ttl_s
-                    is_first = False
-                    now = self._headers.now()
-                    await messages.send(pb.LeaseKeepAliveResponse(header=now, ID=number, TTL=ttl_s))
-                end = requests[-1]
-                if isinstance(end, Exception):
-                    raise end
-                if end is None:
-                    return
-        finally:
-            reading.cancel()
-
-    async def _renew_all(
-        self, call: StreamCall, numbers: Collection[int]
-    ) -> Mapping[int, int | BaseException]:
-        """Renew leases concurrently, so that they share a log entry. Return each TTL or error."""
-
-        async def renew(number: int) -> int:
-            node = await self._callers.service_for(call, may_wait=True)
-            return await renew_lease(node, self._leases, number)
-
-        ended = await asyncio.gather(*map(renew, numbers), return_exceptions=True)
-        return dict(zip(numbers, ended, strict=True))
-
-
-async def _read(
-    messages: Messages[pb.LeaseKeepAliveRequest], waiting: "asyncio.Queue[int | Exception | None]"
-) -> None:
-    """Queue the lease ID of each request, and finally None or the stream's error."""
-    try:
-        while (request := await messages.receive()) is not None:
-            await waiting.put(request.ID)
-    except Exception as error:  # noqa: BLE001 - raised after the responses to earlier requests
-        await waiting.put(error)
-    else:
-        await waiting.put(None)

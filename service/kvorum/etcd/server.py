@@ -11,9 +11,10 @@ from kvorum.etcd.auth import Auth, Logins
 from kvorum.etcd.cluster import Cluster
 from kvorum.etcd.concurrency import Concurrency, queues_of, with_unknown_status
 from kvorum.etcd.errors import failure_of
+from kvorum.etcd.keep_alive import KeepAlives
 from kvorum.etcd.kv import KeyValues, SharedState
 from kvorum.etcd.leader import LeaderGate, WaitLimits
-from kvorum.etcd.lease import KeepAlives, LeaseIndex, Leases
+from kvorum.etcd.lease import LeaseIndex, Leases
 from kvorum.etcd.maintenance import Health, Maintenance
 from kvorum.etcd.ranges import RangeStreams
 from kvorum.etcd.txn import RequestLimits
@@ -178,7 +179,7 @@ def services(
     gate = LeaderGate(own, wait_limits)
     watches = Watches(callers, own, headers, gate, progress_s=progress_s)
     key_handlers = _merge(
-        KeepAlives(callers, headers, leases).handlers(),
+        KeepAlives(own, callers, headers, leases).handlers(),
         watches.handlers(),
         with_unknown_status(per_caller(concurrency_handlers)),
         per_caller(lambda node: KeyValues(node, common).handlers()),

@@ -31,6 +31,7 @@ from kvorum.mvcc.commands import (
     Introduce,
     LeaseGrant,
     LeaseKeepAlive,
+    LeaseKeepAlives,
     LeaseRevoke,
     Put,
     PutOp,
@@ -65,6 +66,7 @@ from kvorum.mvcc.types import (
     KeyRange,
     Outcome,
     Record,
+    Renewed,
     Result,
     Status,
     compacted_message,
@@ -551,7 +553,7 @@ class Execution:
                 return self._transact(command, time_ms)
             case Increment():
                 return self._increment(command, time_ms)
-            case LeaseGrant() | LeaseKeepAlive() | LeaseRevoke():
+            case LeaseGrant() | LeaseKeepAlive() | LeaseKeepAlives() | LeaseRevoke():
                 return self._change_lease(command, time_ms)
             case EtcdTxn():
                 raise AssertionError("an EtcdTxn is executed in steps")
@@ -613,14 +615,18 @@ class Execution:
             case Compact():
                 return self._compact(command, time_ms)
             case ChangeUsers():
-                has_keys = len(self._store) > 0
-                try:
-                    change_users(self._users, command.change, index, time_ms, has_keys=has_keys)
-                except AuthChangeRejected as error:
-                    return self._outcome(command, Status.USERS_REFUSED, error.reason.value, time_ms)
+                return self._change_users(command, time_ms, index)
             case _:
                 assert_never(command)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
+
+    def _change_users(self, command: ChangeUsers, time_ms: int, index: int) -> Outcome:
+        has_keys = len(self._store) > 0
+        try:
+            change_users(self._users, command.change, index, time_ms, has_keys=has_keys)
+        except AuthChangeRejected as error:
+            return self._outcome(command, Status.USERS_REFUSED, error.reason.value, time_ms)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
     # --- Keys -----------------------------------------------------------------------------
 
@@ -728,20 +734,31 @@ class Execution:
     # --- Leases ---------------------------------------------------------------------------
 
     def _change_lease(
-        self, command: LeaseGrant | LeaseKeepAlive | LeaseRevoke, time_ms: int
+        self, command: LeaseGrant | LeaseKeepAlive | LeaseKeepAlives | LeaseRevoke, time_ms: int
     ) -> Outcome:
         if isinstance(command, LeaseGrant):
             return self._grant(command, time_ms)
+        if isinstance(command, LeaseKeepAlives):
+            ttls_ms = tuple([self._renew(one, time_ms) for one in command.leases])
+            return self._success(command, time_ms, 0, Renewed(ttls_ms))
         lease = self._leases.get(command.lease, time_ms)
         if lease is None:
             return self._missing_lease(command, time_ms)
         if isinstance(command, LeaseKeepAlive):
             self._leases.renew(lease, time_ms)
-            return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
+            return self._success(command, time_ms, 0, Renewed((lease.ttl_ms,)))
         changed = self._writes.end(lease, self._store.thresholds.delete_keys_max)
         if lease.key_count:
             self._leases.kill(lease, time_ms)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
+
+    def _renew(self, lease_id: str, time_ms: int) -> int:
+        """Renew a lease and return its TTL, or 0 if it is gone."""
+        lease = self._leases.get(lease_id, time_ms)
+        if lease is None:
+            return 0
+        self._leases.renew(lease, time_ms)
+        return lease.ttl_ms
 
     def _grant(self, command: LeaseGrant, time_ms: int) -> Outcome:
         leases = self._leases

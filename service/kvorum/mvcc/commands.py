@@ -384,6 +384,14 @@ class LeaseKeepAlive(Row, frozen=True, tag=7):
     after_index: int = FIRST_ATTEMPT
 
 
+class LeaseKeepAlives(Row, frozen=True, tag=21):
+    """A :class:`LeaseKeepAlive` for each of ``leases``. It succeeds even if some are gone."""
+
+    request_id: str
+    leases: tuple[str, ...]
+    after_index: int = FIRST_ATTEMPT
+
+
 class LeaseRevoke(Row, frozen=True, tag=8):
     """Revoke a lease and delete its keys.
 
@@ -540,6 +548,7 @@ Command = (
     | Txn
     | LeaseGrant
     | LeaseKeepAlive
+    | LeaseKeepAlives
     | LeaseRevoke
     | Compact
     | ChangeUsers
@@ -555,7 +564,9 @@ KeyCommand = Put | CompareAndSet | Delete | Increment | Txn | EtcdTxn
 """The commands that name the keys that they write."""
 
 
-REPEATABLE = frozenset((Introduce, LeaseKeepAlive, Begin, Advertise, RecordProgress))
+REPEATABLE = frozenset(
+    (Introduce, LeaseKeepAlive, LeaseKeepAlives, Begin, Advertise, RecordProgress)
+)
 """The commands that are harmless to repeat, so their outcomes are not stored."""
 
 

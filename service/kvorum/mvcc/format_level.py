@@ -19,6 +19,7 @@ level  what it adds
        and members that have moved (:class:`kvorum.raft.membership.Move`)
 9      the progress of members (:class:`kvorum.mvcc.commands.RecordProgress`),
        typed results in outcomes (:mod:`kvorum.mvcc.results`),
+       renewals of many leases at once (:class:`kvorum.mvcc.commands.LeaseKeepAlives`),
        counters with a TTL (:class:`kvorum.mvcc.commands.IncrementWithTtl`),
        the cluster's UID (:mod:`kvorum.node.cluster_uid`)
 =====  ===========================================================================
@@ -42,6 +43,7 @@ WHOLE_LEASES_LEVEL: Final = 8
 BCRYPT_LEVEL: Final = 8
 PROGRESS_LEVEL: Final = 9
 RESULTS_LEVEL: Final = 9
+KEEP_ALIVES_LEVEL: Final = 9
 CLUSTER_UID_LEVEL: Final = 9
 INCREMENT_TTL_LEVEL: Final = 9
 

@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from kvorum.mvcc.types import Branches, Incremented, Outcome, Result, Status
+from kvorum.mvcc.types import Branches, Incremented, Outcome, Renewed, Result, Status
 
 _INCREMENTED: Final = "the new value is "
 _NESTED: Final = "; nested: "
@@ -26,6 +26,12 @@ def branches_of(outcome: Outcome) -> list[bool]:
     """Return whether the comparisons held, for each transaction that ran, in order."""
     result = _result_of(outcome)
     return [outcome.success, *(result.nested if isinstance(result, Branches) else ())]
+
+
+def renewed_ttls_ms(outcome: Outcome) -> tuple[int, ...]:
+    """Return the TTL of each lease in a successful renewal, or 0 for a lease that is gone."""
+    assert isinstance(outcome.result, Renewed), "the outcome is that of a successful renewal"
+    return outcome.result.ttls_ms
 
 
 def with_result_in_message(outcome: Outcome) -> Outcome:

@@ -203,7 +203,16 @@ class Branches(Row, frozen=True, tag=2):
     nested: tuple[bool, ...]
 
 
-Result = Incremented | Branches
+class Renewed(Row, frozen=True, tag=3):
+    """The TTL of each lease in a renewal, or 0 if it is gone.
+
+    Outcomes of renewals are not stored, so they have this result at every format level.
+    """
+
+    ttls_ms: tuple[int, ...]
+
+
+Result = Incremented | Branches | Renewed
 """What a command returns besides its status. Read it with :mod:`kvorum.mvcc.results`."""
 
 

@@ -26,6 +26,7 @@ from kvorum.mvcc.commands import (
     Field,
     Increment,
     KeyCommand,
+    LeaseKeepAlives,
     LeaseRevoke,
     Txn,
     WriteOp,
@@ -198,7 +199,7 @@ def weight_of(command: Command, machine: StateMachine) -> int:
             return 1 + min(lease.key_count, DELETE_KEYS_MAX) if lease is not None else 1
         case Compact():
             return HEAVY
-    return 1
+    return len(command.leases) if isinstance(command, LeaseKeepAlives) else 1
 
 
 def weight_of_page(limit: int, behind: int) -> int:

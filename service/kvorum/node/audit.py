@@ -39,11 +39,13 @@ _OPERATIONS: Final = {
     commands.LeaseGrant: "grantLease",
     commands.LeaseRevoke: "revokeLease",
     commands.LeaseKeepAlive: "renewLease",
+    commands.LeaseKeepAlives: "renewLease",
     commands.Compact: "compact",
     commands.SetAlarm: "setAlarm",
 }
 
 _AdminCommand = commands.ChangeUsers | commands.Compact | commands.SetAlarm
+_Renewal = commands.LeaseKeepAlive | commands.LeaseKeepAlives
 _LeaseCommand = commands.LeaseGrant | commands.LeaseRevoke | commands.LeaseKeepAlive
 _Result = TypeVar("_Result")
 _Callback = Callable[[_Result | None, BaseException | None], None]
@@ -96,7 +98,7 @@ class Auditor:
 
         ``txn`` is the request of a ``Txn`` command; it names the reads that the command omits.
         """
-        if type(command) is commands.LeaseKeepAlive and not self.has_reads:
+        if not self.has_reads and isinstance(command, _Renewal):
             return waiter  # Renewals are frequent, and change no key.
         return _observe(waiter, partial(self._write_done, command, txn, self._source()))
 
@@ -134,7 +136,7 @@ class Auditor:
         operation = _OPERATIONS.get(type(command), "other")
         event = replace(
             self._event(_kind_of(command), operation, source, error, _written_keys(command)),
-            subject=command.lease if isinstance(command, _LeaseCommand) else "",
+            subject=_leases_of(command),
             request_id=command.request_id.removeprefix(self._permissions.prefix),
         )
         if outcome is not None:
@@ -299,10 +301,17 @@ def _status_of(error: BaseException | None) -> tuple[str, str]:
     return "unknown" if is_unknown else "refused", str(error)
 
 
+def _leases_of(command: Command) -> str:
+    """Return the IDs of the leases that a command grants, renews or revokes, space-separated."""
+    if isinstance(command, commands.LeaseKeepAlives):
+        return " ".join(command.leases)
+    return command.lease if isinstance(command, _LeaseCommand) else ""
+
+
 def _kind_of(command: Command) -> Kind:
     if isinstance(command, _AdminCommand):
         return Kind.ADMINISTRATION
-    return Kind.READS if isinstance(command, commands.LeaseKeepAlive) else Kind.WRITES
+    return Kind.READS if isinstance(command, _Renewal) else Kind.WRITES
 
 
 def _written_keys(command: Command) -> tuple[str, ...]:

@@ -5,16 +5,17 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
 from kvorum.compiling import mypyc_attr
-from kvorum.errors import Conflict, KvorumError, NoLeader, Rejected
+from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
-from kvorum.mvcc.commands import Access, LeaseKeepAlive
-from kvorum.mvcc.format_level import INCREMENT_LEVEL, INCREMENT_TTL_LEVEL
+from kvorum.mvcc.commands import Access
+from kvorum.mvcc.format_level import ALARMS_LEVEL, INCREMENT_LEVEL, INCREMENT_TTL_LEVEL, MOVES_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions
 from kvorum.node.audit import Audit, Auditor
-from kvorum.node.auth.admin import STILL_UPGRADING, AdminContext, AuthAdmin, upgrade_blocker
+from kvorum.node.auth.admin import AdminContext, AuthAdmin
 from kvorum.node.cluster_uid import ClusterUid
 from kvorum.node.context import NodeContext
+from kvorum.node.format_wait import FormatWait
 from kvorum.node.health import Drain, FirstUsers, Readiness
 from kvorum.node.housekeeping import FirstRevision
 from kvorum.node.linearizable import LinearizableReads
@@ -40,7 +41,7 @@ from kvorum.node.types import ADDRESS, Action, member_change
 from kvorum.node.watches.hub import WatchHub
 from kvorum.node.watches.watch import Watch
 from kvorum.node.writes import WriteService
-from kvorum.raft.membership import Change
+from kvorum.raft.membership import Change, Move
 from kvorum.raft.types import NodeId
 
 
@@ -97,7 +98,8 @@ class KvService:
             awaited=components.awaited_reads,
         )
         self._new_request_id = components.new_request_id
-        self.users = AuthAdmin(components.users, permissions, writes, reads.catch_up)
+        self._formats = FormatWait(context, reads.catch_up)
+        self.users = AuthAdmin(components.users, permissions, writes, reads.catch_up, self._formats)
         self._writes = writes
         self._permissions = permissions
         self._context = context
@@ -132,9 +134,10 @@ class KvService:
         self.txn_result = writes.txn_result
         self.grant_lease = writes.grant_lease
         self.keep_alive = writes.keep_alive
+        self.keep_all_alive = writes.keep_all_alive
+        self.check_renewal = writes.check_renewal
         self.revoke_lease = writes.revoke_lease
         self.compact = writes.compact
-        self.set_alarm = writes.set_alarm
         self.change_users = writes.change_users
 
         self.read = reads.read
@@ -182,7 +185,7 @@ class KvService:
         the request attaches keys. Raises ``PermissionDenied``.
         """
         for lease in leases:
-            self._permissions.check_command(LeaseKeepAlive("", lease))
+            self.check_renewal(lease)
         permissions = self._permissions.for_request(needs)
         if self._auditor is not None:
             read = [keys for access, keys in needs if access is Access.READ]
@@ -197,15 +200,16 @@ class KvService:
 
         Raises ``Conflict`` during a rolling upgrade.
         """
-        level = INCREMENT_TTL_LEVEL if ttl_ms else INCREMENT_LEVEL
-        if self._machine.level < level:
-            await self.catch_up()  # This node may not have applied the new version yet.
-        if self._machine.level < level:
-            feature = "increment with a TTL" if ttl_ms else "increment"
-            why = upgrade_blocker(self._core, self._context.peers, self._name_of, level, feature)
-            error = Rejected if why == STILL_UPGRADING else Conflict
-            raise error(f"{feature} requires format version {level}: {why}")
+        if ttl_ms:
+            await self._formats.require(INCREMENT_TTL_LEVEL, "increment with a TTL")
+        else:
+            await self._formats.require(INCREMENT_LEVEL, "increment")
         return await self._writes.increment(request_id, key, by, ttl_ms)
+
+    async def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> Outcome:
+        """Raise or clear a member's NOSPACE alarm. Raises ``Conflict`` during a rolling upgrade."""
+        await self._formats.require(ALARMS_LEVEL, "setting an alarm")
+        return await self._writes.set_alarm(request_id, member, is_on=is_on)
 
     def watch(
         self,
@@ -290,6 +294,8 @@ class KvService:
         action = member_change(change)
         with self._audited(action):
             await self._check_operator(action)
+            if isinstance(change, Move):
+                await self._formats.require(MOVES_LEVEL, "changing a member's address")
             await self._components.changes.change(change)
             return self.members()
 

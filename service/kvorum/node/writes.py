@@ -25,7 +25,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from kvorum.errors import AttemptTooOld, Conflict, Forbidden, InvalidRequest, TooLarge
+from kvorum.errors import AttemptTooOld, Forbidden, InvalidRequest, TooLarge
 from kvorum.mvcc.commands import (
     REPEATABLE,
     Change,
@@ -41,6 +41,7 @@ from kvorum.mvcc.commands import (
     IncrementWithTtl,
     LeaseGrant,
     LeaseKeepAlive,
+    LeaseKeepAlives,
     LeaseRevoke,
     Put,
     PutOp,
@@ -50,7 +51,6 @@ from kvorum.mvcc.commands import (
     encode_command,
     parts_of,
 )
-from kvorum.mvcc.format_level import ALARMS_LEVEL
 from kvorum.mvcc.types import Outcome, Record, Repeated
 from kvorum.node.access import Futures, Permissions, TxnReadPermissions, weight_of
 from kvorum.node.audit import Auditor
@@ -69,6 +69,7 @@ WriteRequest = (
     | EtcdTxn
     | LeaseGrant
     | LeaseKeepAlive
+    | LeaseKeepAlives
     | LeaseRevoke
     | Compact
     | SetAlarm
@@ -429,6 +430,14 @@ class WriteService:
         """Restart the TTL of a lease."""
         return self._future(LeaseKeepAlive(request_id, lease))
 
+    def keep_all_alive(self, request_id: str, leases: Sequence[str]) -> "Future[Outcome]":
+        """Restart the TTLs of leases. The caller must have checked for ``KEEP_ALIVES_LEVEL``."""
+        return self._future(LeaseKeepAlives(request_id, tuple(leases)))
+
+    def check_renewal(self, lease: str) -> None:
+        """Raise ``PermissionDenied`` unless the caller may renew a lease."""
+        self._permissions.check_command(LeaseKeepAlive("", lease))
+
     def revoke_lease(self, request_id: str, lease: str) -> "Future[Outcome]":
         """Revoke a lease and delete its keys."""
         return self._future(LeaseRevoke(request_id, lease))
@@ -440,9 +449,7 @@ class WriteService:
         return self._future(Compact(request_id, revision))
 
     def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> "Future[Outcome]":
-        """Raise or clear a member's NOSPACE alarm."""
-        if self._machine.level < ALARMS_LEVEL:
-            raise Conflict("a member runs a release that does not support alarms; upgrade it first")
+        """Raise or clear a member's NOSPACE alarm. The caller must have checked for the format."""
         return self._future(SetAlarm(request_id, member, is_on))
 
     def change_users(self, request_id: str, change: Change) -> "Future[Outcome]":

@@ -17,6 +17,7 @@ from kvorum.mvcc.commands import (
     Command,
     Introduce,
     LeaseKeepAlive,
+    LeaseKeepAlives,
     RecordProgress,
     Stamp,
     decode_batch,
@@ -94,6 +95,10 @@ class Oracle:
     def _execute_once(self, command: Command, index: int) -> None:
         request_id = command.request_id
         if isinstance(command, Introduce | Advertise | RecordProgress):  # These do not affect keys.
+            return
+        if isinstance(command, LeaseKeepAlives):
+            for lease in command.leases:
+                self.store.execute(LeaseKeepAlive(request_id, lease))
             return
         if isinstance(command, LeaseKeepAlive | Begin):  # These are not deduplicated.
             self.store.execute(command)

@@ -91,6 +91,8 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "change_users": ("root", lambda s: s.change_users("i", AddUser("eve"))),
     "grant_lease": (None, lambda s: s.grant_lease("j", "l", 5000)),
     "keep_alive": (None, lambda s: s.keep_alive("k", "without keys")),
+    "keep_all_alive": (None, lambda s: s.keep_all_alive("q", ("without-keys", "none"))),
+    "check_renewal": (None, lambda s: s.check_renewal("none")),
     "revoke_lease": (None, lambda s: s.revoke_lease("l", "none")),
     "catch_up": (None, lambda s: s.catch_up()),
 }

@@ -491,5 +491,5 @@ async def test_an_older_member_is_named_to_who_wants_users() -> None:
         with pytest.raises(Conflict, match=f"{old} runs a release without"):
             await cluster[one].service.users.change(AddUser("ann"))
         await cluster.crash(old)
-        with pytest.raises(Conflict, match="not supported yet"):
+        with pytest.raises(Conflict, match="requires format version 5"):
             await cluster[one].service.users.change(AddUser("ann"))

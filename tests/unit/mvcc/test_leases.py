@@ -22,7 +22,7 @@ from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.results import incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
-from kvorum.mvcc.types import Outcome, Status, implicit_lease_id, is_implicit
+from kvorum.mvcc.types import Outcome, Renewed, Status, implicit_lease_id, is_implicit
 
 KEEP = (100_000,) * 5
 
@@ -115,7 +115,7 @@ def test_renewing_counts_from_the_batchs_time_and_leaves_no_outcome(
     at(0, LeaseGrant("g", "l", 1_000))
     for time_ms in (999, 1_998):
         [outcome] = at(time_ms, LeaseKeepAlive("k", "l"))
-        assert outcome == Outcome("k", Status.SUCCESS, "success", 0, time_ms, 0)
+        assert outcome == Outcome("k", Status.SUCCESS, "success", 0, time_ms, 0, Renewed((1000,)))
     lease = machine.lease("l")
     assert lease is not None
     assert lease.deadline_ms == 2_998

@@ -12,6 +12,11 @@ from tests.unit.rest.fake_service import FakeService
 
 
 @pytest.fixture
+async def service() -> FakeService:
+    return FakeService(request_timeout_s=0.05)  # how long a request waits for a newer format
+
+
+@pytest.fixture
 def upgraded(service: FakeService) -> FakeService:
     service.machine._level = INCREMENT_LEVEL
     return service

@@ -36,12 +36,13 @@ from kvorum.mvcc.commands import (
     SetPassword,
     SetUp,
 )
-from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.mvcc.format_level import BCRYPT_LEVEL, USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, single_key
 from kvorum.node.access import Permissions
 from kvorum.node.auth.login import Passwords
 from kvorum.node.context import NodeContext
+from kvorum.node.format_wait import FormatWait
 from kvorum.node.health import is_new, levels_of_peers
 from kvorum.node.log_time import TOKENS_CHECKPOINT_MS
 from kvorum.node.ports import Peers
@@ -234,6 +235,7 @@ class AuthAdmin:
     _permissions: Permissions
     _writes: WriteService
     _catch_up: Callable[[], Awaitable[None]]
+    _formats: FormatWait
 
     # --- Changes --------------------------------------------------------------------------
 
@@ -249,6 +251,11 @@ class AuthAdmin:
         for other in others:
             await self._propose(other, self._context.new_request_id())
         await self._propose(last, request_id or self._context.new_request_id())
+
+    async def set_bcrypt_hash(self, user: str, password_hash: str) -> None:
+        """Set a user's password from a bcrypt hash, as etcd clients can."""
+        await self._formats.require(BCRYPT_LEVEL, "a bcrypt password hash")
+        await self.change(SetPassword(user, password_hash))
 
     async def _expand(self, change: Change) -> Sequence[Change]:
         """Return the auth changes to commit for ``change``, catching up with the leader if needed.
@@ -440,11 +447,8 @@ class AuthAdmin:
     # --- Helpers --------------------------------------------------------------------------
 
     async def _check_format_version(self) -> None:
-        """Raise ``Conflict`` if the cluster's format version does not support users yet."""
-        if self._context.machine.level < USERS_LEVEL:
-            await self._catch_up()  # a new member may not have seen the version yet
-        if self._context.machine.level < USERS_LEVEL:
-            raise Conflict(f"users are not supported yet: {self._context.upgrade_blocker()}")
+        """Wait for a format version that supports users, or raise ``Conflict`` or ``Rejected``."""
+        await self._formats.require(USERS_LEVEL, "managing users")
 
     async def _check_view(self, user: str | None, role: str | None) -> None:
         await self._catch_up()

@@ -26,6 +26,7 @@ from kvorum.mvcc.commands import (
     KeyCommand,
     LeaseGrant,
     LeaseKeepAlive,
+    LeaseKeepAlives,
     LeaseRevoke,
     Mode,
     Permission,
@@ -160,10 +161,11 @@ class UserPermissions(Permissions):
             case Put() | CompareAndSet() | Delete() | Increment() | Txn() | EtcdTxn():
                 for access, keys in needs_of(command):
                     self.check_keys(access, keys)
-                for lease in new_leases_of(command, self._machine):
-                    self.check_lease(_WRITE, self._machine.lease(lease))
+                self._check_leases(new_leases_of(command, self._machine))
             case LeaseKeepAlive(_, lease) | LeaseRevoke(_, lease):
                 self.check_lease(_WRITE, self._machine.lease(lease))
+            case LeaseKeepAlives(_, leases):
+                self._check_leases(leases)
             case LeaseGrant():
                 self.refresh()
             case Compact():
@@ -174,6 +176,10 @@ class UserPermissions(Permissions):
                 self.check_change(change)
             case _:
                 raise Forbidden("this command is internal to the cluster")
+
+    def _check_leases(self, leases: Iterable[str]) -> None:
+        for lease in leases:
+            self.check_lease(_WRITE, self._machine.lease(lease))
 
     def end_ms(self, now_ms: int) -> int:
         """Return when the caller's token, secret or certificate expires, or 0 for no fixed time.

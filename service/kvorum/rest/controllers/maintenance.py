@@ -315,6 +315,8 @@ def _log_command(command: commands.Command) -> LogCommand:  # noqa: C901, PLR091
             kind, new = "lease_grant", {"lease": lease, "ttlSeconds": to_seconds(ttl_ms)}
         case commands.LeaseKeepAlive(_, lease):
             kind, new = "lease_keepalive", {"lease": lease}
+        case commands.LeaseKeepAlives(_, leases):
+            kind, new = "lease_keepalive", {"leases": leases}
         case commands.LeaseRevoke(_, lease):
             kind, new = "lease_revoke", {"lease": lease}
         case commands.ChangeUsers(_, change):
