@@ -3,11 +3,21 @@
 from tests.mutants.connections import CONNECTIONS
 from tests.mutants.consensus import CONSENSUS
 from tests.mutants.coordination import COORDINATION
+from tests.mutants.corruption import CORRUPTION
 from tests.mutants.disks import DISKS
 from tests.mutants.reconfiguration import RECONFIGURATION
 from tests.mutants.requests import REQUESTS
 from tests.mutants.workloads import WORKLOADS
 
-_ALL = (*CONSENSUS, *RECONFIGURATION, *REQUESTS, *DISKS, *COORDINATION, *CONNECTIONS, *WORKLOADS)
+_ALL = (
+    *CONSENSUS,
+    *RECONFIGURATION,
+    *REQUESTS,
+    *DISKS,
+    *CORRUPTION,
+    *COORDINATION,
+    *CONNECTIONS,
+    *WORKLOADS,
+)
 
 MUTANTS = {mutant.name: mutant for mutant in _ALL}

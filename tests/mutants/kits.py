@@ -12,6 +12,7 @@ from kvorum.testing.workloads.late_attempts import LateAttempts
 from tests.exploration.bounds import Bounds
 from tests.exploration.search import Search
 from tests.exploration.world import World
+from tests.mutants.corruption import corrupt
 from tests.mutants.disk_kit import cut_power
 from tests.mutants.disruption_kit import disturb
 from tests.mutants.divergence_kit import diverge
@@ -85,6 +86,7 @@ KITS: Mapping[str, Kit] = {
     "late attempts": late_attempts,
     "explorer": explorer,
     "figure": lambda _seed: search(FIGURE_BOUNDS),
+    "corruption": corrupt,
     "disk": cut_power,
     "disruption": disturb,
     "divergence": diverge,

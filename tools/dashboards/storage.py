@@ -228,6 +228,47 @@ _STORE = (
     ),
 )
 
+_SCRUBS = (
+    Panel(
+        "Damage found",
+        "Damage that a node found in its own data. Normally none. See "
+        "docs/runbooks/damaged-data.md.",
+        [
+            Query(
+                increase("kvorum_corruptions_total", "instance, location"),
+                "{{instance}} {{location}}",
+            )
+        ],
+        width=6,
+    ),
+    Panel(
+        "Age of the last complete scrub",
+        "Normally below a minute or two for a small store, and below a day for a full one.",
+        [
+            Query(
+                "time() - max by (instance, target) "
+                "(kvorum_scrub_last_pass_timestamp_seconds{@node} > 0)",
+                "{{instance}} {{target}}",
+            )
+        ],
+        unit="s",
+        width=6,
+    ),
+    Panel(
+        "Time spent scrubbing",
+        "The share of time in which a node verifies its data. Normally below 1%.",
+        by("instance", rate("kvorum_scrub_seconds_total", "instance")),
+        unit="percentunit",
+        width=6,
+    ),
+    Panel(
+        "Dropped log lines",
+        "Lines that could not be written to standard error. Normally none.",
+        by("instance", increase("kvorum_log_lines_dropped_total", "instance")),
+        width=6,
+    ),
+)
+
 STORAGE = Dashboard(
     "storage",
     "Storage",
@@ -236,5 +277,6 @@ STORAGE = Dashboard(
         Row("Log", _LOG),
         Row("Snapshots and backups", _SNAPSHOTS),
         Row("Store", _STORE),
+        Row("Scrubbing and logging", _SCRUBS),
     ),
 )

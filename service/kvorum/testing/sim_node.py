@@ -233,6 +233,7 @@ class SimulatedMachine:
             log=WatchedLog(booted.storage.log, booted.durable),
             snapshots=booted.storage.snapshots,
             state_mark=booted.storage.mark,
+            files=booted.storage.files if options.scrub_interval_s else None,
             repairs=booted.repairs,
             peers=transport,
             clock=self.clock,

@@ -38,6 +38,8 @@ _QUIET_COUNTERS = (
     'kvorum_proposals_failed_total{reason="unknown"}',
     "kvorum_state_mismatches_total",
     "kvorum_snapshot_failures_total",
+    "kvorum_log_lines_dropped_total",
+    'kvorum_corruptions_total{location="memory"}',
     'kvorum_stalls_total{cause="disk"}',
 )
 

@@ -132,7 +132,6 @@ async def test_a_node_that_cannot_replace_a_damaged_file_stops_serving_but_stays
         voter.machine.disk.fails_with = errno.ENOSPC
         assert "a damaged file cannot be replaced" in await voter.until_fenced()
         assert voter.files(WAL) == segments
-        voter.machine.disk.fails_with = None
         with closing(await voter.node.service.open_backup()) as backup:
             assert backup.revision == voter.node.machine.revision
 

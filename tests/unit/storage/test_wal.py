@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import errno
-import os
 from collections.abc import Sequence
 from itertools import pairwise
 from pathlib import Path
@@ -438,5 +437,5 @@ async def test_a_log_without_its_directory_reports_that_and_touches_no_other_fil
     for index in range(1, 9):
         await log.append(state(1), [entry(index, data=b"d" * 1000)])
     assert not await log.is_in_place()
-    assert how == "deleted" or os.listdir(wal_path) == [segment.name]
+    assert how == "deleted" or OsFileSystem().names(wal_path) == [segment.name]
     await log.close()

@@ -567,6 +567,50 @@ groups:
             The log grows until a snapshot succeeds.
           runbook_url: docs/runbooks/snapshot-failures.md
 
+      - alert: KvorumDataDamaged
+        expr: increase(kvorum_corruptions_total{location!="directory"}[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} found damaged data"
+          description: >-
+            {{ $labels.instance }} found damage in its {{ $labels.location }}. Its hardware may be failing.
+          runbook_url: docs/runbooks/damaged-data.md
+
+      - alert: KvorumDataDirectoryLost
+        expr: kvorum_corruptions_total{location="directory"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} lost its data directory"
+          description: >-
+            The only copy of the data is in the memory of {{ $labels.instance }}. Save a backup before you
+            restart it.
+          runbook_url: docs/runbooks/damaged-data.md
+
+      # The timestamp is 0 from the start until the first pass, which may take hours.
+      - alert: KvorumScrubOverdue
+        expr: time() - kvorum_scrub_last_pass_timestamp_seconds > 86400
+        for: 1d
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} does not verify its data"
+          description: >-
+            {{ $labels.instance }} has not completed a scrub of its {{ $labels.target }} for over a day, so
+            damage may go unnoticed.
+          runbook_url: docs/runbooks/damaged-data.md
+
+      - alert: KvorumLogLinesDropped
+        expr: increase(kvorum_log_lines_dropped_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is dropping log lines"
+          description: >-
+            {{ $labels.instance }} cannot write its log fast enough. It continues to serve requests.
+          runbook_url: docs/runbooks/dropped-logs.md
+
       - alert: KvorumAuditLost
         expr: increase(kvorum_audit_lost_total[10m]) > 0
         labels:

@@ -7,6 +7,7 @@ from kvorum.testing.workloads.base import Workload
 from kvorum.testing.workloads.bulk import Bulk
 from kvorum.testing.workloads.continuous_backup import ContinuousBackup
 from kvorum.testing.workloads.copies import Copies
+from kvorum.testing.workloads.corruption import Corruption
 from kvorum.testing.workloads.etcd import Etcd
 from kvorum.testing.workloads.members import Moves, ReadReplicas, Upgrade
 from kvorum.testing.workloads.quorum_loss import QuorumLoss
@@ -14,6 +15,7 @@ from kvorum.testing.workloads.values import Values
 
 WORKLOADS: tuple[type[Workload], ...] = (
     Copies,
+    Corruption,
     Etcd,
     Bulk,
     Values,
