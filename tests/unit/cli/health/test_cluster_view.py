@@ -123,3 +123,13 @@ def test_member_fields_of_other_releases_may_be_missing_or_unknown() -> None:
         del each["isDiskStalled"]
     leader = status(members=members).members[0]
     assert (leader.state, leader.is_disk_stalled) == ("leader", None)
+
+
+def test_a_cluster_and_its_predecessor_count_as_several() -> None:
+    def issues(*uids: str) -> list[str]:
+        nodes = [samples_of(status(clusterUid=uid), f"http://{uid}:8081")[0] for uid in uids]
+        alarms = Overview.of(ClusterSample(tuple(nodes))).alarms
+        return [alarm.text for alarm in alarms if "several clusters" in alarm.text]
+
+    assert issues("old", "new")
+    assert not issues("new", "")  # A node may not have applied the UID yet.
