@@ -3,6 +3,7 @@
 from tests.mutants.connections import CONNECTIONS
 from tests.mutants.consensus import CONSENSUS
 from tests.mutants.coordination import COORDINATION
+from tests.mutants.copies import COPIES
 from tests.mutants.corruption import CORRUPTION
 from tests.mutants.disks import DISKS
 from tests.mutants.reconfiguration import RECONFIGURATION
@@ -14,6 +15,7 @@ _ALL = (
     *RECONFIGURATION,
     *REQUESTS,
     *DISKS,
+    *COPIES,
     *CORRUPTION,
     *COORDINATION,
     *CONNECTIONS,

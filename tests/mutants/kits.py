@@ -23,6 +23,7 @@ from tests.mutants.soak_kit import abandon, find_leak
 from tests.mutants.state_kit import freeze
 from tests.mutants.twin_kit import compare
 from tests.mutants.workload_kits import WORKLOAD_KITS
+from tests.simulation.copy_scenarios import play_one
 from tests.support.raft_chaos import Chaos, long_schedule
 
 Kit = Callable[[int], object]
@@ -97,5 +98,6 @@ KITS: Mapping[str, Kit] = {
     "rules": keep_to,
     **WORKLOAD_KITS,
     "soak": find_leak,
+    "copies": play_one,
     "abandoned": abandon,
 }

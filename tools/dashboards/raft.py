@@ -242,6 +242,17 @@ _STATE = (
         width=6,
         steps=above((1, YELLOW)),
     ),
+    Panel(
+        "Quarantines and repairs",
+        "Nodes whose data is in doubt, their automatic repairs so far, and members that run "
+        "twice. All are normally 0. See docs/runbooks/quarantined.md.",
+        [
+            Query("sum(kvorum_is_quarantined{@})", "quarantined"),
+            Query("sum(kvorum_repairs_total{@})", "repairs"),
+            Query("max(kvorum_duplicate_members{@})", "duplicate members"),
+        ],
+        width=24,
+    ),
 )
 
 RAFT = Dashboard(

@@ -599,14 +599,8 @@ class Execution:
     ) -> Outcome:
         changed = 0
         match command:
-            case Introduce():
-                introduction = Introduction(command.uid, command.name)
-                if not self._members.introduce(command.member, introduction):
-                    return self._outcome(command, Status.CONFLICT, MEMBER_TAKEN_MESSAGE, time_ms)
-            case Advertise():
-                self._members.advertise(command.member, command.etcd_address)
-            case RecordProgress():
-                self._members.record_progress(command.progress)
+            case Introduce() | Advertise() | RecordProgress():
+                return self._describe_member(command, time_ms)
             case SetAlarm():
                 changed = int(self._quota.set_alarm(command.member, is_on=command.is_on))
             case Begin():
@@ -719,6 +713,18 @@ class Execution:
         if holds:
             return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
         return self._outcome(command, Status.OTHERWISE, OTHERWISE_MESSAGE, time_ms, changed)
+
+    def _describe_member(
+        self, command: Introduce | Advertise | RecordProgress, time_ms: int
+    ) -> Outcome:
+        members = self._members
+        if isinstance(command, RecordProgress):
+            members.record_progress(command.progress)
+        elif isinstance(command, Advertise):
+            members.advertise(command.member, command.etcd_address)
+        elif not members.introduce(command.member, Introduction(command.uid, command.name)):
+            return self._outcome(command, Status.CONFLICT, MEMBER_TAKEN_MESSAGE, time_ms)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
     def _compact(self, command: Compact, time_ms: int) -> Outcome:
         store, revision = self._store, command.revision

@@ -175,6 +175,8 @@ class MembershipChanges:
         return pending.future
 
     def _propose(self, pending: _PendingChange) -> None:
+        if pending.future.cancelled():
+            return  # The client has disconnected, so do not try again.
         pending.proposed_s = self._clock.monotonic_s()
         self._last_ticket += 1
         ticket = Ticket(self._last_ticket)

@@ -55,6 +55,7 @@ class Quarantine:
         self._isolate = isolate
         self._next_poll_s = 0.0
         self.has_peers = False  # whether a member of its cluster has called this node
+        self.is_outdated = False  # whether this process found that it runs on a copy
         self.reason = ""
         self.obstacle = ""
         """Why this node does not ask for a repair, or "" if it does."""
@@ -68,6 +69,7 @@ class Quarantine:
         """Begin the quarantine, and mark the data directory so that it also outlasts a restart."""
         if self.reason:
             return
+        self.is_outdated = True
         self._enter(reason)
         if self._store is not None:
             self._store.mark_outdated(reason).add_done_callback(_log_failure)

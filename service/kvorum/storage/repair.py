@@ -68,7 +68,7 @@ def repair_obstacle(last: Repairs, *, is_enabled: bool, now_s: float, space: Spa
 
 def damage_text(damage: CorruptLog) -> str:
     """Describe a damaged log as the reason for a quarantine."""
-    return f"its log is damaged: {damage.file} at byte {damage.offset}: {damage.reason}"
+    return f"its log file {damage.file} is damaged at byte {damage.offset}: {damage.reason}"
 
 
 def read_repairs(fs: FileSystem, path: Path, now_s: float) -> Repairs:

@@ -40,6 +40,7 @@ class Tenant(Struct, frozen=True):
     members: Sequence[str]
     is_founder: bool
     assigned: Assignment | None = None
+    auto_repair: bool = True
 
 
 class Booted(Struct, frozen=True):
@@ -100,7 +101,7 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
         DATA,
         identity.member_id,
         disk.worker(gate),
-        is_enabled=True,
+        is_enabled=tenant.auto_repair,
         now_s=float,
         space=lambda: None,
         damage="" if damage is None else damage_text(damage),

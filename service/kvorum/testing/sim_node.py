@@ -24,7 +24,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from kvorum.testing.checks import Durable, Invariants
+from kvorum.testing.checks import Durable, Invariants, require
 from kvorum.testing.memory_fs import MemoryFileSystem
 from kvorum.testing.sim_boot import Booted, Tenant, boot, durable_on
 from kvorum.testing.sim_clock import LoopClock, SkewedClock
@@ -169,6 +169,8 @@ class SimulatedMachine:
 
     def _after_callback(self, node: RunningNode) -> None:
         self._invariants.look(node)
+        if node.member.quarantine.is_outdated:
+            require(self.is_damaged, "a sound node is never taken for a copy", node.id)
         if step_s := self.apply_step_s if node.machine.is_applying else self.step_s:
             self._loop.spend(step_s)
 

@@ -110,6 +110,7 @@ def test_the_service_shows_nothing_that_no_panel_asks_for() -> None:
 
 
 UNUSED = {
+    "kvorum_last_repair_timestamp_seconds",  # An alert watches it.
     "kvorum_certificate_lifetime_seconds",  # Used by the certificate expiry alert.
     "kvorum_first_index",  # The log's size in memory is more useful.
     "kvorum_peer_sent_messages_total",  # Bytes are more useful.

@@ -137,7 +137,7 @@ def test_a_damaged_log_is_repaired_once_a_day_and_only_with_a_majority(cluster):
 
     eventually("the damage is reported", lambda: "damaged" in issues(leader).get("not-serving", ""))
     status = kvorum("status", "--once", "--endpoint", member.url)
-    assert "its log is damaged" in status.stdout
+    assert "is damaged at byte" in status.stdout
     assert "docs/runbooks/quarantined.md" in member.request("GET", "/readyz").text
     assert member.request("GET", "/key/order-0", params={"consistency": "stale"}).status_code == 503
     assert segment.read_bytes() == damaged

@@ -147,6 +147,40 @@ groups:
             cluster, or its state differs from the other members. Its /readyz endpoint reports the reason.
           runbook_url: docs/runbooks/not-serving.md
 
+      - alert: KvorumQuarantined
+        expr: kvorum_is_quarantined == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is quarantined and has not been repaired"
+          description: >-
+            The data of {{ $labels.instance }} is damaged or outdated, so it neither serves nor votes.
+            `kvorum status` reports what prevents its automatic repair.
+          runbook_url: docs/runbooks/quarantined.md
+
+      - alert: KvorumRepaired
+        expr: time() - kvorum_last_repair_timestamp_seconds < 24 * 3600
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} was repaired automatically"
+          description: >-
+            {{ $labels.instance }} set damaged or outdated data aside, and rejoined the cluster. Its disk or
+            memory may be failing.
+          runbook_url: docs/runbooks/quarantined.md
+
+      - alert: KvorumDuplicateMember
+        expr: max by (namespace, job) (max_over_time(kvorum_duplicate_members[15m])) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }}: two processes run as one member"
+          description: >-
+            A machine or volume of {{ $labels.job }} was cloned, and both copies are running. `kvorum status`
+            names the member.
+          runbook_url: docs/runbooks/duplicate-member.md
+
       - alert: KvorumRestarting
         expr: |
           changes(process_start_time_seconds[1h]) > 3

@@ -70,7 +70,7 @@ class Clone(SimulatedMachine):
             restart=lambda _: None,
         )
         self.name = f"{self.name}-clone"
-        self.disk.fs = image.fs
+        self.disk.fs, self.is_damaged = image.fs, True
         self.image = image
         self.has_connected = False
         self.failure: BaseException | None = None

@@ -1,0 +1,361 @@
+"""Scenarios with clones, old disk images and damaged logs in an otherwise idle simulated cluster.
+
+Tests run each of them, and so does the kit that must detect the planted bugs in these checks.
+"""
+
+import asyncio
+from itertools import count
+from random import Random
+from unittest.mock import patch
+
+from msgspec.structs import replace
+
+from kvorum.mvcc.format_level import PROGRESS_LEVEL
+from kvorum.raft.membership import address_of
+from kvorum.testing.checks import require
+from kvorum.testing.sim_boot import DATA, WAL
+from kvorum.testing.sim_clock import LoopClock
+from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
+from kvorum.testing.trace import Trace
+from kvorum.testing.virtual_time import VirtualTimeLoop
+from kvorum.testing.workloads.copies import Clone, check_stays_out, roll_back, take_image
+
+TIMEOUT_S = 20.0
+
+
+class Scene:
+    """A running cluster with recorded progress, and the checks that must hold at every tick."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.checks = []
+        self.clones = []
+        self._ids = count()
+
+    async def start(self):
+        for machine in self.cluster.machines:
+            self.cluster.start(machine)
+        await self.until(self.is_healthy, "a healthy cluster")
+        await self.until(lambda: self.leader.node.machine.level >= PROGRESS_LEVEL, "the new format")
+        await self.rest(3)
+
+    @property
+    def leader(self):
+        return self.cluster.leader
+
+    @property
+    def followers(self):
+        return [each for each in self.cluster.machines if each is not self.leader]
+
+    def is_healthy(self):
+        nodes = [machine.node for machine in self.cluster.machines]
+        return all(node is not None and node.service.is_ready()[0] for node in nodes)
+
+    async def until(self, condition, what, timeout_s=TIMEOUT_S):
+        def checked():
+            for check in self.checks:
+                check()
+            return condition()
+
+        await self.cluster.until(checked, timeout_s, what)
+
+    async def rest(self, seconds):
+        loop = asyncio.get_running_loop()
+        end_s = loop.time() + seconds
+        await self.until(lambda: loop.time() >= end_s, "time passes", 2 * seconds)
+
+    async def write(self, times=5):
+        async with asyncio.timeout(TIMEOUT_S):
+            for _ in range(times):
+                await self.leader.node.service.put(f"write-{next(self._ids)}", b"key", b"1")
+
+    def restart(self, machine):
+        machine.crash(power=True)
+        self.cluster.start(machine)
+
+    def clone(self, image):
+        clone = Clone(self.cluster, image)
+        self.clones.append(clone)
+        self.checks.append(clone.check)
+        clone.switch_on()
+        return clone
+
+    def roll_back(self, image):
+        roll_back(self.cluster, image)
+        self.checks.append(lambda: check_stays_out(image))
+
+    def damage_log(self, machine):
+        """Stop a node and flip a bit in the header of its first log segment."""
+        machine.crash(power=False)
+        fs = machine.disk.fs
+        path = WAL / min(fs.names(WAL))
+        content = bytearray(fs.read(path))
+        content[20] ^= 1
+        fs.replace(path, bytes(content))
+        machine.is_damaged = True
+
+    async def await_repair(self, machine, former):
+        await self.until(lambda: machine.member != former and self.is_healthy(), "the repair")
+        archive = DATA / f"damaged-{former}" / "wal"
+        require(bool(machine.disk.fs.names(archive)), "the old data is kept", former)
+
+
+def is_quarantined(machine):
+    return machine.node is not None and bool(machine.node.member.quarantine.reason)
+
+
+# --- Clones ---
+
+
+async def _clone_stays_out(scene, original):
+    member, clone = original.member, scene.clone(take_image(original))
+    await scene.until(lambda: is_quarantined(clone), "the clone learns that it is one", 4)
+
+    def reported():
+        return {m for node in scene.cluster.running for m in node.member.suspects.duplicates()}
+
+    await scene.until(lambda: reported() == {member}, "the duplicate is reported", 3)
+    original.crash(power=False)
+    await scene.rest(3)
+    scene.cluster.start(original)
+    await scene.until(scene.is_healthy, "the original returns")
+    require(original.member == member, "a clone does not get its member replaced", member)
+
+
+async def clone_of_a_follower(scene):
+    await _clone_stays_out(scene, scene.followers[0])
+
+
+async def clone_of_the_leader(scene):
+    await _clone_stays_out(scene, scene.leader)
+
+
+async def clone_that_restarts_alone(scene):
+    clone = scene.clone(take_image(scene.followers[0]))
+    await scene.until(lambda: is_quarantined(clone), "the clone learns that it is one")
+    await scene.rest(0.1)
+    for machine in (*scene.cluster.machines, clone):
+        machine.crash(power=True)
+    clone.switch_on()
+    await scene.until(lambda: is_quarantined(clone), "the clone remembers that it is one", 1)
+
+
+# --- Old disk images ---
+
+
+async def _image_is_repaired(scene, image):
+    scene.cluster.start(image.machine)
+    await scene.await_repair(image.machine, image.member)
+
+
+async def image_under_the_same_leader(scene):
+    """Keep records out of the log, so that only the leader's observation exposes the image."""
+    image, leader = take_image(scene.followers[0]), scene.leader
+    scene.cluster.network.divide([image.machine.name], [scene.followers[1].name])
+    with patch.object(leader.node.member.progress, "_write"):
+        await scene.write()
+        await scene.rest(0.1)
+        scene.roll_back(image)
+        scene.cluster.start(image.machine)
+        await scene.until(lambda: is_quarantined(image.machine), "the image is exposed")
+    scene.cluster.network.heal()
+    await scene.await_repair(image.machine, image.member)
+
+
+async def image_under_a_new_leader(scene):
+    """Stop the member within the interval between two records, and the leader soon after."""
+    leader = scene.leader
+    member = leader.node.member
+    member.progress._options = replace(member.options, progress_interval_s=3600)
+    image = take_image(scene.followers[0])
+    await scene.write()
+    await scene.rest(0.1)
+    scene.roll_back(image)
+    await scene.rest(0.5)
+    scene.restart(leader)
+    await _image_is_repaired(scene, image)
+
+
+async def image_of_the_leader(scene):
+    image = take_image(scene.leader)
+    await scene.write()
+    await scene.rest(1)
+    scene.roll_back(image)
+    await _image_is_repaired(scene, image)
+
+
+async def image_after_a_full_restart(scene):
+    """Leave the only record in a last entry, which its holder does not know to be committed."""
+    (member, other), leader = scene.followers, scene.leader
+    image = take_image(member)
+    with patch.object(leader.node.member.progress, "_write"):
+        await scene.write()
+        await scene.rest(0.1)
+    last = other.node.core.state.log.last_index
+    await scene.until(lambda: other.node.core.state.log.stable > last, "the record")
+    leader.crash(power=True)
+    scene.roll_back(image)
+    scene.restart(other)
+    scene.cluster.start(member)
+    await scene.until(lambda: is_quarantined(member), "the image is exposed")
+    scene.cluster.start(leader)
+    await scene.await_repair(member, image.member)
+
+
+async def late_call_of_a_dead_process(scene):
+    """Check that the leader does not credit it with what its successor has acknowledged."""
+    follower, tracker = scene.followers[0], scene.leader.node.member.progress
+    dead = follower.node.member.options
+    scene.restart(follower)
+    await scene.until(scene.is_healthy, "the follower returns")
+    await scene.write()
+    await scene.rest(0.1)
+    scene.cluster.network.divide([follower.name], [scene.leader.name])
+    tracker.on_connected(dead.member, dead.uid, dead.incarnation)
+    await scene.write(1)
+    await scene.rest(0.1)
+    tracker.on_connected(dead.member, dead.uid, follower.node.member.options.incarnation)
+    scene.cluster.network.heal()
+    await scene.rest(3)
+    require(follower.member == dead.member and scene.is_healthy(), "a sound node is left alone")
+
+
+async def idle_cluster(scene):
+    await scene.write()
+    await scene.rest(2)
+    last = scene.leader.node.core.state.log.last_index
+    await scene.rest(5)
+    require(scene.leader.node.core.state.log.last_index == last, "records cause no more records")
+
+
+# --- Repairs ---
+
+
+async def damage_without_a_majority(scene):
+    damaged, down = scene.followers
+    former = damaged.member
+    down.crash(power=False)
+    scene.damage_log(damaged)
+    scene.cluster.start(damaged)
+    await scene.rest(5)
+    is_set_aside = damaged.disk.fs.exists(DATA / f"damaged-{former}")
+    require(is_quarantined(damaged) and not is_set_aside, "a repair waits for a majority")
+    scene.cluster.start(down)
+    await scene.await_repair(damaged, former)
+
+
+async def damage_with_repairs_off(scene):
+    damaged = scene.followers[0]
+    scene.damage_log(damaged)
+    damaged.tenant = replace(damaged.tenant, auto_repair=False)
+    scene.cluster.start(damaged)
+    await scene.rest(5)
+    require(damaged.name in scene.cluster.membership.voters, "a forbidden repair is not made")
+    reason = scene.leader.node.member.suspects.quarantine_of(damaged.member)
+    require("AUTO_REPAIR is off" in reason, "peers report the obstacle", reason)
+
+
+async def damage_of_two_members(scene):
+    damaged = {machine: machine.member for machine in scene.followers[:2]}
+
+    def one_at_a_time():
+        learners = scene.cluster.membership.learners
+        require(len(set(map(address_of, learners))) <= 1, "one repair at a time", learners)
+
+    scene.checks.append(one_at_a_time)
+    for machine in damaged:
+        scene.damage_log(machine)
+        scene.cluster.start(machine)
+    for machine, former in damaged.items():
+        await scene.await_repair(machine, former)
+
+
+async def _diverge(scene, machine):
+    machine.is_damaged = True
+    machine.node.machine._store.put(b"other", b'"a flipped bit"')
+    async with asyncio.timeout(TIMEOUT_S):
+        while not is_quarantined(machine):
+            await scene.write(1)
+
+
+async def divergence(scene):
+    diverged = scene.followers[0]
+    node = diverged.node
+    with patch.object(scene.cluster.invariants, "_same_state"):
+        await _diverge(scene, diverged)
+        last = node.core.state.log.last_index
+        await scene.write()
+        require(node.core.state.log.last_index == last, "a quarantined node stores no entries")
+        await scene.await_repair(diverged, node.id)
+
+    def are_equal():
+        return not any(each.member.state_check.mismatches for each in scene.cluster.running)
+
+    await scene.until(are_equal, "the mismatch is cleared without client writes")
+
+
+async def divergence_that_a_restart_heals(scene):
+    diverged = scene.followers[0]
+    member = diverged.member
+    with patch.object(scene.cluster.invariants, "_same_state"):
+        await _diverge(scene, diverged)
+        await scene.rest(0.05)
+    scene.restart(diverged)
+    await scene.until(scene.is_healthy, "a state check without client writes")
+    require(diverged.member == member, "intact data is kept", member)
+
+
+SCENARIOS = (
+    clone_of_a_follower,
+    clone_of_the_leader,
+    clone_that_restarts_alone,
+    image_under_the_same_leader,
+    image_under_a_new_leader,
+    image_of_the_leader,
+    image_after_a_full_restart,
+    late_call_of_a_dead_process,
+    idle_cluster,
+    damage_without_a_majority,
+    damage_with_repairs_off,
+    damage_of_two_members,
+    divergence,
+    divergence_that_a_restart_heals,
+)
+
+
+def play(scenario, seed):
+    """Run a scenario in virtual time. Raises ``InvariantBroken`` if it fails."""
+    loop = VirtualTimeLoop()
+    trace = Trace(LoopClock(loop))
+    with trace.with_logs():
+        try:
+            loop.run_until_complete(_play(scenario, Random(seed), trace))
+        finally:
+            loop.run_until_complete(_cancel_all())
+            loop.close()
+
+
+def play_one(seed):
+    """Run the scenario that the seed selects. Consecutive seeds go through all of them."""
+    play(SCENARIOS[(seed - 1) % len(SCENARIOS)], seed)
+
+
+async def _play(scenario, random, trace):
+    nodes = 5 if scenario is damage_of_two_members else 3
+    options = ClusterOptions(nodes=nodes, node=replace(NODE_OPTIONS, snapshot_entries=1 << 40))
+    scene = Scene(SimulatedCluster(options, random, trace))
+    try:
+        await scene.start()
+        await scenario(scene)
+        scene.cluster.check()
+    finally:
+        scene.cluster.close()
+        for clone in scene.clones:
+            clone.bury()
+
+
+async def _cancel_all():
+    tasks = asyncio.all_tasks() - {asyncio.current_task()}
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
