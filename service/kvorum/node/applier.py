@@ -64,8 +64,9 @@ class Applier:
         entry that deletes many keys takes many calls, between which it is :attr:`paused`.
         """
         log, now_s = self._log, self._clock.monotonic_s()
-        if self.paused is not None:
-            self._resume(*self.paused, now_s + self._long_slice_s)
+        paused = self.paused
+        if paused is not None:
+            self._resume(*paused, now_s + self._long_slice_s)
             return  # Even if it is complete: snapshots and backups can start only between entries.
         until_s = now_s + APPLY_SLICE_S
         for _ in range(COMMITTED_MAX):

@@ -17,7 +17,7 @@ from kvorum.errors import Conflict, Rejected, Stopped
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.applier import Applier, LogMemory
 from kvorum.node.audit import Audit
-from kvorum.node.auth.admin import AdminContext, Revocations, upgrade_blocker
+from kvorum.node.auth.admin import AdminContext, Revocations
 from kvorum.node.auth.login import Passwords, TokenUsage
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.cluster_uid import ClusterUid
@@ -372,7 +372,6 @@ class Member:
             machine=self.machine,
             passwords=Passwords(),
             now_ms=self.log_time.now_ms,
-            upgrade_blocker=lambda: upgrade_blocker(context.core, context.peers, context.name_of),
             new_request_id=self._new_request_id,
             pause=self._revocations.pause,
             wait_ms=int(2 * options.request_timeout_s * 1000),  # doubled in a slow cluster

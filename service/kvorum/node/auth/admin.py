@@ -43,14 +43,12 @@ from kvorum.node.access import Permissions
 from kvorum.node.auth.login import Passwords
 from kvorum.node.context import NodeContext
 from kvorum.node.format_wait import FormatWait
-from kvorum.node.health import is_new, levels_of_peers
+from kvorum.node.health import is_new
 from kvorum.node.log_time import TOKENS_CHECKPOINT_MS
-from kvorum.node.ports import Peers
 from kvorum.node.proposals import Proposals
 from kvorum.node.types import ADDRESS
 from kvorum.node.watches.hub import WatchHub
 from kvorum.node.writes import WriteService
-from kvorum.raft.core import Core
 from kvorum.raft.types import Index
 from kvorum.security import (
     ID_BYTES,
@@ -206,7 +204,6 @@ class AdminContext(Struct, frozen=True):
     machine: StateMachine
     passwords: Passwords
     now_ms: Callable[[], int]  # the log's clock
-    upgrade_blocker: Callable[[], str]  # explains why users are not supported yet
     new_request_id: Callable[[], str]
     pause: Callable[[], Awaitable[None]]  # awaited before each revocation
     wait_ms: int  # the write timeout
@@ -553,30 +550,6 @@ def _limit_lifetime(change: Change, context: AdminContext, *, now_ms: int, end_m
                 return change
             return replace(change, lasts_ms=min(lasts_ms or left_ms, left_ms))
     return change
-
-
-STILL_UPGRADING: Final = "the cluster is still upgrading its format version; retry in a moment"
-
-
-def upgrade_blocker(
-    core: Core,
-    peers: Peers,
-    name_of: Callable[[str], str],
-    needed: int = USERS_LEVEL,
-    feature: str = "users",
-) -> str:
-    """Explain which members keep the cluster below format version ``needed``, and what to do."""
-    levels = levels_of_peers(core, peers)
-    older = sorted(name_of(one) for one, level in levels.items() if 0 < level < needed)
-    if older:
-        return f"{', '.join(older)} runs a release without support for {feature}; upgrade it"
-    absent = ", ".join(sorted(name_of(one) for one, level in levels.items() if not level))
-    if absent:
-        return (
-            f"{absent} is not connected and may run an older release; start it, or remove it from "
-            "the cluster"
-        )
-    return STILL_UPGRADING
 
 
 # --- Revocation -------------------------------------------------------------------------------
