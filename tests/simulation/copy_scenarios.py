@@ -202,6 +202,23 @@ async def image_after_a_full_restart(scene):
     await scene.await_repair(member, image.member)
 
 
+async def image_from_before_a_repair(scene):
+    """Restore the same image again, when its member ID is no longer in the cluster."""
+    machine = scene.followers[0]
+    image, again = take_image(machine), take_image(machine)
+    await scene.write()
+    await scene.rest(1)
+    scene.roll_back(image)
+    await _image_is_repaired(scene, image)
+    await scene.rest(1)
+    successor = machine.member
+    scene.roll_back(again)
+    machine.tenant = replace(machine.tenant, assigned=None)
+    scene.cluster.start(machine)
+    await scene.await_repair(machine, again.member)
+    require(machine.member != successor, "the lost member is replaced", successor)
+
+
 async def late_call_of_a_dead_process(scene):
     """Check that the leader does not credit it with what its successor has acknowledged."""
     follower, tracker = scene.followers[0], scene.leader.node.member.progress
@@ -313,6 +330,7 @@ SCENARIOS = (
     image_under_a_new_leader,
     image_of_the_leader,
     image_after_a_full_restart,
+    image_from_before_a_repair,
     late_call_of_a_dead_process,
     idle_cluster,
     damage_without_a_majority,

@@ -406,6 +406,16 @@ class LocalNodeState:
         self.member.quarantine.has_peers = True
         self.member.progress.check_self(records)
 
+    def on_superseded(self, member: NodeId) -> None:
+        """Quarantine this node, because the later ``member`` has run at its address.
+
+        Without a log it is no copy, and the rules for a lost disk apply.
+        """
+        if not self.has_empty_log():
+            self.member.quarantine.enter_as_outdated(
+                f"it runs on an old or cloned copy of its data: member {member} has taken its place"
+            )
+
     def quarantine(self) -> str:
         """Return why this node is quarantined and what happens next, or "" if it is not."""
         return self.member.quarantine.describe()

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from kvorum.mvcc.member_progress import MemberProgress, find_lost_progress
 from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.raft.types import NodeId
-from kvorum.transport.codec import REASON_CHARACTERS_MAX, shown
+from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.members import KnownMembers, is_successor, name
 from kvorum.transport.options import TransportOptions
@@ -44,12 +44,14 @@ class ProcessRules:
         """
         own, sought = self._options, hello.receiver_member
         is_ours = hello.cluster_id == own.cluster_id
+        is_replaced = own.member_id not in hello.members and is_successor(sought, own.member_id)
         if is_ours and sought == own.member_id:
             self._own_node.check_progress(hello.receiver_progress)
+        elif is_ours and is_replaced and hello.receiver_progress:
+            self._own_node.on_superseded(sought)
         reason = self._own_node.quarantine()
         if not reason:
             return None
-        is_replaced = own.member_id not in hello.members and is_successor(sought, own.member_id)
         if is_ours and is_replaced and hello.receiver_vacant:
             text = f"{own.member_id} is setting its data aside, and restarts as {sought}"
             return Rejection(RejectionKind.RENAMED, text, is_joining=True, assigned=sought)
@@ -105,12 +107,24 @@ class ProcessRules:
         """Report that the node at a member's address is quarantined, so that it can be repaired.
 
         As for a lost disk, only a reply counts: a copy at another address must not get the member
-        replaced.
+        replaced. The node may run on the data of an earlier member at that address.
         """
         is_member = reply.member == peer and self._own_node.uid_of(peer) in (None, reply.uid)
-        if is_member and reply.cluster_id == self._options.cluster_id and self._known.knows(peer):
+        is_copy = is_member or (_is_predecessor(reply.member, peer) and self._has_run(peer))
+        if is_copy and reply.cluster_id == self._options.cluster_id and self._known.knows(peer):
             reason = shown(reply.reason, REASON_CHARACTERS_MAX)
             self._own_node.on_peer_quarantined(peer, reason, wants_repair=reply.wants_repair)
+
+    def _has_run(self, member: NodeId) -> bool:
+        return self._own_node.uid_of(member) is not None
+
+
+def _is_predecessor(member: str, of: NodeId) -> bool:
+    """Return whether the unvalidated id ``member`` is an earlier one at the address of ``of``."""
+    try:
+        return is_successor(of, member_id(member))
+    except MalformedMessage:
+        return False
 
 
 def _is_second(hello: Hello, linked_to: int) -> bool:

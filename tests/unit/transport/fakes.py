@@ -101,6 +101,9 @@ class FakeOwnFacts(LocalNodeState):
     def check_progress(self, records: Iterable[MemberProgress]) -> None:
         self.checked += records
 
+    def on_superseded(self, member: NodeId) -> None:
+        self.quarantined = f"{member} has taken its place"
+
     def quarantine(self) -> str:
         return self.quarantined
 

@@ -1,0 +1,121 @@
+"""The limits on automatic repairs, their records, and the archive of a repaired member."""
+
+import pytest
+
+from kvorum.storage.repair import (
+    OUTDATED,
+    REPAIR_INTERVAL_S,
+    REPAIRS,
+    RepairFiles,
+    Repairs,
+    Space,
+    read_repairs,
+    record_repair,
+    repair_obstacle,
+)
+from tests.unit.storage.logs import PowerCut, cut_after
+from tests.unit.storage.snaps import DATA
+from tests.unit.storage.test_open_storage import directory
+from tests.unit.storage.test_reinitialize import (
+    NEW,
+    NEWER,
+    OLD,
+    check_all_there,
+    check_new,
+    former_member,
+    keeping,
+    reinitialize,
+)
+
+NOW_S = 1_800_000_000.0
+
+
+def obstacle(last=None, *, is_enabled=True, space=None):
+    return repair_obstacle(last or Repairs(), is_enabled=is_enabled, now_s=NOW_S, space=space)
+
+
+def files_of(fs, member_id):
+    return RepairFiles(
+        fs, DATA, member_id, None, is_enabled=True, now_s=lambda: NOW_S, space=lambda: None
+    )
+
+
+def repair(fs):
+    data = directory(fs)
+    try:
+        data.record_repair("a flipped bit", NOW_S)
+        data.reinitialize(NEW, "u2", segment_bytes=2048, is_repair=True)
+    finally:
+        data.close()
+
+
+def test_a_repair_is_allowed_once_a_day():
+    assert not obstacle()
+    assert not obstacle(Repairs(1, NOW_S - REPAIR_INTERVAL_S))
+    assert "allowed in 60 min" in obstacle(Repairs(1, NOW_S - REPAIR_INTERVAL_S + 3599))
+
+
+def test_a_clock_that_stepped_back_does_not_allow_a_second_repair():
+    assert "less than a day ago" in obstacle(Repairs(1, NOW_S + 7 * REPAIR_INTERVAL_S))
+
+
+def test_a_repair_needs_room_for_a_second_copy():
+    assert not obstacle(space=Space(used_bytes=1 << 20, free_bytes=1 << 20))
+    assert "needs 2.0 MiB" in obstacle(space=Space(used_bytes=2 << 20, free_bytes=1 << 20))
+
+
+def test_repairs_can_be_disabled():
+    assert obstacle(is_enabled=False) == "AUTO_REPAIR is off"
+
+
+async def test_an_interrupted_repair_is_counted_once():
+    fs = await former_member()
+    for member in (OLD, OLD, NEW):
+        record_repair(fs, DATA, member, "a flipped bit", NOW_S)
+    assert read_repairs(fs, DATA, 0.0) == Repairs(2, NOW_S, NEW, "a flipped bit")
+
+
+async def test_damaged_records_count_against_the_node():
+    fs = await former_member()
+    fs.replace(DATA / REPAIRS, b"\xff")
+    fs.replace(DATA / OUTDATED, b"{")
+    files = files_of(fs, OLD)
+    assert "less than a day ago" in files.obstacle()
+    assert OUTDATED in files.defect
+
+
+async def test_the_mark_applies_only_to_the_member_that_it_names():
+    fs = await former_member()
+    fs.replace(DATA / OUTDATED, b'{"member_id": "%s", "reason": "old"}' % OLD.encode())
+    assert (files_of(fs, OLD).defect, files_of(fs, NEW).defect) == ("old", "")
+
+
+async def test_a_later_archive_does_not_delete_that_of_a_repair():
+    fs = await former_member()
+    repair(fs)
+    reinitialize(fs, NEWER, "u3")
+    await check_all_there(fs, DATA / f"damaged-{OLD}")
+
+
+@pytest.mark.parametrize("seed", range(3))
+async def test_a_crash_at_any_step_keeps_the_old_data_and_its_mark(seed):
+    for step in range(200):
+        fs = await former_member()
+        fs.replace(DATA / OUTDATED, b"{")
+        fs.fault = cut_after(step)
+        is_finished = True
+        try:
+            repair(fs)
+        except PowerCut:
+            is_finished = False
+        after = fs.after_crash(keeping(seed))
+        if NEW.encode() not in after.read(DATA / "identity.json"):
+            assert files_of(after, OLD).defect
+            repair(after)
+        await check_new(after)
+        await check_all_there(after, DATA / f"damaged-{OLD}")
+        assert after.exists(DATA / f"damaged-{OLD}" / OUTDATED)
+        assert (files_of(after, NEW).defect, files_of(after, NEW).repairs) == ("", 1)
+        if is_finished:
+            return
+    raise AssertionError("a repair has fewer steps")
