@@ -1,4 +1,4 @@
-"""The cluster's UID, which tells it apart from another cluster with the same addresses.
+"""The cluster's UID, which distinguishes it from another cluster with the same addresses.
 
 The cluster ID is derived from the initial members, so a cluster that is created again has the ID of
 its predecessor. The UID is random. The leader proposes it as soon as the format level allows, and

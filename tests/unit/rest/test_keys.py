@@ -435,6 +435,7 @@ async def test_a_client_that_has_the_state_gets_304(app: ASGIApp) -> None:
         reply = await call(app, "GET", b"/key/k", headers=[if_none_match(value)])
         assert (reply.status, reply.body) == (304, b""), value
         assert reply.headers == {
+            b"kvorum-cluster": b"cluster",
             b"cache-control": b"no-store",
             b"etag": b'"1"',
             b"vary": b"accept",

@@ -140,6 +140,7 @@ async def test_a_backup_is_streamed(
     client = StreamClient(app, "GET", b"/snapshot")
     assert await client.end() == data
     assert client.headers == {
+        b"kvorum-cluster": b"cluster",
         b"content-type": b"application/octet-stream",
         b"content-length": b"1024000",
         b"content-disposition": b'attachment; filename="kvorum-118.snapshot"',

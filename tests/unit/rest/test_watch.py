@@ -43,6 +43,7 @@ async def test_a_stream_begins_with_where_it_stands(app: ASGIApp, service: FakeS
     async with streaming(app, b"/watch?prefix=") as client:
         assert client.status == 200
         assert client.headers == {
+            b"kvorum-cluster": b"cluster",
             b"content-type": b"text/event-stream",
             b"cache-control": b"no-store",
             b"x-accel-buffering": b"no",
