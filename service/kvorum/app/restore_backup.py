@@ -53,6 +53,7 @@ _TICKS_SINCE_US = 1_767_225_600_000_000  # 2026
 _TICK_US = 10
 """No cluster creates revisions faster than one per tick. Ticks fit in 14 digits until 2057."""
 _FORM = re.compile(r"(\d{8}T\d{6}\.\d{6})-[0-9a-f]{8}", re.ASCII)
+_PIN = re.compile(r"-([0-9a-f]{8})(?:-r(\d{1,16})-h(\d{1,16}))?", re.ASCII)
 _TIME = "%Y%m%dT%H%M%S.%f"
 _YEARS = range(1970, 2200)
 """The years in which a time in microseconds is below 2^53."""
@@ -62,11 +63,27 @@ class RestoreId(Struct, frozen=True):
     """The identifier of one restore, which all nodes of the new cluster must share.
 
     Its random part distinguishes clusters restored from the same backup. Its timestamp puts the
-    revisions of a later restore above those of an earlier one.
+    revisions of a later restore above those of an earlier one. The first node pins the ID to the
+    state that it restored, so that no other node can restore another one. The IDs of earlier
+    releases have no pin.
     """
 
-    text: str  # 20260131T235959.123456-1f2e3d4c: UTC, and 32 random bits
+    text: str  # 20260131T235959.123456-1f2e3d4c: UTC and 32 random bits, followed by the pin
     time_us: int  # since 1970
+    fingerprint: str = ""
+    revision: int | None = None  # the point in a continuous backup
+    highest_revision: int = 0  # the highest one in that backup's target
+
+    def pinned(self, fingerprint: str, point: tuple[int, int] | None) -> "RestoreId":
+        """Add a pin. ``point`` is the revision and the highest revision of a continuous backup."""
+        revisions = "" if point is None else f"-r{point[0]}-h{point[1]}"
+        return parse_restore_id(f"{self.text}-{fingerprint}{revisions}")
+
+
+def fingerprint_of(backup: "Backup", *, bump_revision: int, with_users: bool) -> str:
+    """Return a short hash of a backup and the options that change what is restored from it."""
+    inputs = f"{backup.head.cluster_id} {backup.digest} {bump_revision} {with_users}"
+    return hashlib.sha256(inputs.encode()).hexdigest()[:8]
 
 
 def new_restore_id(now_us: int, random_bits: int) -> RestoreId:
@@ -77,15 +94,19 @@ def new_restore_id(now_us: int, random_bits: int) -> RestoreId:
 
 def parse_restore_id(text: str) -> RestoreId:
     """Parse the text form of a restore id. Raises ValueError."""
-    form = _FORM.fullmatch(text)
-    if form is None:
-        raise ValueError(f"{text!r} is not a restore id such as 20260131T235959.123456-1f2e3d4c")
+    form = _FORM.match(text)
+    pin = _PIN.fullmatch(text, form.end()) if form else None
+    if form is None or not (pin or form.end() == len(text)):
+        example = "20260131T235959.123456-1f2e3d4c-9a8b7c6d"
+        raise ValueError(f"{text!r} is not a restore id such as {example}")
     time = datetime.strptime(form[1], _TIME).replace(tzinfo=UTC)
     if time.year not in _YEARS:
         raise ValueError(
             f"{text!r} is dated {time.year}; correct the clock of the machine that created it"
         )
-    return RestoreId(text, (time - _EPOCH) // _MICROSECOND)
+    fingerprint, revision, highest = pin.groups("") if pin else ("", "", "")
+    point = (int(revision), int(highest)) if revision else (None, 0)
+    return RestoreId(text, (time - _EPOCH) // _MICROSECOND, fingerprint, *point)
 
 
 # --- Loading ---------------------------------------------------------------------------------
@@ -173,6 +194,10 @@ class BackupLoader:
     @property
     def size_bytes(self) -> int:
         return self._scan.size_bytes
+
+    @property
+    def cluster_id(self) -> str:
+        return self._scan.head.cluster_id
 
     def step(self) -> bytes | None:
         """Load the next block and return it, or return None at the end of the file."""
@@ -454,9 +479,10 @@ def _first_revision(former_revision: int, bump_revision: int, restore_id: Restor
 
     It is the time in ticks, or in microseconds if it needs more than 14 digits anyway. A cluster
     that was restored earlier cannot have reached it unless it sustained over 100,000 revisions per
-    second. Whatever the clock says, it is at least ``bump_revision`` above the backup's.
+    second. Whatever the clock says, it is at least ``bump_revision`` above the backup's, and above
+    every revision in the target of a continuous backup.
     """
-    least = former_revision + bump_revision
+    least = max(former_revision, restore_id.highest_revision) + bump_revision
     revision = max(least, (restore_id.time_us - _TICKS_SINCE_US) // _TICK_US)
     if revision > _SHORT_MAX:
         revision = max(least, restore_id.time_us)

@@ -8,13 +8,23 @@ from argparse import Namespace
 from collections.abc import Mapping
 from pathlib import Path
 
-from kvorum.app.restore_backup import Backup, Restored, RestoreId, new_restore_id, restore_backup
+from msgspec.structs import replace
+
+from kvorum.app.restore_backup import (
+    Backup,
+    Restored,
+    RestoreId,
+    fingerprint_of,
+    new_restore_id,
+    restore_backup,
+)
+from kvorum.backup.archive import Users
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block, progress
 from kvorum.cli.parsers.node import BUMP
-from kvorum.cli.point_in_time import Point, load
+from kvorum.cli.point_in_time import Loaded, load
 from kvorum.cli.session import reports_errors
 from kvorum.errors import ConfigurationError, DataDirectoryError, KvorumError, StartError
 from kvorum.mvcc.commands import Mode
@@ -57,9 +67,10 @@ def run_restore(arguments: Namespace, console: Console) -> int:
             "first node without --restore-id; otherwise revision numbers repeat"
         )
     scratch = _check_data_dir(settings.data_dir)
-    backup, point = load(
-        arguments, console, with_users=not arguments.without_users, scratch=scratch
-    )
+    users = Users.LATEST if arguments.latest_users else Users.AT_POINT
+    users = Users.NONE if arguments.without_users else users
+    loaded = load(arguments, console, users, scratch=scratch, default_revision=restore_id.revision)
+    backup, restore_id = loaded.backup, _pinned(restore_id, loaded, arguments)
     was_secured = backup.machine.users.mode is Mode.ON
     restored = _restored(backup, settings, arguments, restore_id, console)
     _warn_of_limits(backup, settings, console)
@@ -68,12 +79,13 @@ def run_restore(arguments: Namespace, console: Console) -> int:
             "kvorum: the backup has authentication enabled, but --without-users disables it. All "
             "clients have full access"
         )
-    if restored.revision == restored.former_revision + arguments.bump_revision:
+    highest = max(restored.former_revision, restore_id.highest_revision)
+    if restored.revision == highest + arguments.bump_revision:
         console.warn(
-            f"kvorum: the backup's revision {restored.former_revision} plus "
-            f"{arguments.bump_revision} exceeds the revision derived from the restore time. If "
-            "you restore this backup again, use a different --bump-revision; otherwise revision "
-            "numbers repeat"
+            f"kvorum: the backup's revision {highest} plus {arguments.bump_revision} exceeds the "
+            "revision derived from the restore time. If you restore this backup again"
+            f"{' before the new cluster is backed up to it' * bool(loaded.revisions)}, use a "
+            "different --bump-revision; otherwise revision numbers repeat"
         )
     if restored.user_count and restored.is_open:
         console.warn(
@@ -81,10 +93,32 @@ def run_restore(arguments: Namespace, console: Console) -> int:
             "All clients have full access until you run `kvorum auth enable`"
         )
     if arguments.output == "json":
-        console.say(json_block({**_fields(restored, settings), **(point.fields if point else {})}))
+        console.say(json_block({**_fields(restored, settings), **loaded.fields}))
     else:
-        console.say(_summary(restored, settings, _command(point, arguments, restore_id)))
+        command = _command(loaded, arguments, restore_id)
+        console.say(_summary(restored, settings, command))
     return Exit.DONE
+
+
+def _pinned(restore_id: RestoreId, loaded: Loaded, arguments: Namespace) -> RestoreId:
+    """Pin a new restore ID to the loaded state, or check that another node's is pinned to it."""
+    fingerprint = fingerprint_of(
+        loaded.backup, bump_revision=arguments.bump_revision, with_users=not arguments.without_users
+    )
+    if arguments.restore_id is None:
+        return restore_id.pinned(fingerprint, loaded.revisions)
+    if not restore_id.fingerprint:  # from an earlier release, or written by hand
+        return replace(restore_id, highest_revision=loaded.revisions[1] if loaded.revisions else 0)
+    if restore_id.fingerprint != fingerprint:
+        point = (
+            "" if restore_id.revision is None else f" It restored revision {restore_id.revision}."
+        )
+        raise failed(
+            f"restore ID {restore_id.text} is for another backup, another point in it, or other "
+            "options. Nothing was restored",
+            hint=f"Run the command that the first node's restore printed.{point}",
+        )
+    return restore_id
 
 
 def _environ(arguments: Namespace, environ: Mapping[str, str]) -> dict[str, str]:
@@ -155,14 +189,14 @@ def _warn_of_limits(backup: Backup, settings: Settings, console: Console) -> Non
             )
 
 
-def _command(point: Point | None, arguments: Namespace, restore_id: RestoreId) -> str:
+def _command(loaded: Loaded, arguments: Namespace, restore_id: RestoreId) -> str:
     """Return the `kvorum snapshot restore` command line to run on each of the other nodes."""
     bump = arguments.bump_revision
     options = [] if bump == BUMP else ["--bump-revision", str(bump)]
     options += ["--without-users"] if arguments.without_users else []
     options += ["--skip-hash-check"] if arguments.skip_hash_check else []
     options += [word for file in arguments.identity for word in ("--identity", str(file))]
-    options += [*(point.options if point else ()), "--restore-id", restore_id.text]
+    options += [*loaded.options, "--restore-id", restore_id.text]
     return shlex.join(["kvorum", "snapshot", "restore", str(arguments.source), *options])
 
 

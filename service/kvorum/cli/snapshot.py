@@ -1,20 +1,20 @@
-"""The `snapshot save` and `snapshot status` commands, and reading backups from files or S3."""
+"""The `snapshot save` and `snapshot status` commands for single backups."""
 
 import os
 from argparse import Namespace
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from msgspec import Struct, structs
 
-from kvorum.app.restore_backup import Backup, Download, chunks_of, load_backup, reporting
-from kvorum.cli.backup_age import MAGIC, SUFFIX, Keys, decrypted, identities_of, recipients_of
-from kvorum.cli.backup_location import S3Location, access_of
-from kvorum.cli.backup_targets import Directory, store_download
+from kvorum.app.restore_backup import Backup, reporting
+from kvorum.backup.age import SUFFIX, identities_of, recipients_of
+from kvorum.backup.source import source_of
+from kvorum.backup.targets import Directory, store_download
+from kvorum.cli.backup_output import ConsoleReporter, translating_errors
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, is_unreachable, no_directory, usage_error
+from kvorum.cli.errors import CommandFailed, failed, is_unreachable, no_directory
 from kvorum.cli.new_file import cannot_write, resolve_links, written
 from kvorum.cli.output import Progress, columns, json_block, opening_backup, progress
 from kvorum.cli.session import with_client
@@ -25,15 +25,11 @@ from kvorum.client.feeds import BACKUP_START_TIMEOUT_S
 from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.backup import Backup as SavedBackup
 from kvorum.client.sync.shell import shell_of
-from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.sizes import size_text
-from kvorum.storage.fs import FileSystem, Opener, OsFileSystem
+from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.snapshot_file import SnapshotScan
-
-if TYPE_CHECKING:
-    from kvorum.cli.s3 import Bucket
-
 
 # --- snapshot save ---------------------------------------------------------------------------
 
@@ -54,6 +50,7 @@ class Saved(Struct, frozen=True, rename="camel"):
 
 
 @with_client
+@translating_errors()
 def run_save(client: Client, arguments: Namespace, console: Console) -> int:
     given = Path(arguments.file)
     if arguments.file.endswith("/") and not given.is_dir():
@@ -70,7 +67,10 @@ def run_save(client: Client, arguments: Namespace, console: Console) -> int:
             file = resolve_links(path)
             if recipients:  # It cannot be verified afterwards, so it is loaded on its way.
                 directory = Directory(OsFileSystem(), file.parent)
-                _, got = store_download(backup, directory, lambda _: file.name, recipients, console)
+                reporter = ConsoleReporter(console)
+                _, got = store_download(
+                    backup, directory, lambda _: file.name, recipients, reporter
+                )
                 saved = Saved(str(file), got.size_bytes, *structs.astuple(got)[2:])
             else:
                 with progress(console, "downloading", backup.head.size_bytes) as on_progress:
@@ -171,91 +171,12 @@ def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progre
     return Saved(str(path), scan.size_bytes, scan.head.cluster_id, scan.head.last.index, *counts)
 
 
-# --- Reading a backup from a file or from S3 -------------------------------------------------
-
-_LIBRARIES = ("minio", "urllib3", "certifi")
-"""The libraries installed by the ``s3`` extra."""
-
-
-def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
-    """Create an S3 client without connecting. Raise CommandFailed if it cannot be configured."""
-    try:
-        access = access_of(environ)
-        from kvorum.cli.s3 import Bucket  # noqa: PLC0415  # needs the s3 extra
-
-        return Bucket(access, location)
-    except ModuleNotFoundError as missing:
-        if (missing.name or "").partition(".")[0] not in _LIBRARIES:
-            raise
-        advice = "pip install 'minio>=7.2,<8'"
-        raise failed(f"{location} requires the minio library: {advice}") from missing
-    except ValueError as error:
-        raise usage_error(str(error)) from error
-
-
-class Source(Struct, frozen=True):
-    """A backup that can be read once, from the start. Error messages refer to ``path``."""
-
-    shown: str
-    path: Path
-    opener: Opener
-    identities: Keys = ()
-
-    @contextmanager
-    def reading(self) -> Iterator[None]:
-        """Convert errors from reading or restoring the backup to CommandFailed."""
-        try:
-            yield
-        except (DataDirectoryError, SnapshotDamaged) as error:
-            raise failed(str(error)) from error
-        except OSError as error:
-            raise failed(f"{self.shown} cannot be read: {error.strerror}") from error
-
-    def load(
-        self, console: Console, *, scratch: Path | None = None, check_hash: bool = True
-    ) -> Backup:
-        """Load the backup with :func:`load_backup`, showing progress. Raises CommandFailed."""
-        with self.reading(), progress(console, "loading", 100) as on_progress:
-            backup = load_backup(
-                self._decrypted(),
-                self.path,
-                lambda done, total: on_progress(done * 100 // total),
-                scratch=scratch,
-                check_hash=check_hash,
-            )
-        for warning in backup.warnings:
-            console.warn(f"kvorum: {warning}")
-        return backup
-
-    def _decrypted(self) -> Opener:
-        def parts() -> Iterator[bytes]:
-            with closing(self.opener.open_to_read(self.path)) as file:
-                yield from chunks_of(file)
-
-        with closing(self.opener.open_to_read(self.path)) as file:
-            if file.read(0, len(MAGIC)) != MAGIC:
-                return self.opener
-            return Download(decrypted(parts(), self.identities, self.shown), file.size_bytes())
-
-
-def source_of(file: Path | S3Location, environ: Mapping[str, str], identities: Keys = ()) -> Source:
-    """Open a backup file or S3 object. Raise CommandFailed if the object is unavailable."""
-    if isinstance(file, Path):
-        return Source(str(file), file, OsFileSystem(), identities)
-    bucket = open_bucket(S3Location(file.bucket), environ)
-    size_bytes = bucket.size_bytes(file.path)
-    if size_bytes is None:
-        raise failed(f"object not found: {file}")
-    download = Download(bucket.read(file.path), size_bytes)
-    return Source(str(file), Path(file.path.rpartition("/")[2]), download, identities)
-
-
 # --- snapshot status -------------------------------------------------------------------------
 
 
 def show_status(arguments: Namespace, console: Console) -> int:
     source = source_of(arguments.source, os.environ, identities_of(arguments.identity))
-    backup = source.load(console, check_hash=not arguments.skip_hash_check)
+    backup = source.load(ConsoleReporter(console), check_hash=not arguments.skip_hash_check)
     fields = contents(source.shown, backup)
     if arguments.output == "json":
         console.say(json_block(fields))

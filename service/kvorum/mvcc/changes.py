@@ -9,7 +9,7 @@ all records after it, which proves that a backup and the replayed batches give t
 """
 
 from collections.abc import Iterator, Sequence
-from itertools import islice
+from itertools import chain, islice
 from struct import Struct as Layout
 from typing import Final
 from zlib import crc32
@@ -155,8 +155,8 @@ def _frames(
 
 # --- Replaying, in a restore --------------------------------------------------------------
 
-UNKNOWN_TTL_MS: Final = 10_000
-"""The TTL of a lease that ended before any batch could record it."""
+UNKNOWN_TTL_MS: Final = 3_600_000
+"""The TTL of a lease that no batch recorded. It gives an operator time to correct it."""
 
 
 class Replay:
@@ -164,7 +164,9 @@ class Replay:
 
     A revision's time is an upper bound of when the leader accepted it: the arrival of its batch,
     minus the log time that had passed since. Log time never runs faster than real time, so a
-    write that was sent after ``until_ms`` is never applied.
+    write that was sent after ``until_ms`` is never applied. For the same reason, the previous
+    batch plus the log time since then is a lower bound. The two are far apart if log time stood
+    still in between, as it does while a cluster is down.
     """
 
     def __init__(
@@ -174,38 +176,61 @@ class Replay:
         self.revision = base.revision
         self.time_ms = time_ms
         """The Unix time of ``revision``."""
+        self.earliest_ms = time_ms
+        """The lower bound of that time."""
+        self.left_out: tuple[int, int] | None = None
+        """The bounds of the time of the next revision, once it has been found."""
+        self.possible_revision = base.revision
+        """The last revision found that may have been written before ``until_ms``."""
+        self.users_may_differ = False
+        """Whether the users changed within the batch that has both this revision and the next."""
+        self.guessed_leases: list[str] = []
+        """The leases to which :meth:`finish` gave ``UNKNOWN_TTL_MS``."""
         self.users = lasting_users(base.users)
         self.is_done = False
         """Whether a revision beyond the limits was found."""
         self._until_revision, self._until_ms = until_revision, until_ms
         self._records = dict(base.store)
-        self._leases = {
-            one.id: (one.ttl_ms, one.deadline_ms) for one in base.leases("", base.lease_count)
-        }
+        leases = chain(base.leases_expiring(-1, base.time_ms), base.leases("", base.lease_count))
+        self._leases = {one.id: (one.ttl_ms, one.deadline_ms) for one in leases}
+        self._offset_ms: int | None = None  # Unix time minus log time at the previous batch
         self._log_ms = base.time_ms
         self._users_index = self._index = base.applied_index
         self._undo: dict[bytes, Record | None] = {}  # the records that the surplus replaced
         self._checked = base.revision, base.records_digest
 
-    def add(self, data: memoryview) -> None:
-        """Apply the batches of a segment, except what is already applied. Raises ``ValueError``."""
+    def add(self, data: memoryview, *, is_misdated: bool = False) -> None:
+        """Apply the batches of a segment, except what is already applied. Raises ``ValueError``.
+
+        ``is_misdated`` means that their times are wrong, and that they precede ``until_ms``.
+        """
         frames = frames_of(data)
         while not self.is_done and (received := next(frames, None)):
             head = next(frames, None)
             if not (isinstance(received, Received) and isinstance(head, BatchHead)):
                 raise ValueError("a batch has no header")  # noqa: TRY004 - invalid data
-            newest = self.revision
-            for frame in iter(lambda: next(frames, None), None):
-                if head.index <= self._index:
-                    continue
-                if isinstance(frame, Events):
-                    newest = self._add_events(frame, head, received, newest)
-                elif isinstance(frame, UsersBlock) and self._includes(
-                    head.revision, received.time_ms
-                ):
-                    self.use_users(head, frame)
-            if head.index > self._index:
-                self._index, self._checked = head.index, (head.revision, head.digest)
+            if is_misdated:
+                received = Received(min(self.earliest_ms, self._until_ms) - 1, 0)
+            self._add_batch(head, received, iter(lambda: next(frames, None), None))
+            self._offset_ms = None if is_misdated else received.time_ms - head.now_ms
+
+    def _add_batch(self, head: BatchHead, received: Received, frames: Iterator[Frame]) -> None:
+        before = newest = self.revision
+        has_other_users = False
+        for frame in frames:
+            if head.index <= self._index:
+                continue
+            if isinstance(frame, Events):
+                newest = self._add_events(frame, head, received, newest)
+            elif isinstance(frame, UsersBlock):
+                if self._includes(head.revision, received.time_ms):
+                    self.use_users(head.index, frame)
+                else:
+                    has_other_users = frame != self.users
+        if has_other_users and self.revision > before:
+            self.users_may_differ = True
+        if head.index > self._index:
+            self._index, self._checked = head.index, (head.revision, head.digest)
 
     def _includes(self, revision: int, time_ms: int) -> bool:
         return revision <= self._until_revision and time_ms <= self._until_ms
@@ -222,9 +247,10 @@ class Replay:
                 continue
             if revision != newest:
                 newest, time_ms = revision, max(log_ms + offset_ms, received.previous_ms + 1)
-                self.is_done = self.is_done or not self._includes(revision, time_ms)
-                if not self.is_done:
-                    self.revision, self.time_ms, self._log_ms = revision, time_ms, log_ms
+                earliest_ms = received.previous_ms + 1
+                if self._offset_ms is not None:
+                    earliest_ms = min(max(earliest_ms, log_ms + self._offset_ms), time_ms)
+                self._reach(revision, log_ms, earliest_ms, time_ms)
             if self.is_done:
                 self._undo.setdefault(key, records.get(key))
             if record is None:
@@ -233,6 +259,18 @@ class Replay:
                 records[key] = record
         self._leases.update((row[0], row[1:]) for row in events.leases)
         return newest
+
+    def _reach(self, revision: int, log_ms: int, earliest_ms: int, time_ms: int) -> None:
+        """Include a revision, or end before it if it is beyond the limits."""
+        if earliest_ms <= self._until_ms:
+            self.possible_revision = revision
+        if self.is_done:
+            return
+        if self._includes(revision, time_ms):
+            self.revision, self._log_ms = revision, log_ms
+            self.earliest_ms, self.time_ms = earliest_ms, time_ms
+        else:
+            self.is_done, self.left_out = True, (earliest_ms, time_ms)
 
     def verify(self) -> None:
         """Raise ``ValueError`` unless the records match the digest of the last batch."""
@@ -274,11 +312,13 @@ class Replay:
             users=users,
         )
 
-    def use_users(self, head: BatchHead, users: UsersBlock) -> None:
-        """Replace the auth table with that of a batch."""
-        self.users, self._users_index = users, head.index
+    def use_users(self, index: int, users: UsersBlock) -> None:
+        """Replace the auth table with the one at a log index."""
+        self.users, self._users_index = users, max(self._users_index, index)
 
     def _lease_row(self, lease_id: str) -> LeaseRow:
+        if lease_id not in self._leases:
+            self.guessed_leases.append(lease_id)
         ttl_ms, deadline_ms = self._leases.get(lease_id, (UNKNOWN_TTL_MS, 0))
         restarted_ms = self._log_ms + ttl_ms
         is_kept = is_implicit(lease_id) and self._log_ms < deadline_ms < restarted_ms

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from kvorum.cli.backup_location import PREFIX, S3Location, is_s3, parse_location
+from kvorum.backup.location import PREFIX, S3Location, is_s3, parse_location
 from kvorum.cli.parsers.common import (
     Arguments,
     Commands,
@@ -139,7 +139,8 @@ Verify a backup by loading it as a node would, and show a summary. The exit code
 is damaged.
 
 For a continuous backup, list the periods that can be restored and the gaps between them, then
-verify every file. The exit code is 1 if one is damaged or missing.
+verify every file. The exit code is 1 if one is damaged or missing, or if a restore of the newest
+state would fail.
 
 examples:
   kvorum snapshot status kvorum.snapshot
@@ -248,7 +249,7 @@ def add_point_options(parser: Arguments, *, has_until: bool = True) -> None:
         )
         summary = "use a continuous backup's state at revision N"
         until.add("--until-revision N", summary, type=number("revision", 0))
-    parser.add("--chain NAME", "use only the full backups whose file names start with NAME")
+    parser.add("--chain NAME", "use only this timeline, or the full backups whose names start so")
     summary = "decrypt with the age or SSH private key in FILE (repeatable)"
     parser.repeated("--identity FILE", summary, type=named_path)
     summary = "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db"
@@ -333,6 +334,7 @@ examples:
 
 environment for s3://
   AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN   static credentials
+  the same names followed by _FILE                              files with them, read on each use
   AWS_WEB_IDENTITY_TOKEN_FILE, AWS_CONTAINER_CREDENTIALS_*      IAM role, set by the platform
   AWS_REGION     region of the bucket (default: detected)
   S3_ENDPOINT    http:// or https:// URL of the object store (default: AWS)
@@ -375,6 +377,8 @@ def _add_backup(commands: Commands) -> None:
     backup.duration("--max-lag DURATION", summary)
     summary = "with --follow, take a full backup at this interval (default: 1d)"
     backup.duration("--full-every DURATION", summary)
+    summary = "with --follow, serve /livez and /readyz on this port"
+    backup.add("--probe-port PORT", summary, type=number("port", 1, 65535))
 
 
 def _destination(text: str) -> Path | S3Location:

@@ -80,7 +80,7 @@ def server(one_s3_server: S3Server, monkeypatch: pytest.MonkeyPatch) -> S3Server
     for name in ("AWS_SESSION_TOKEN", "AWS_REGION", "AWS_DEFAULT_REGION"):
         monkeypatch.delenv(name, raising=False)
     quick = Retry(total=4, backoff_factor=0.01, status_forcelist=[503])
-    monkeypatch.setattr("kvorum.cli.s3._RETRIES", quick)
+    monkeypatch.setattr("kvorum.backup.s3._RETRIES", quick)
     for name, value in one_s3_server.environ.items():
         monkeypatch.setenv(name, value)
     return one_s3_server
@@ -102,5 +102,5 @@ def bucket(server: S3Server) -> TestBucket:
 @pytest.fixture
 def small_parts(monkeypatch: pytest.MonkeyPatch) -> None:
     """Use the smallest part size that S3 accepts."""
-    for module in ("s3", "backup_s3"):
-        monkeypatch.setattr(f"kvorum.cli.{module}.PART_BYTES", 5 << 20)
+    for module in ("s3", "s3_target"):
+        monkeypatch.setattr(f"kvorum.backup.{module}.PART_BYTES", 5 << 20)

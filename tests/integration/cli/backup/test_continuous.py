@@ -1,5 +1,6 @@
 """Continuous backups of real nodes, and restores from them."""
 
+import os
 import shlex
 import shutil
 import subprocess
@@ -16,8 +17,9 @@ import pyrage
 import pytest
 from msgspec import Struct
 
-from kvorum.cli.backup import open_target
-from kvorum.cli.backup_chains import File, chains_of, files_of, time_text
+from kvorum.backup.files import File, files_of, time_text
+from kvorum.backup.source import open_target
+from kvorum.backup.timelines import timelines_of
 from kvorum.cli.parsers.node import backup_source
 from kvorum.client import Client
 from tests.integration.cli.backup.conftest import PATIENT
@@ -73,10 +75,13 @@ def files_in(place: Path) -> list[File]:
 
 
 def await_revision(where: object, revision: int) -> None:
-    target = open_target(backup_source(str(where)))
+    target = open_target(backup_source(str(where)), os.environ)
 
     def is_stored() -> bool:
-        return any(one.end.revision >= revision for one in chains_of(files_of(target.names(""))))
+        timelines = timelines_of(files_of(target.names("")), {})
+        return any(
+            run.fulls and run.end.revision >= revision for one in timelines for run in one.runs
+        )
 
     eventually(f"revision {revision} is restorable", is_stored)
 
@@ -194,8 +199,6 @@ def test_compaction_and_a_new_cluster_at_the_same_address_start_new_chains(
         with following(tmp_path / "log", fresh.url, place, *options) as follower:
             follower.await_line(reason)
             follower.await_line(FULL_BACKUP)
-            if options:
-                eventually("the chain is removed", lambda: not ended & set(files_in(place)))
             follower.stop()
 
     follow("")
@@ -218,9 +221,12 @@ def test_compaction_and_a_new_cluster_at_the_same_address_start_new_chains(
     fresh.start(**PATIENT)  # The same members give the same cluster ID.
     for number in range(20):
         fresh.put("other", number)
-    ended = {file for file in files_in(place) if file.series == files_in(place)[-1].series}
+    before = set(files_in(place))
     follow("the cluster is a different one", "--keep", "1")
-    assert exported(place) == {"other": 19}
+    assert before < set(files_in(place)), "nothing continues the first history"
+    assert "choose one with --chain" in offline("snapshot", "status", str(place), code=1).err
+    listed = offline("export", "--from", str(place), code=2).err.splitlines()[1:]
+    assert [exported(place, *line.split()[:2]) for line in listed] == [{"k": 2}, {"other": 19}]
 
 
 def test_two_processes_on_one_target_survive_its_outage(

@@ -20,7 +20,7 @@ def node(backup: bytes) -> Iterator[FakeNode]:
 @pytest.fixture
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     """Retry lagging nodes almost immediately."""
-    monkeypatch.setattr("kvorum.cli.backup._REST_S", 0.01)
+    monkeypatch.setattr("kvorum.backup.single._REST_S", 0.01)
 
 
 def test_it_is_kept_and_recorded(node: FakeNode, tmp_path: Path) -> None:

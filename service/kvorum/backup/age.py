@@ -1,5 +1,6 @@
 """Streaming encryption of backups with age (https://age-encryption.org), through pyrage."""
 
+import re
 from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -9,10 +10,16 @@ from queue import Empty, Queue
 from threading import Thread
 from typing import Any
 
-from kvorum.cli.errors import failed, usage_error
+from kvorum.backup.errors import BackupError, FileDamaged, InvalidOption
 
 MAGIC = b"age-encryption.org/"
 SUFFIX = ".age"
+
+_UNSUPPORTED = re.compile(
+    r"age1[a-z0-9.+_-]{1,20}1(?=[a-z0-9]{8})|(?:ecdsa-|sk-|ssh-(?!ed25519\s|rsa\s))[\w@.-]+(?=\s)"
+)
+"""The types of plugin and post-quantum recipients, such as age1yubikey1…, and other SSH keys."""
+_UNSUPPORTED_PRIVATE = re.compile(rb"^AGE-(?:PLUGIN-[A-Z0-9]+|SECRET-KEY-PQ)-", re.MULTILINE)
 
 Keys = Sequence[Any]
 """pyrage's recipients or identities. Without any, nothing is encrypted."""
@@ -23,19 +30,29 @@ def _pyrage() -> Any:
         return import_module("pyrage")
     except ModuleNotFoundError as missing:
         text = "encrypted backups require the pyrage library: pip install pyrage"
-        raise failed(text) from missing
+        raise BackupError(text) from missing
 
 
 def recipients_of(texts: Iterable[str]) -> Keys:
-    """Parse age or SSH public keys. Raises CommandFailed, without quoting what may be a secret."""
+    """Parse age or SSH public keys. Raises BackupError, without quoting what may be a secret."""
     recipients = []
     for text in map(str.strip, texts):
         age = _pyrage()
+        if unsupported := _UNSUPPORTED.match(text):
+            raise InvalidOption(
+                f"--encrypt-to does not support keys of the type {unsupported[0].rstrip('1')}. "
+                "Use an X25519 key of `age-keygen`, or an ssh-ed25519 or ssh-rsa key"
+            )
         kind = age.ssh if text.startswith("ssh-") else age.x25519
         try:
             recipients.append(kind.Recipient.from_str(text))
         except age.RecipientError:
-            raise usage_error(
+            if text.startswith(("age1", "ssh-")):
+                raise InvalidOption(
+                    "the public key in --encrypt-to is incomplete or mistyped, or is an RSA key "
+                    "of an unsupported size"
+                ) from None
+            raise InvalidOption(
                 "--encrypt-to takes a public key, age1… or 'ssh-ed25519 …', not a file name or a "
                 "private key. `age-keygen -y FILE` prints the public key of an age key file"
             ) from None
@@ -43,14 +60,17 @@ def recipients_of(texts: Iterable[str]) -> Keys:
 
 
 def identities_of(paths: Iterable[Path]) -> Keys:
-    """Read files of age-keygen, or SSH private keys without a passphrase. Raises CommandFailed."""
+    """Read files of age-keygen, or SSH private keys without a passphrase. Raises BackupError."""
     identities = []
     for path in paths:
         age = _pyrage()
         try:
             content = path.read_bytes()
-            if content.startswith((b"age1", b"ssh-")):
-                raise usage_error(f"{path} is not a private key for age: it is a public key")
+            if unsupported := _UNSUPPORTED_PRIVATE.search(content):
+                kind = unsupported[0].decode().rstrip("-")
+                raise InvalidOption(f"{path} has a key of the type {kind}, which is not supported")
+            if content.startswith((b"age1", b"ssh-", b"ecdsa-", b"sk-")):
+                raise InvalidOption(f"{path} is not a private key for age: it is a public key")
             if content.startswith(b"-----BEGIN"):
                 found = [age.ssh.Identity.from_buffer(content)]
             else:
@@ -59,11 +79,11 @@ def identities_of(paths: Iterable[Path]) -> Keys:
                     age.x25519.Identity.from_str(one) for one in lines if one and one[0] != "#"
                 ]
         except OSError as error:
-            raise failed(f"{path} cannot be read: {error.strerror}") from error
+            raise BackupError(f"{path} cannot be read: {error.strerror}") from error
         except age.IdentityError as error:
-            raise usage_error(f"{path} is not a private key for age: {error}") from None
+            raise InvalidOption(f"{path} is not a private key for age: {error}") from None
         if not found:
-            raise usage_error(f"{path} contains no private key")
+            raise InvalidOption(f"{path} contains no private key")
         identities += found
     return identities
 
@@ -77,18 +97,19 @@ def encrypted(parts: Iterable[bytes], recipients: Keys) -> Generator[bytes]:
 
 
 def decrypted(parts: Iterable[bytes], identities: Keys, shown: str) -> Generator[bytes]:
-    """Decrypt the file ``shown``. Raises CommandFailed and the errors of ``parts``."""
+    """Decrypt the file ``shown``. Raises BackupError and the errors of ``parts``."""
     if not identities:
-        raise usage_error(f"{shown} is encrypted; pass its private key with --identity FILE")
+        raise InvalidOption(f"{shown} is encrypted; pass its private key with --identity FILE")
     age, pipe = _pyrage(), _Pipe(parts)
     try:
         yield from pipe.through(partial(age.decrypt_io, identities=identities))
     except (age.DecryptError, OSError) as error:
         if error is pipe.input_error:
             raise
-        is_wrong_key = "No matching keys" in str(error)
-        why = "it was encrypted for another key" if is_wrong_key else f"it is damaged ({error})"
-        raise failed(f"{shown} cannot be decrypted: {why}") from error
+        if "No matching keys" in str(error):
+            text = f"{shown} cannot be decrypted: it was encrypted for another key"
+            raise BackupError(text, hint="Pass --identity once for each key.") from error
+        raise FileDamaged(f"{shown} cannot be decrypted: it is damaged ({error})") from error
 
 
 class _Pipe:

@@ -7,9 +7,11 @@ import re
 from argparse import ArgumentTypeError
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from urllib.parse import urlsplit
 
 from msgspec import Struct
+from msgspec.structs import astuple
 
 # --- Names and retention ---------------------------------------------------------------------
 
@@ -177,6 +179,7 @@ def parse_location(text: str) -> S3Location:
 
 AWS = "s3.amazonaws.com"
 
+_KEYS = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN")
 _WEB_IDENTITY = "AWS_WEB_IDENTITY_TOKEN_FILE"
 _CONTAINER = ("AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
 
@@ -196,6 +199,7 @@ class Access(Struct, frozen=True):
     """The settings for connecting to an object store. ``host`` includes the port.
 
     An empty ``region`` is detected from the store. If ``keys`` is None, an IAM role is used.
+    ``key_files`` has the files that the keys were read from, in the order of their fields, or "".
     """
 
     host: str
@@ -203,6 +207,13 @@ class Access(Struct, frozen=True):
     region: str
     keys: Keys | None
     sts_endpoint: str = ""
+    key_files: tuple[str, ...] = ("", "", "")
+
+    def current_keys(self) -> Keys:
+        """Return the keys, reading those in files again. Raises ValueError."""
+        assert self.keys is not None, "an IAM role has no static keys"
+        fields = zip(astuple(self.keys), self.key_files, strict=True)
+        return Keys(*(_read_key(file) if file else value for value, file in fields))
 
     @property
     def endpoint(self) -> str:
@@ -218,7 +229,20 @@ def access_of(environ: Mapping[str, str]) -> Access:
     if not region and host != AWS:
         region = "us-east-1"  # the convention for stores without regions
     sts = env.get("AWS_ENDPOINT_URL_STS", "") if env.get(_WEB_IDENTITY) else ""
-    return Access(host, is_secure, region, _keys(env), sts)
+    files = tuple(env.get(f"{name}_FILE", "") for name in _KEYS)
+    env |= {name: _read_key(file) for name, file in zip(_KEYS, files, strict=True) if file}
+    return Access(host, is_secure, region, _keys(env), sts, files)
+
+
+def _read_key(file: str) -> str:
+    try:
+        key = Path(file).read_text(encoding="utf-8-sig").strip()
+    except (OSError, UnicodeDecodeError) as error:
+        reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
+        raise ValueError(f"{file} cannot be read: {reason}") from None
+    if len(key.split()) != 1:
+        raise ValueError(f"{file} must contain one S3 key and nothing else")
+    return key
 
 
 def _endpoint(text: str) -> tuple[str, bool]:

@@ -6,10 +6,10 @@ import sys
 import pytest
 from urllib3.util.ssl_ import create_urllib3_context
 
-from kvorum.cli import s3
-from kvorum.cli.backup_location import Keys, S3Location, access_of, parse_location
-from kvorum.cli.errors import CommandFailed
-from kvorum.cli.snapshot import open_bucket
+from kvorum.backup import s3
+from kvorum.backup.errors import BackupError, InvalidOption
+from kvorum.backup.location import Keys, S3Location, access_of, parse_location
+from kvorum.backup.source import open_bucket
 
 # --- Settings from the environment -----------------------------------------------------------
 
@@ -71,9 +71,9 @@ def test_a_role() -> None:
     ],
 )
 def test_what_is_wrong_is_told_without_secrets(environ: dict[str, str], words: str) -> None:
-    with pytest.raises(CommandFailed) as caught:
+    with pytest.raises(BackupError) as caught:
         open_bucket(S3Location("bucket"), environ)
-    assert caught.value.code == 2
+    assert isinstance(caught.value, InvalidOption)
     assert words in str(caught.value)
     assert "secret" not in str(caught.value)
 
@@ -83,9 +83,9 @@ def test_nothing_prints_the_keys() -> None:
 
 
 def test_without_the_library_the_way_to_it_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delitem(sys.modules, "kvorum.cli.s3", raising=False)
+    monkeypatch.delitem(sys.modules, "kvorum.backup.s3", raising=False)
     monkeypatch.setitem(sys.modules, "minio", None)
-    with pytest.raises(CommandFailed) as caught:
+    with pytest.raises(BackupError) as caught:
         open_bucket(S3Location("bucket"), KEYS)
     assert (
         str(caught.value) == "s3://bucket requires the minio library: pip install 'minio>=7.2,<8'"

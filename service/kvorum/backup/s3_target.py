@@ -7,17 +7,19 @@ been verified. Nothing is written to the local disk.
 import hashlib
 import re
 import signal
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
 from threading import current_thread, main_thread
 from types import FrameType
 
-from kvorum.cli.backup_location import Names
-from kvorum.cli.backup_targets import Checksum, Upload, VerifyingStream, verify_bytes
-from kvorum.cli.errors import failed
-from kvorum.cli.output import Progress
-from kvorum.cli.s3 import PART_BYTES, Bucket, ObjectStoreError
-from kvorum.cli.signals import ENDING, Interrupted, handling
+from kvorum.backup.errors import BackupError
+from kvorum.backup.location import Names
+from kvorum.backup.ports import Progress
+from kvorum.backup.s3 import PART_BYTES, Bucket, ObjectStoreError
+from kvorum.backup.targets import Checksum, Upload, VerifyingStream, verify_bytes
 
+_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 _CHECKSUM = re.compile(r"[0-9a-f]{32}(-\d+)?")
 _ACCESS_ERRORS = ("AccessDenied", "NoSuchBucket", "InvalidAccessKeyId", "SignatureDoesNotMatch")
 
@@ -33,7 +35,7 @@ class S3Target:
     def check_usable(self, names: Names, *, needs_names: bool) -> None:
         """Check that the bucket can be listed. Ignore AccessDenied unless ``needs_names``."""
         try:
-            self._bucket.names(names.beginning)
+            self._bucket.names(names.beginning, f"{names.beginning}~")  # after all backups
         except ObjectStoreError as error:
             if needs_names or error.store_code != "AccessDenied":
                 raise
@@ -53,22 +55,16 @@ class S3Target:
             raise
 
     def _put(self, name: str, upload: "_Upload") -> str:
-        signals = (signal.SIGINT, *ENDING) if current_thread() is main_thread() else ()
         try:
-            with handling(signals, upload.interrupt):
-                etag = self._bucket.put(name, upload)
-        except _Stop:
-            upload.check()
-            raise
+            with upload.deferring_signals():
+                return self._bucket.put(name, upload)
         except ObjectStoreError as error:
             if error.store_code in _ACCESS_ERRORS:
                 upload.may_be_stored = False
             raise
-        upload.check()
-        return etag
 
-    def names(self, prefix: str) -> list[str]:
-        return self._bucket.names(prefix)
+    def names(self, prefix: str, after: str = "") -> list[str]:
+        return self._bucket.names(prefix, after)
 
     def read(self, name: str) -> Iterator[bytes]:
         return self._bucket.read(name)
@@ -83,7 +79,9 @@ class S3Target:
         """Verify an upload by its ETag, which needs no read permission, or else by its size."""
         if _CHECKSUM.fullmatch(etag):
             if etag != expected:
-                raise failed(f"{self.shown(name)} has checksum {etag}, but {expected} was stored")
+                raise BackupError(
+                    f"{self.shown(name)} has checksum {etag}, but {expected} was stored"
+                )
             return
         try:
             size_bytes = self._bucket.size_bytes(name)
@@ -94,14 +92,16 @@ class S3Target:
             return
         if size_bytes != content.size_bytes:
             found = "is missing" if size_bytes is None else f"has {size_bytes} bytes"
-            raise failed(f"{self.shown(name)} {found}, but {content.size_bytes} bytes were stored")
+            raise BackupError(
+                f"{self.shown(name)} {found}, but {content.size_bytes} bytes were stored"
+            )
 
     def _discard(self, name: str, reason: BaseException) -> None:
         """Delete an object that may exist but was not verified."""
         try:
             self._bucket.remove(name)
         except ObjectStoreError as error:
-            raise failed(
+            raise BackupError(
                 f"{str(reason) or 'interrupted'}. An unverified object may remain, because "
                 f"deleting it also failed: {error}"
             ) from reason
@@ -116,12 +116,12 @@ class _Upload:
     def __init__(self, stream: Upload | VerifyingStream, *, counts_etag: bool) -> None:
         self._stream = stream
         self.etag = _Etag() if counts_etag else None
-        self._interrupted: Interrupted | None = None
+        self._deferred: Callable[[], object] | None = None  # the handler of a received signal
         self.may_be_stored = False
         """Whether the object may exist, which is possible only after the last byte was read."""
 
     def read(self, size_bytes: int, /) -> bytes:
-        if self._interrupted is not None:
+        if self._deferred is not None:
             raise _Stop
         part = self._stream.read(size_bytes)
         if self.etag is not None:
@@ -129,15 +129,29 @@ class _Upload:
         self.may_be_stored = not part
         return part
 
-    def interrupt(self, number: int, _frame: FrameType | None) -> None:
-        """Handle a signal by making the upload's next read fail. Raise at once on a second one."""
-        self.check()
-        self._interrupted = Interrupted(number)
+    @contextmanager
+    def deferring_signals(self) -> Iterator[None]:
+        """Make a signal fail the next read, and run its handler after the block.
 
-    def check(self) -> None:
-        """Raise ``Interrupted`` if a signal has arrived during the upload."""
-        if self._interrupted is not None:
-            raise self._interrupted
+        A second signal is handled at once.
+        """
+        numbers = _SIGNALS if current_thread() is main_thread() else ()
+        handlers = {int(one): found for one in numbers if callable(found := signal.getsignal(one))}
+
+        def defer(number: int, frame: FrameType | None) -> None:
+            if self._deferred is not None:
+                self._deferred()
+            self._deferred = partial(handlers[number], number, frame)
+
+        for number in handlers:
+            signal.signal(number, defer)
+        try:
+            yield
+        finally:
+            for number, handler in handlers.items():
+                signal.signal(number, handler)
+            if self._deferred is not None:
+                self._deferred()
 
 
 class _Stop(Exception):

@@ -8,8 +8,8 @@ from pathlib import Path
 import pyrage
 import pytest
 
-from kvorum.cli.backup_age import decrypted, encrypted, identities_of, recipients_of
-from kvorum.cli.errors import CommandFailed
+from kvorum.backup.age import decrypted, encrypted, identities_of, recipients_of
+from kvorum.backup.errors import BackupError
 from tests.support.wait import eventually
 from tests.unit.storage.logs import flipped
 
@@ -34,7 +34,7 @@ def test_failures_to_decrypt_name_their_cause() -> None:
         (content[:-1], [KEY], "damaged"),
         (flipped(content, 1000), [KEY], "damaged"),
     ):
-        with pytest.raises(CommandFailed, match=cause):
+        with pytest.raises(BackupError, match=cause):
             list(decrypted([data], keys, "f"))
 
 
@@ -56,9 +56,9 @@ def test_closing_the_stream_ends_its_thread() -> None:
 
 
 def test_swapped_keys_are_rejected_without_printing_the_secret(tmp_path: Path) -> None:
-    with pytest.raises(CommandFailed, match=r"takes a public key.* not a file name") as caught:
+    with pytest.raises(BackupError, match=r"takes a public key.* not a file name") as caught:
         recipients_of([str(KEY)])
     assert str(KEY)[20:].lower() not in str(caught.value).lower()
     (tmp_path / "key").write_text(str(KEY.to_public()))
-    with pytest.raises(CommandFailed, match="is not a private key for age: it is a public key"):
+    with pytest.raises(BackupError, match="is not a private key for age: it is a public key"):
         identities_of([tmp_path / "key"])

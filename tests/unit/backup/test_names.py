@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta, timezone
 
 import pytest
 
-from kvorum.cli.backup_location import Names
+from kvorum.backup.location import Names
 
 NAMES = Names("kvorum")
 NOW = datetime(2026, 11, 23, 3, 0, 5, tzinfo=UTC)

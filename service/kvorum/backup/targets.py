@@ -2,7 +2,7 @@
 
 import hashlib
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import partial
@@ -13,16 +13,15 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from kvorum.app.restore_backup import BackupLoader, Download, chunks_of
-from kvorum.cli.backup_age import Keys, encrypted
-from kvorum.cli.backup_location import Names
-from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, no_directory
-from kvorum.cli.new_file import cannot_write, unfinished_name, written
-from kvorum.cli.output import Progress, progress
-from kvorum.client.sync.backup import Backup
+from kvorum.backup.age import Keys, encrypted
+from kvorum.backup.errors import BackupError, FileMissing, InProgress
+from kvorum.backup.location import Names
+from kvorum.backup.ports import Progress, Reporter
+from kvorum.client.feeds import BackupHead
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc.snapshot import Head, decode_head
+from kvorum.mvcc.snapshot import decode_head
 from kvorum.storage.fs import FileSystem
+from kvorum.storage.new_file import unfinished_name, write_advice, written
 
 _CHUNK_BYTES = 1 << 20
 
@@ -40,6 +39,15 @@ class Content(Checksum, frozen=True):
     revision: int
     keys: int
     leases: int
+
+
+class Offer(Protocol):
+    """A backup that a node has started to send."""
+
+    @property
+    def head(self) -> BackupHead: ...
+
+    def __iter__(self) -> Iterator[bytes]: ...
 
 
 class Upload:
@@ -71,9 +79,9 @@ class VerifyingStream:
     """A stream that verifies a backup by loading it, as a node would, while it is being stored.
 
     The stream ends only if every block, their order and the hash of the whole state are correct, so
-    no scratch copy is needed. ``head`` is available immediately, and ``content`` at the end.
-    ``name`` appears in error messages, and ``size_bytes`` is the size that the node announced.
-    Raises SnapshotDamaged and any error from ``parts``.
+    no scratch copy is needed. ``head`` and ``cluster_id`` are available immediately, and
+    ``content`` at the end. ``name`` appears in error messages, and ``size_bytes`` is the size that
+    the node announced. Raises SnapshotDamaged and any error from ``parts``.
     """
 
     def __init__(
@@ -88,6 +96,7 @@ class VerifyingStream:
         if first is None:
             raise SnapshotDamaged(f"{name}: it contains no state")
         self.head = decode_head(first)
+        self.cluster_id = self._loading.cluster_id
 
     @property
     def content(self) -> Content:
@@ -126,7 +135,7 @@ class VerifyingStream:
 
 
 class Target(Protocol):
-    """A backup target: a directory, or a path in a bucket. Methods raise CommandFailed."""
+    """A backup target: a directory, or a path in a bucket. Methods raise BackupError."""
 
     doubt: str
     """What could not be verified about the last stored backup and why, or ""."""
@@ -140,54 +149,57 @@ class Target(Protocol):
         On failure, nothing is left under that name. ``on_progress`` receives the bytes read back.
         """
 
-    def names(self, prefix: str) -> list[str]:
-        """List the files whose names start with ``prefix``."""
+    def names(self, prefix: str, after: str = "") -> list[str]:
+        """List the files whose names start with ``prefix`` and sort after ``after``."""
 
-    def read(self, name: str) -> Iterator[bytes]: ...
+    def read(self, name: str) -> Iterator[bytes]:
+        """Read a file in chunks. Raises FileMissing only if the file is known not to exist."""
 
-    def remove(self, name: str) -> None: ...
+    def remove(self, name: str) -> None:
+        """Delete a file if it exists."""
 
     def shown(self, name: str) -> str:
         """Return the path or URL of a backup, for display."""
 
 
 def store_download(
-    backup: Backup,
+    backup: Offer,
     target: Target,
-    name_of: Callable[[Head], str],
+    name_of: Callable[[VerifyingStream], str],
     recipients: Keys,
-    console: Console,
+    reporter: Reporter,
 ) -> tuple[str, Content]:
     """Verify, encrypt and store a download. Return the name, and a summary of the stored file."""
     endpoint, size_bytes = backup.head.endpoint, backup.head.size_bytes
     if size_bytes is None:
-        raise failed(
+        raise BackupError(
             f"{endpoint} did not send the backup's length; connect to a node directly, not "
             "through a proxy that removes Content-Length"
         )
     try:
-        with progress(console, "backing up and reading back", 2 * size_bytes) as report:
-            stream = VerifyingStream(backup.head.name or "the backup", backup, size_bytes, report)
-            name, plain = name_of(stream.head), iter(partial(stream.read, _CHUNK_BYTES), b"")
+        with reporter.progress("backing up and reading back", 2 * size_bytes) as report:
+            shown = backup.head.name or "the backup"
+            stream = VerifyingStream(shown, iter(backup), size_bytes, report)
+            name, plain = name_of(stream), iter(partial(stream.read, _CHUNK_BYTES), b"")
             with closing(encrypted(plain, recipients)) as parts:
                 upload = Upload(parts) if recipients else stream
                 target.keep(upload, name, lambda done: report(size_bytes + done))
     except SnapshotDamaged as damage:
-        raise failed(f"the backup from {endpoint} is damaged: {damage}") from damage
+        raise BackupError(f"the backup from {endpoint} is damaged: {damage}") from damage
     return name, replace(stream.content, **asdict(upload.content))
 
 
 def verify_bytes(
     where: str, content: Checksum, parts: Iterable[bytes], on_progress: Progress
 ) -> None:
-    """Raise CommandFailed unless the bytes read back from ``where`` match the verified backup."""
+    """Raise BackupError unless the bytes read back from ``where`` match the verified backup."""
     digest, size_bytes = hashlib.sha256(), 0
     for part in parts:
         digest.update(part)
         size_bytes += len(part)
         on_progress(size_bytes)
     if (size_bytes, digest.hexdigest()) != (content.size_bytes, content.sha256):
-        raise failed(
+        raise BackupError(
             f"{where} differs from what was written: read back {size_bytes} bytes with a "
             f"different checksum, but wrote {content.size_bytes}; the storage or network is "
             "corrupting data"
@@ -210,7 +222,8 @@ class Directory:
             try:
                 found = self.fs.names(self.path)
             except (FileNotFoundError, NotADirectoryError):
-                raise no_directory(self.path) from None
+                text = f"{self.path} is not a directory: create it, or mount a volume there"
+                raise BackupError(text) from None
         with self._translate_errors("changed"):
             for name in names.abandoned(found, datetime.now(UTC)):
                 self.fs.remove(self.path / name)
@@ -220,16 +233,16 @@ class Directory:
         unfinished = self.path / (self.unfinished or unfinished_name(name))
         with self._translate_errors("written"):
             if self.fs.exists(unfinished):
-                text = f"{unfinished} exists: is another backup running?"
-                raise CommandFailed(Exit.CONFLICT, text)
+                raise InProgress(f"{unfinished} exists: is another backup running?")
             parts = iter(partial(stream.read, _CHUNK_BYTES), b"")
             with written(self.fs, self.path / name, parts, unfinished=unfinished):
                 stored = self.read(unfinished.name)
                 verify_bytes(self.shown(name), stream.content, stored, on_progress)
 
-    def names(self, prefix: str) -> list[str]:
+    def names(self, prefix: str, after: str = "") -> list[str]:
         with self._translate_errors("listed"):
-            return [name for name in self.fs.names(self.path) if name.startswith(prefix)]
+            found = self.fs.names(self.path)
+        return [name for name in found if name.startswith(prefix) and name > after]
 
     def read(self, name: str) -> Iterator[bytes]:
         with (
@@ -240,7 +253,8 @@ class Directory:
 
     def remove(self, name: str) -> None:
         with self._translate_errors("changed"):
-            self.fs.remove(self.path / name)
+            with suppress(FileNotFoundError):  # Another process may have deleted it.
+                self.fs.remove(self.path / name)
             self.fs.sync_directory(self.path)
 
     def shown(self, name: str) -> str:
@@ -252,6 +266,9 @@ class Directory:
             yield
         except OSError as error:
             if done == "written":
-                raise cannot_write(self.path, error) from error
+                text = f"{self.path} cannot be written: {error.strerror or error}"
+                raise BackupError(text, hint=write_advice(self.path, error)) from error
             where = error.filename or self.path
-            raise failed(f"{where} cannot be {done}: {error.strerror}") from error
+            is_missing = done == "read" and isinstance(error, FileNotFoundError)
+            kind = FileMissing if is_missing else BackupError
+            raise kind(f"{where} cannot be {done}: {error.strerror}") from error

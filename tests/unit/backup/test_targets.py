@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.backup_location import Names
-from kvorum.cli.backup_targets import Directory, VerifyingStream
-from kvorum.cli.errors import CommandFailed
+from kvorum.backup.errors import BackupError
+from kvorum.backup.location import Names
+from kvorum.backup.targets import Directory, VerifyingStream
 from kvorum.errors import SnapshotDamaged
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.unit.storage.logs import flipped
@@ -62,7 +62,7 @@ def test_a_crash_at_any_time_leaves_all_of_it_or_none(backup: bytes) -> None:
         fs.fault = cut
         try:
             keep(fs, backup)
-        except CommandFailed:
+        except BackupError:
             operations += 1
         else:
             break
@@ -80,7 +80,7 @@ def test_a_full_disk(fs: MemoryFileSystem, backup: bytes, operation: str) -> Non
             raise OSError(errno.ENOSPC, "No space left on device", str(path))
 
     fs.fault = full
-    with pytest.raises(CommandFailed) as caught:
+    with pytest.raises(BackupError) as caught:
         keep(fs, backup)
     assert str(caught.value).endswith("cannot be written: No space left on device")
     assert fs.names(PLACE) == []
@@ -92,7 +92,7 @@ def test_a_disk_that_gives_back_something_else(fs: MemoryFileSystem, backup: byt
             fs.replace(path, flipped(backup, 50))
 
     fs.fault = bad
-    with pytest.raises(CommandFailed, match=f"{NAME} differs from what was written"):
+    with pytest.raises(BackupError, match=f"{NAME} differs from what was written"):
         keep(fs, backup)
     assert fs.names(PLACE) == []
 
@@ -116,7 +116,7 @@ def test_ctrl_c_leaves_nothing(fs: MemoryFileSystem, backup: bytes) -> None:
 
 def test_two_of_one_second_do_not_meet(fs: MemoryFileSystem, backup: bytes) -> None:
     fs.replace(PLACE / UNFINISHED, b"of another process")
-    with pytest.raises(CommandFailed) as caught:
+    with pytest.raises(BackupError) as caught:
         keep(fs, backup)
     assert "is another backup running?" in str(caught.value)
     assert fs.read(PLACE / UNFINISHED) == b"of another process"

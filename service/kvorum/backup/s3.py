@@ -8,6 +8,7 @@ import json
 import os
 import re
 import ssl
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from ssl import SSLError
@@ -17,18 +18,17 @@ from xml.etree.ElementTree import ParseError
 import certifi
 from minio import Minio
 from minio.credentials.credentials import Credentials
-from minio.credentials.providers import IamAwsProvider, Provider, StaticProvider
+from minio.credentials.providers import IamAwsProvider, Provider
 from minio.error import InvalidResponseError, MinioException, S3Error, ServerError
 from urllib3 import PoolManager, Timeout, exceptions
 from urllib3.exceptions import HTTPError
 from urllib3.util import Retry
 from urllib3.util.ssl_ import create_urllib3_context
 
-from kvorum.cli.backup_location import Access, S3Location
-from kvorum.cli.console import Exit
-from kvorum.cli.errors import CommandFailed
+from kvorum.backup.errors import BackupError, FileMissing
+from kvorum.backup.location import Access, S3Location
 
-# --- IAM role credentials --------------------------------------------------------------------
+# --- Credentials -----------------------------------------------------------------------------
 #
 # minio fetches and renews the credentials of a Kubernetes service account (web identity) or a
 # container. Its errors quote requests, including tokens, so they are never passed on.
@@ -37,7 +37,21 @@ _STATUS = re.compile(r"HTTP status code (\d{3})")
 
 
 class NoCredentials(Exception):
-    """The role's credentials could not be fetched. The message contains no secrets."""
+    """The credentials could not be fetched. The message contains no secrets."""
+
+
+class KeyCredentials(Provider):
+    """A provider of static keys, which reads those in files for each request, as they rotate."""
+
+    def __init__(self, access: Access) -> None:
+        self._access = access
+
+    def retrieve(self) -> Credentials:
+        try:
+            keys = self._access.current_keys()
+        except ValueError as error:
+            raise NoCredentials(str(error)) from None
+        return Credentials(keys.access_key, keys.secret_key, keys.session_token or None)
 
 
 class RoleCredentials(Provider):
@@ -51,7 +65,8 @@ class RoleCredentials(Provider):
         try:
             return self._role.retrieve()
         except (HTTPError, ValueError, KeyError, OSError, ParseError) as error:
-            raise NoCredentials(_sts_reason(error)) from None
+            reason = f"cannot get credentials for the IAM role: {_sts_reason(error)}"
+            raise NoCredentials(reason) from None
 
 
 def _sts_reason(error: Exception) -> str:
@@ -91,12 +106,16 @@ _BROKEN: tuple[tuple[type[Exception], str], ...] = (
 _MESSAGE_MAX = 200
 
 
-class ObjectStoreError(CommandFailed):
+class ObjectStoreError(BackupError):
     """An object store error. ``store_code`` is the S3 error code, or "" if there is none."""
 
     def __init__(self, text: str, code: str = "") -> None:
-        super().__init__(Exit.FAILED, text)
+        super().__init__(text)
         self.store_code = code
+
+
+class ObjectMissing(ObjectStoreError, FileMissing):
+    pass
 
 
 def _s3_reason(error: S3Error, permission: str) -> str:
@@ -110,7 +129,7 @@ def _s3_reason(error: S3Error, permission: str) -> str:
 def _reason(error: MinioException | HTTPError | NoCredentials) -> str:
     """Describe an error without quoting the request, which may contain a token."""
     if isinstance(error, NoCredentials):
-        return f"cannot get credentials for the IAM role: {error}"
+        return str(error)
     if isinstance(error, InvalidResponseError):
         return "the server there is not an object store (S3_ENDPOINT)"
     if isinstance(error, ServerError):
@@ -140,7 +159,9 @@ CHUNK_BYTES = 1 << 20
 _CONNECT_S = 10.0
 _SILENCE_S = 30.0
 """The read timeout per attempt. A node aborts a backup download that is idle for a minute."""
-_RETRIES = Retry(total=4, backoff_factor=0.5, status_forcelist=[500, 502, 503, 504])
+_RETRIES = Retry(total=4, backoff_factor=0.5, status_forcelist=[408, 429, 500, 502, 503, 504])
+_RESUMES = 4
+"""How often a download is continued after its connection broke."""
 
 
 class Reading(Protocol):
@@ -158,11 +179,14 @@ class Bucket:
         self._endpoint = access.endpoint
         self._client = _client(access)
 
-    def names(self, prefix: str) -> list[str]:
-        """List the objects whose names start with ``prefix``, relative to the path."""
-        full = self._location.within(prefix)
+    def names(self, prefix: str, after: str = "") -> list[str]:
+        """List the objects whose names start with ``prefix`` and sort after ``after``.
+
+        Names are relative to the path.
+        """
+        full, start = self._location.within(prefix), self._location.within(after) if after else None
         with self._translate_errors("list", "", "s3:ListBucket"):
-            objects = self._client.list_objects(self._location.bucket, full)
+            objects = self._client.list_objects(self._location.bucket, full, start_after=start)
             found = [object_.object_name or "" for object_ in objects]
         return [name.removeprefix(self._location.within("")) for name in found]
 
@@ -192,13 +216,27 @@ class Bucket:
         return found.size
 
     def read(self, name: str) -> Iterator[bytes]:
-        """Download an object in chunks."""
+        """Download an object in chunks. If the connection breaks, continue where it did."""
+        bucket, key, done_bytes = self._location.bucket, self._location.within(name), 0
         with self._translate_errors("read", name, "s3:GetObject"):
-            response = self._client.get_object(self._location.bucket, self._location.within(name))
-            try:
-                yield from response.stream(CHUNK_BYTES)
-            finally:
-                response.close()
+            for attempt in range(_RESUMES + 1):
+                response = self._client.get_object(bucket, key, offset=done_bytes)
+                offset = done_bytes if response.status == 206 else 0  # A store may ignore Range.
+                try:
+                    for chunk in response.stream(CHUNK_BYTES):
+                        new = chunk[done_bytes - offset :]
+                        offset += len(chunk)
+                        done_bytes += len(new)
+                        if new:
+                            yield new
+                except HTTPError:
+                    if attempt == _RESUMES:
+                        raise
+                    time.sleep(_RETRIES.backoff_factor * attempt)  # noqa: TID251 - a backoff
+                else:
+                    return
+                finally:
+                    response.close()
 
     def remove(self, name: str) -> None:
         with self._translate_errors("remove", name, "s3:DeleteObject"):
@@ -216,7 +254,8 @@ class Bucket:
             yield
         except S3Error as error:
             reason = _s3_reason(error, permission)
-            raise ObjectStoreError(f"{what}: {reason}", error.code or "") from None
+            kind = ObjectMissing if error.code == "NoSuchKey" else ObjectStoreError
+            raise kind(f"{what}: {reason}", error.code or "") from None
         except (MinioException, HTTPError, NoCredentials) as error:
             raise ObjectStoreError(f"{what}: {_reason(error)}") from None
 
@@ -232,10 +271,6 @@ def _client(access: Access) -> Minio:
         retries=_RETRIES,
         maxsize=8,  # connections for the threads of a continuous backup or its restore
     )
-    provider: Provider
-    if keys := access.keys:
-        provider = StaticProvider(keys.access_key, keys.secret_key, keys.session_token or None)
-    else:
-        provider = RoleCredentials(access.sts_endpoint, http)
+    provider = KeyCredentials(access) if access.keys else RoleCredentials(access.sts_endpoint, http)
     secure, region = access.is_secure, access.region or None
     return Minio(access.host, secure=secure, region=region, http_client=http, credentials=provider)

@@ -1,0 +1,14 @@
+"""Taking, storing and reading backups. The `kvorum` command only parses options and prints.
+
+A single backup is one snapshot file (``single``, ``source``). A continuous backup adds the stream
+of changes, and its decisions are functions of the target's file names, without I/O:
+
+- ``files``: the names and contents of the files.
+- ``timelines``: which files belong to one history, and how histories are related.
+- ``choice``: which files a restore needs, or why it must fail.
+- ``retention``: which files to delete or merge.
+
+``feed``, ``follower`` and ``archive`` carry the decisions out. They reach the world only through a
+``Cluster``, a ``Target``, a ``Clock`` and a ``Reporter``, which tests replace. ``process`` runs the
+follower's steps on threads.
+"""

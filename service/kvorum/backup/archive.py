@@ -1,0 +1,394 @@
+"""Reading a continuous backup: the state at a point, and whether all files are intact.
+
+A file that is lost does not fail a restore if others cover the same changes: those of a second
+process, a merged file, or an older full backup. A file that merely cannot be read at the moment is
+never reported as lost.
+"""
+
+import hashlib
+from collections import deque
+from collections.abc import Generator, Iterable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from enum import Enum
+from itertools import islice, pairwise
+from pathlib import Path
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum.app.restore_backup import Backup, BackupLoader, Download
+from kvorum.backup.age import Keys, decrypted
+from kvorum.backup.catalog import read_origin
+from kvorum.backup.choice import (
+    TOLERANCE_MS,
+    Plan,
+    Request,
+    choose,
+    missing_files,
+    selected,
+    uncertain,
+)
+from kvorum.backup.errors import BackupError, FileDamaged, FileLost, FileMissing, InvalidOption
+from kvorum.backup.files import (
+    File,
+    Origin,
+    decode_merged,
+    decode_segment,
+    files_of,
+    origin_name,
+    time_text,
+)
+from kvorum.backup.ports import Reporter
+from kvorum.backup.targets import Target
+from kvorum.backup.timelines import Run, Timeline, route, timelines_of, tips_of
+from kvorum.errors import SnapshotDamaged
+from kvorum.mvcc.auth import UsersTable
+from kvorum.mvcc.changes import UNKNOWN_TTL_MS, BatchHead, Replay, frames_of, lasting_users
+from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.snapshot import UsersBlock, decode_block
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.raft.types import EntryId, Index
+
+_UNLIMITED = 1 << 64
+_READ_AHEAD = 4
+"""The segments that are downloaded at once. Most are small, so latency limits the speed."""
+_RETRY = "This does not mean that the file is damaged. Fix the cause, and run the command again."
+
+
+class Users(Enum):
+    """The users, roles and tokens to restore."""
+
+    NONE = "none"
+    AT_POINT = "at the point"
+    LATEST = "latest"
+
+
+class Point(Struct, frozen=True):
+    """A state from a continuous backup. Its last write is from between the two Unix times."""
+
+    backup: Backup
+    full: File
+    earliest_ms: int
+    time_ms: int
+
+
+class _Contents(Struct, frozen=True):
+    """The intact segments in a file, and what is wrong with the others."""
+
+    segments: list[tuple[File, memoryview]]
+    errors: list[BackupError]
+
+
+class Archive:
+    """The continuous backups in a target. Methods raise BackupError."""
+
+    def __init__(self, target: Target, identities: Keys, reporter: Reporter) -> None:
+        self._target, self._identities, self._reporter = target, identities, reporter
+        names = target.names("")
+        self.files = files_of(names)
+        self._damaged_origins: list[str] = []
+        origins: dict[str, Origin] = {}
+        for name in {origin_name(one.prefix, one.timeline) for one in self.files} & {*names}:
+            try:
+                origins[name] = read_origin(target, name)
+            except FileLost as error:  # Its timeline then seems unrelated, which is safe.
+                self._damaged_origins.append(str(error))
+        self.timelines = timelines_of(self.files, origins)
+
+    @property
+    def highest_revision(self) -> int:
+        return max(file.revision for file in self.files)
+
+    def restore(self, request: Request, users: Users) -> Point:
+        """Return exactly the requested state."""
+        plan = choose(self.timelines, request)
+        full, base, problems = self._first_intact(plan.fulls)
+        limits = (_UNLIMITED if one is None else one for one in (request.revision, request.time_ms))
+        replay = Replay(base.machine, 0 if full.series in plan.misdated else full.time_ms, *limits)
+        base = replace(base, machine=StateMachine())  # Free the records that get replaced.
+        index, errors = self._replay(replay, full, plan)
+        if not (replay.is_done or index >= plan.goal or replay.revision == request.revision):
+            raise _incomplete(errors, replay.revision)
+        self._verify(replay, full)
+        if request.time_ms is not None and replay.left_out is not None:
+            earliest_ms, latest_ms = replay.left_out
+            if earliest_ms < request.time_ms - TOLERANCE_MS:
+                reason = (
+                    f"revision {replay.revision + 1} was written at some time between "
+                    f"{time_text(earliest_ms)} and {time_text(latest_ms)}, around an outage"
+                )
+                raise uncertain(request, reason, (replay.revision, replay.possible_revision))
+        for problem in (*problems, *errors):
+            if not isinstance(problem, FileMissing):  # It was merged or expired meanwhile.
+                self._reporter.warn(f"{problem}. The other files have all keys of this point")
+        if users is not Users.NONE:
+            self._settle_users(plan.timeline, replay, use_latest=users is Users.LATEST)
+        machine = replay.finish()
+        self._warn_of_leases(replay.guessed_leases)
+        last = EntryId(base.head.last.term, Index(machine.applied_index))
+        digest = hashlib.sha256(f"{base.digest} {machine.state_hash}".encode()).hexdigest()
+        backup = replace(base, head=replace(base.head, last=last), machine=machine, digest=digest)
+        return Point(backup, full, replay.earliest_ms, replay.time_ms)
+
+    def _warn_of_leases(self, ids: Sequence[str]) -> None:
+        if ids:
+            self._reporter.warn(
+                f"the backup does not have the TTL of {len(ids)} of the leases or keys with a TTL, "
+                f"such as the lease {ids[0]}, because they ended before it could record them. "
+                f"After a restore, their keys expire in {UNKNOWN_TTL_MS // 60_000} minutes unless "
+                "you write them again"
+            )
+
+    # --- Files -------------------------------------------------------------------------------
+
+    def _first_intact(self, fulls: Sequence[File]) -> tuple[File, Backup, list[FileLost]]:
+        problems: list[FileLost] = []
+        for full in fulls:
+            try:
+                return full, self._load(full), problems
+            except FileLost as error:
+                problems.append(error)
+        raise problems[0]
+
+    @contextmanager
+    def _loading(self, full: File) -> Iterator[BackupLoader]:
+        shown = self._target.shown(full.name)
+        parts = self._target.read(full.name)
+        if full.is_encrypted:
+            parts = decrypted(parts, self._identities, shown)
+        try:
+            yield BackupLoader(Download(parts, 0), Path(shown))
+        except SnapshotDamaged as damage:
+            raise FileDamaged(str(damage)) from damage
+
+    def _load(self, full: File) -> Backup:
+        with self._loading(full) as loader, self._reporter.progress("bytes loaded", None) as report:
+            while loader.step() is not None:
+                report(loader.offset)
+            backup = loader.finish()
+        found = backup.head.cluster_id, backup.machine.revision, backup.head.last.index
+        if found != (full.cluster_id, full.revision, full.index):
+            shown = self._target.shown(full.name)
+            raise FileDamaged(f"{shown} is not the backup that its name describes")
+        return backup
+
+    def _read(self, file: File) -> _Contents:
+        shown, found = self._target.shown(file.name), _Contents([], [])
+        try:
+            content = b"".join(self._target.read(file.name))
+            members = decode_merged(file, content) if file.merge_token else [(file, content)]
+            for member, stored in members:
+                try:
+                    parts: Iterable[bytes] = [stored]
+                    if member.is_encrypted:
+                        parts = decrypted(parts, self._identities, shown)
+                    found.segments.append((member, decode_segment(member, b"".join(parts))))
+                except FileDamaged as error:
+                    found.errors.append(error)
+                except ValueError as error:
+                    found.errors.append(FileDamaged(f"{shown}: {error}"))
+        except ValueError as error:
+            found.errors.append(FileDamaged(f"{shown}: {error}"))
+        except BackupError as error:
+            found.errors.append(error)
+        return found
+
+    def _read_ahead(self, files: Sequence[File]) -> Generator[tuple[File, _Contents]]:
+        with ThreadPoolExecutor(_READ_AHEAD) as pool:
+            later = iter(files)
+            ahead = deque(pool.submit(self._read, one) for one in islice(later, _READ_AHEAD))
+            for file in files:
+                ahead.extend(pool.submit(self._read, one) for one in islice(later, 1))
+                yield file, ahead.popleft().result()
+
+    def _replay(self, replay: Replay, full: File, plan: Plan) -> tuple[int, list[BackupError]]:
+        """Apply segments as far as possible. Return the index reached, and the failed reads."""
+        index, errors = full.index, dict[str, BackupError]()
+        usable = dict.fromkeys(plan.segments, -1)  # with the index at which each one last failed
+        with self._reporter.progress("replaying log entries", plan.goal - index) as on_progress:
+            while not replay.is_done:
+                left = [one for one, failed_index in usable.items() if failed_index != index]
+                if not (path := route(left, index, plan.goal)):
+                    break
+                with closing(self._read_ahead(path)) as files:
+                    for file, contents in files:
+                        index = self._apply(replay, contents, index, plan)
+                        on_progress(min(index, plan.goal) - full.index)
+                        if index < file.index and not replay.is_done:
+                            errors |= {str(error): error for error in contents.errors}
+                            usable[file] = index
+                            if any(isinstance(one, FileMissing) for one in contents.errors):
+                                usable = dict.fromkeys(self._merged_files(file), -1) | usable
+                        if index < file.index or replay.is_done:
+                            break
+        return index, list(errors.values())
+
+    def _apply(self, replay: Replay, contents: _Contents, index: int, plan: Plan) -> int:
+        for segment, batches in contents.segments:
+            if segment.from_index <= index and not replay.is_done:
+                try:
+                    replay.add(batches, is_misdated=segment.series in plan.misdated)
+                except ValueError as error:
+                    raise BackupError(f"{self._target.shown(segment.name)}: {error}") from error
+                index = max(index, segment.index)
+        return index
+
+    def _merged_files(self, missing: File) -> list[File]:
+        """Find the files into which a running backup process may have merged a segment."""
+        files = files_of(self._target.names(f"{missing.prefix}-"))
+        return [one for one in files if one.merge_token and one.series == missing.series]
+
+    def _verify(self, replay: Replay, full: File) -> None:
+        try:
+            replay.verify()
+        except ValueError as error:
+            text = f"the segments after {self._target.shown(full.name)} do not belong to it"
+            raise BackupError(f"{text}: {error}") from error
+
+    # --- Users -------------------------------------------------------------------------------
+
+    def _settle_users(self, timeline: Timeline, replay: Replay, *, use_latest: bool) -> None:
+        """Choose between the users of the point and the latest, never opening the cluster."""
+        is_secured = replay.users.counters.mode is Mode.ON
+        try:
+            index, latest, doubt = self._latest_users(timeline)
+            if doubt and use_latest:
+                raise BackupError(doubt)  # noqa: TRY301 - reported like a failed read
+        except BackupError as error:
+            if use_latest or not is_secured:
+                text = f"the latest users are unknown: {error}"
+                hint = "To restore without any users, pass --without-users."
+                raise BackupError(text, hint=f"{error.hint} {hint}".strip()) from error
+            self._reporter.warn(f"cannot check whether credentials were revoked later: {error}")
+            return
+        if doubt and latest.users:
+            self._reporter.warn(f"cannot check whether credentials were revoked later: {doubt}")
+        if latest == replay.users:
+            return
+        is_secured_later = latest.counters.mode is Mode.ON
+        when = (
+            "shortly before or after this point" if replay.users_may_differ else "after this point"
+        )
+        if use_latest and is_secured and not is_secured_later:
+            raise BackupError(f"authentication was disabled {when}; omit --latest-users")
+        if use_latest:
+            replay.use_users(index, latest)
+        elif is_secured_later and not is_secured:
+            raise BackupError(
+                f"authentication was enabled {when}, so the restored cluster would be open",
+                hint="Pass --latest-users to keep it secured, or --without-users to accept that.",
+            )
+        else:
+            self._reporter.warn(
+                f"users, roles or tokens changed {when}. To keep those changes, including "
+                "revocations, restore with --latest-users"
+            )
+
+    def _latest_users(self, restored: Timeline) -> tuple[int, UsersBlock, str]:
+        """Return the log index and the last known auth table of a timeline or of its successors.
+
+        The last item is why there may be a later table, or "".
+        """
+        prefix, ancestry = restored.end.prefix, restored.ancestry
+        family = [
+            one for one in self.timelines if one.end.prefix == prefix and one.ancestry & ancestry
+        ]
+        tips, doubt = tips_of(family), ""
+        if len(tips) > 1:
+            doubt = f"{' and '.join(one.label for one in tips)} ran at the same time"
+            tips = [one for one in tips if one is restored or one.supersedes(restored)]
+        for run in (*reversed(tips[-1].runs), *reversed(restored.runs)):
+            if found := self._users_at_end(run):
+                return *found, doubt
+            doubt = doubt or f"a segment or full backup before {run.first.name} is missing"
+        raise AssertionError("the restored run has a full backup")
+
+    def _users_at_end(self, run: Run) -> tuple[int, UsersBlock] | None:
+        """Read a run's last auth table from any file that has it. Return None if none does."""
+        errors: list[BackupError] = []
+        usable = list(run.segments)
+        for start in (*reversed(run.fulls), *run.segments[:1]):
+            while True:
+                path = [start, *route(usable, start.index, run.end.index)]
+                file = next((one for one in reversed(path) if one.has_users or one.is_full), None)
+                if file is None or path[-1].index < run.end.index:
+                    break
+                try:
+                    return self._users_in_full(file) if file.is_full else self._users_in(file)
+                except BackupError as error:
+                    errors.append(error)
+                if file is start:
+                    break
+                usable.remove(file)
+        if errors:
+            raise errors[0]
+        return None
+
+    def _users_in(self, file: File) -> tuple[int, UsersBlock]:
+        contents = self._read(file)
+        if contents.errors:
+            raise contents.errors[0]
+        tables = [
+            (head.index, frame)
+            for segment, batches in contents.segments
+            if segment.has_users
+            for head, frame in pairwise(frames_of(batches))
+            if isinstance(head, BatchHead) and isinstance(frame, UsersBlock)
+        ]
+        return max(tables, key=lambda table: table[0])
+
+    def _users_in_full(self, full: File) -> tuple[int, UsersBlock]:
+        """Read only the first blocks of a full backup, which have the users."""
+        table = UsersTable()
+        with self._loading(full) as loader:
+            loader.step()
+            while (data := loader.step()) and isinstance(block := decode_block(data), UsersBlock):
+                table.counters = block.counters
+                table.load(block.users, block.roles, block.tokens)
+        return full.index, lasting_users(table)
+
+    # --- Verification ------------------------------------------------------------------------
+
+    def problems(self, chain: str, *, reads_files: bool) -> list[str]:
+        """Describe lost files, and whatever keeps the newest state from being restored."""
+        timelines = selected(self.timelines, chain)
+        problems = missing_files(timelines) + self._damaged_origins
+        for prefix in sorted({one.end.prefix for one in timelines}):
+            try:
+                choose([one for one in timelines if one.end.prefix == prefix], Request(chain=chain))
+            except BackupError as error:
+                separator = ":\n  " if isinstance(error, InvalidOption) else ". "
+                problems.append(f"{error}{separator}{error.hint}".removesuffix(". "))
+        for timeline in timelines if reads_files else ():
+            problems += self._unreadable(timeline, chain)
+        return list(dict.fromkeys(problems))
+
+    def _unreadable(self, timeline: Timeline, chain: str) -> Iterator[str]:
+        """Replay each chain as far as the next full backup, and read the files that it skips."""
+        for run in timeline.runs:
+            fulls = [one for one in run.fulls if one.name.startswith(chain)] or run.fulls
+            unread = {one for one in run.segments if fulls and one.index >= fulls[0].index}
+            for full, following in zip(fulls, [*fulls[1:], run.end], strict=False):
+                try:
+                    replay = Replay(self._load(full).machine, full.time_ms, _UNLIMITED, _UNLIMITED)
+                    plan = Plan(timeline, [full], run.segments, following.index)
+                    index, errors = self._replay(replay, full, plan)
+                    if index < plan.goal:
+                        raise _incomplete(errors, replay.revision)
+                    self._verify(replay, full)
+                except BackupError as error:
+                    yield f"{error}. {error.hint}".removesuffix(". ")
+            for _, contents in self._read_ahead([one for one in run.segments if one in unread]):
+                yield from map(str, contents.errors)
+
+
+def _incomplete(errors: Sequence[BackupError], revision: int) -> BackupError:
+    """Return the error of a replay that ended early. It gives up writes only if they are lost."""
+    for error in errors:
+        if not isinstance(error, FileLost):
+            if not (error.hint or isinstance(error, InvalidOption)):
+                error.hint = _RETRY
+            return error
+    hint = f"This chain can be restored up to --until-revision {revision}."
+    return FileLost(str(errors[-1]) if errors else "a segment is missing", hint=hint)

@@ -1,0 +1,118 @@
+"""The backup process's view of its target, which it keeps up to date without listing it again."""
+
+from collections.abc import Iterable
+from threading import Lock
+
+from kvorum.backup.errors import BackupError, FileDamaged
+from kvorum.backup.files import (
+    File,
+    Origin,
+    dated,
+    decode_origin,
+    encode_origin,
+    files_of,
+    origin_name,
+)
+from kvorum.backup.ports import Clock, Reporter
+from kvorum.backup.targets import Target, Upload
+from kvorum.backup.timelines import Timeline, timelines_of
+
+LIST_MS = 300_000
+"""The interval of listings per 1,000 files, which is one request to an object store."""
+_PAGE_NAMES = 1000
+_RECENT_MS = (600_000, 3_600_000, 86_400_000)
+
+
+def read_origin(target: Target, name: str) -> Origin:
+    try:
+        return decode_origin(name, b"".join(target.read(name)))
+    except ValueError as error:
+        raise FileDamaged(f"{target.shown(name)}: {error}") from error
+
+
+class Catalog:
+    """The files with one prefix: a listing, plus what this process has changed since.
+
+    It is thread-safe. Methods raise BackupError.
+    """
+
+    def __init__(self, target: Target, prefix: str, clock: Clock, reporter: Reporter) -> None:
+        self._target, self._prefix, self._clock, self._reporter = target, prefix, clock, reporter
+        self._lock, self._listing = Lock(), Lock()
+        self._files: set[File] = set()
+        self._added: set[File] = set()  # since the current listing began
+        self._origins: dict[str, Origin] = {}  # by file name; some may not be stored yet
+        self._stored_origins: set[str] = set()
+        self._stale_ms: int | None = None  # when the next listing is due
+
+    @property
+    def is_stale(self) -> bool:
+        return self._stale_ms is None or self._clock.monotonic_ms() >= self._stale_ms
+
+    def recent(self) -> list[Timeline]:
+        """List only the newest files. Their relations are unknown, and the clock may hide some."""
+        for age_ms in _RECENT_MS:
+            after = dated(self._prefix, self._clock.unix_ms() - age_ms)
+            if files := self._parsed(self._target.names(f"{self._prefix}-", after)):
+                return timelines_of(files, {})
+        return []
+
+    def refresh(self) -> None:
+        """List the target, to notice files that others have added or deleted."""
+        with self._listing:
+            with self._lock:
+                self._added.clear()
+            names = self._target.names(f"{self._prefix}-")
+            files = self._parsed(names)
+            possible = {origin_name(self._prefix, file.timeline) for file in files}
+            stored = possible.intersection(names)
+            for name in sorted(stored - self._origins.keys()):
+                try:
+                    self._origins[name] = read_origin(self._target, name)
+                except BackupError as error:  # Without an origin, nothing more is deleted.
+                    self._reporter.warn(f"cannot tell what a restored cluster continues: {error}")
+                    if isinstance(error, FileDamaged):
+                        stored.remove(name)
+            with self._lock:
+                self._files, self._stored_origins = self._added.union(files), stored
+            self._stale_ms = self._clock.monotonic_ms() + LIST_MS * (1 + len(names) // _PAGE_NAMES)
+
+    def timelines(self, *unstored: File) -> list[Timeline]:
+        with self._lock:
+            files = self._files.union(unstored)
+        return timelines_of(files, self._origins)
+
+    def add(self, file: File) -> None:
+        """Note that a file was stored."""
+        with self._lock:
+            self._files.add(file)
+            self._added.add(file)
+
+    def forget(self, file: File) -> None:
+        with self._lock:
+            self._files.discard(file)
+            self._added.discard(file)
+
+    def remove(self, file: File) -> None:
+        self._target.remove(file.name)
+        self.forget(file)
+
+    def set_origin(self, timeline: str, origin: Origin) -> None:
+        self._origins[origin_name(self._prefix, timeline)] = origin
+
+    def store_origin(self, timeline: str) -> None:
+        """Store a timeline's origin, unless it has none or the target has it."""
+        name = origin_name(self._prefix, timeline)
+        if name in self._origins and name not in self._stored_origins:
+            content = encode_origin(name, self._origins[name])
+            self._target.keep(Upload([content]), name, lambda _done: None)
+            self._stored_origins.add(name)
+
+    def remove_origin(self, timeline: str) -> None:
+        name = origin_name(self._prefix, timeline)
+        if name in self._stored_origins:
+            self._target.remove(name)
+            self._stored_origins.discard(name)
+
+    def _parsed(self, names: Iterable[str]) -> list[File]:
+        return [file for file in files_of(names) if file.prefix == self._prefix]

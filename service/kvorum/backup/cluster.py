@@ -1,0 +1,148 @@
+"""The cluster as a continuous backup sees it, and the implementation over the Python client."""
+
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, closing, contextmanager
+from typing import Protocol
+
+import msgspec
+from msgspec import Struct
+
+from kvorum.backup.errors import BackupError
+from kvorum.backup.single import LAST_KEY, recent_backup
+from kvorum.backup.targets import Offer
+from kvorum.backup.timelines import Mark, Marks
+from kvorum.client import Client
+from kvorum.client.errors import ClientError, Compacted, WrongCluster
+from kvorum.client.feeds import StreamInterrupted
+from kvorum.client.request import Call
+from kvorum.client.sync.shell import shell_of
+from kvorum.mvcc.changes import END, BatchHead, decode_frame
+
+RESTORABLE_KEY = "_backups/continuous"
+"""The key with the newest restorable time and revision, which nodes export as a metric."""
+MARKS = "_backups/timelines/"
+"""The prefix of the keys that name the timelines which a cluster's state descends from."""
+
+_POLL_TIMEOUT_S = 10.0
+_WRITE_TIMEOUT_S = 2.0
+
+
+class Cluster(Protocol):
+    """Methods raise ClientError or BackupError."""
+
+    def changes(self, after: int | None, users_index: int | None) -> tuple[BatchHead, memoryview]:
+        """Return the head and the other frames of the batch after a revision, or after the newest.
+
+        Raises Compacted or FutureRevision if the cluster does not have that history.
+        """
+
+    def backup(self) -> AbstractContextManager[Offer]:
+        """Open a full backup with every write acknowledged so far."""
+
+    def records(self) -> list[tuple[str, bytes, int]]:
+        """Return the key, the value and the create revision of everything under ``_backups/``."""
+
+    def put(self, key: str, value: dict[str, object]) -> None: ...
+
+
+class _Record(Struct):
+    revision: int
+    time: int = 0
+
+
+def read_marks(cluster: Cluster) -> Marks:
+    """Read what backup processes have written into a cluster, and ignore what they cannot have."""
+    marks, records = [], []
+    for key, value, created in sorted(cluster.records(), key=lambda record: record[2]):
+        try:
+            record = msgspec.json.decode(value, type=_Record)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            continue
+        if key in (LAST_KEY, RESTORABLE_KEY):
+            records.append((record.time * 1000, record.revision))
+        # A lower revision means that the mark was meant for a cluster that was emptied meanwhile.
+        elif key.startswith(MARKS) and created > record.revision:
+            marks.append(Mark(key.removeprefix(MARKS), created))
+    return Marks(marks, records)
+
+
+class RemoteCluster:
+    """A cluster behind a client, which is replaced when the credentials or the cluster change.
+
+    ``credentials`` reads the current ones, and ``connect`` creates a client that uses them.
+    """
+
+    def __init__(
+        self,
+        connect: Callable[[], Client],
+        credentials: Callable[[], object],
+        timeout_s: float | None,
+    ) -> None:
+        self._connect, self._credentials = connect, credentials
+        self._timeout_s = timeout_s  # for the first byte of a full backup
+        self._used = credentials()
+        self._client = connect()
+        self._endpoint = ""  # the node that served the last batch
+
+    def close(self) -> None:
+        self._client.close()
+
+    def changes(self, after: int | None, users_index: int | None) -> tuple[BatchHead, memoryview]:
+        with self._reconnecting():
+            try:
+                return self._fetch(after, users_index)
+            except Compacted as error:
+                holder, self._endpoint = self._endpoint, ""
+                if not holder or error.problem is None or error.problem.endpoint == holder:
+                    raise
+            shell_of(self._client).router.served(holder)  # It may have been slow, and holds them.
+            return self._fetch(after, users_index)
+
+    def backup(self) -> AbstractContextManager[Offer]:
+        return recent_backup(self._client, self._timeout_s)
+
+    def records(self) -> list[tuple[str, bytes, int]]:
+        with self._reconnecting():
+            items = self._client.range(prefix="_backups/")
+            return [(item.key, item.raw, item.create_revision) for item in items]
+
+    def put(self, key: str, value: dict[str, object]) -> None:
+        self._client.put(key, value, timeout_s=_WRITE_TIMEOUT_S)
+
+    @contextmanager
+    def _reconnecting(self) -> Iterator[None]:
+        """Prepare a new client for the next call if this one fails for good. For one thread."""
+        try:
+            yield
+        except ClientError as error:
+            current = self._credentials()
+            if current != self._used or isinstance(error, WrongCluster):
+                former, self._client, self._used = self._client, self._connect(), current
+                former.close()
+            raise
+
+    def _fetch(self, after: int | None, users_index: int | None) -> tuple[BatchHead, memoryview]:
+        query = {"after": after, "usersIndex": users_index}
+        call = Call(
+            "changes",
+            "GET",
+            "/changes",
+            lambda response: response,
+            query=tuple((name, str(value)) for name, value in query.items() if value is not None),
+            headers=(("accept-encoding", "identity"),),
+            is_stream=True,
+            read_timeout_s=_POLL_TIMEOUT_S,
+            prefers_leader=False,
+        )
+        stream = shell_of(self._client).open(call, _POLL_TIMEOUT_S)
+        try:
+            with closing(stream.response):
+                content = b"".join(iter(stream.next_part, b""))
+            head, rest = decode_frame(memoryview(content))
+        except (StreamInterrupted, ValueError) as error:
+            text = f"the response of {stream.head.endpoint} is incomplete: {error}"
+            raise BackupError(text) from error
+        if not (isinstance(head, BatchHead) and content.endswith(END)):
+            raise BackupError(f"{stream.head.endpoint} did not send a batch of changes")
+        self._endpoint = stream.head.endpoint
+        return head, rest

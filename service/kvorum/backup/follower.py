@@ -1,0 +1,270 @@
+"""A continuous backup, as three steps that :mod:`kvorum.backup.process` repeats on three threads.
+
+A node's history can be shorter than one upload, so the steps must not wait for each other:
+
+- ``poll`` queues the next batch of changes, and records the newest restorable point in the cluster.
+- ``store`` writes the queue as segments.
+- ``maintain`` checks that the target has a chain up to the last stored segment. It takes a full
+  backup if not, or if one is due, then deletes old chains and merges old segments.
+
+All state is in the target and the cluster, so a process can be killed at any time.
+"""
+
+from collections.abc import Callable
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum.backup.age import Keys
+from kvorum.backup.catalog import Catalog
+from kvorum.backup.choice import described
+from kvorum.backup.cluster import RESTORABLE_KEY, Cluster
+from kvorum.backup.errors import BackupError
+from kvorum.backup.feed import Feed, Position
+from kvorum.backup.files import File
+from kvorum.backup.location import PREFIX, Names
+from kvorum.backup.ports import Clock, Reporter
+from kvorum.backup.retention import MERGED_SEGMENTS, expired, mergeable
+from kvorum.backup.single import LAST_KEY, record_of
+from kvorum.backup.targets import Target, VerifyingStream, store_download
+from kvorum.backup.timelines import Timeline, tips_of
+from kvorum.backup.writer import IDLE_MS, Writer
+from kvorum.client.errors import ClientError
+from kvorum.sizes import size_text
+
+_REPEAT_WARNING_MS = 60_000
+_MERGING_MS = 300_000
+"""A backlog of segments is merged for this long before the chain is checked again."""
+
+
+class FollowOptions(Struct, frozen=True, kw_only=True):
+    max_lag_ms: int
+    full_every_ms: int
+    prefix: str = PREFIX
+    keep: int | None = None
+    recipients: Keys = ()
+    merged_segments: int = MERGED_SEGMENTS  # 0: do not merge
+
+
+class _Coverage(Struct, frozen=True):
+    """The finding that the changes after a gap, or after a start, have a full backup."""
+
+    timeline: str
+    gap_index: int
+    abandoned_ms: int | None  # when the target's oldest other tip ended
+
+
+class Follower:
+    """The steps of a continuous backup. Each returns whether it succeeded, and reports failures."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        target: Target,
+        options: FollowOptions,
+        *,
+        clock: Clock,
+        reporter: Reporter,
+        new_token: Callable[[], str],
+    ) -> None:
+        """``new_token`` returns a few random letters and digits."""
+        self._cluster, self._target, self._options = cluster, target, options
+        self._clock, self._reporter, self._new_token = clock, reporter, new_token
+        self._catalog = Catalog(target, options.prefix, clock, reporter)
+        self._template = File(options.prefix, 0, "", 0, 0, is_encrypted=bool(options.recipients))
+        self._feed = Feed(
+            cluster,
+            self._catalog,
+            self._template,
+            clock=clock,
+            reporter=reporter,
+            new_token=new_token,
+        )
+        self.writer = Writer(target, self._catalog, clock, options.recipients, options.max_lag_ms)
+        self._coverage: _Coverage | None = None
+        self._record_due_ms = 0
+        self._warned_ms: dict[str, int] = {}  # the steps that are failing
+
+    @property
+    def is_restorable(self) -> bool:
+        """Whether the changes that are being fetched are known to have a full backup."""
+        position, coverage = self._feed.position, self._coverage
+        if position is None or coverage is None:
+            return False
+        return (coverage.timeline, coverage.gap_index) == (
+            position.last.timeline,
+            position.gap_index,
+        )
+
+    # --- Changes -----------------------------------------------------------------------------
+
+    def start(self) -> None:
+        """Fetch the first batch. Raises ClientError or BackupError."""
+        self.writer.add(*self._feed.poll())
+
+    def poll(self) -> bool:
+        if self.writer.is_full or not self._attempt("reading changes", self.start):
+            return False
+        now_ms = self._clock.monotonic_ms()
+        if self.is_restorable and now_ms >= self._record_due_ms and self.writer.stored:
+            self._record_due_ms = now_ms + IDLE_MS
+            self._attempt(f"writing {RESTORABLE_KEY}", self._record)
+        return True
+
+    def _record(self) -> None:
+        """Record the newest restorable time, which stays behind while a history is abandoned."""
+        stored, coverage = self.writer.stored, self._coverage
+        self._feed.renew_mark()
+        if stored is not None and coverage is not None and stored.timeline == coverage.timeline:
+            time_ms = min(stored.time_ms, coverage.abandoned_ms or stored.time_ms)
+            record: dict[str, object] = {"time": time_ms // 1000, "revision": stored.revision}
+            self._cluster.put(RESTORABLE_KEY, record)
+
+    def store(self, *, everything: bool = False) -> bool:
+        while self.writer.is_due or (everything and not self.writer.is_empty):
+            if not self._attempt("storing changes", self.writer.store):
+                return False
+        return True
+
+    # --- Full backups ------------------------------------------------------------------------
+
+    def maintain(self) -> bool:
+        """Return False if a full backup is needed and failed."""
+        if not self._attempt("the full backup", self._ensure_chain):
+            return False
+        if self._options.keep is not None:
+            self._attempt("deleting old chains", self._remove_expired)
+        if self._options.merged_segments:
+            self._attempt("merging segments", self._merge)
+        return True
+
+    def check(self) -> None:
+        """Find out whether the changes are restorable, without a full backup if they are not."""
+        self._attempt("listing the target", self._newest_full)
+
+    def _newest_full(self) -> File | None:
+        """Return the newest full backup that leads to the last stored segment, if there is one."""
+        position, stored = self._feed.position, self.writer.stored
+        assert position is not None, "the follower has started"
+        if self._catalog.is_stale:
+            self._catalog.refresh()
+        timelines, name = self._catalog.timelines(), position.last.timeline
+        own = next((one for one in timelines if name in one.ids), None)
+        goal = max(position.gap_index, stored.index if stored and stored.timeline == name else 0)
+        runs = [run for run in own.runs if run.fulls] if own else []
+        if own is None or not runs or runs[-1].end.index < goal:
+            if self.is_restorable:
+                self._reporter.warn("a full backup or a segment is missing from the target")
+            self._coverage = None
+            return None
+        if own.origin is not None:
+            self._catalog.set_origin(name, own.origin)
+            self._catalog.store_origin(name)
+        others = [one for one in tips_of(timelines) if one is not own]
+        ends_ms = [min(one.end.time_ms, own.first.time_ms) for one in others]
+        coverage = _Coverage(name, position.gap_index, min(ends_ms, default=None))
+        if coverage != self._coverage:
+            self._coverage, self._record_due_ms = coverage, 0
+            for other in others:
+                self._reporter.warn(
+                    f"this cluster does not continue {described(other)}. Restores need --chain, "
+                    "and the backup is reported as behind, until you restore that history or "
+                    f"delete the files *-{other.end.timeline}*"
+                )
+        return runs[-1].fulls[-1]
+
+    def _ensure_chain(self) -> None:
+        full = self._newest_full()
+        if full is None or abs(self._clock.unix_ms() - full.time_ms) >= self._options.full_every_ms:
+            self._take_full()
+            self._newest_full()
+
+    def _take_full(self) -> None:
+        before, started_ms = self._position(), self._clock.unix_ms()
+        full = self._template
+
+        def name_of(stream: VerifyingStream) -> str:
+            nonlocal full
+            head, now = stream.head, self._position()
+            is_behind = (
+                head.applied_index < before.gap_index or head.revision < before.last.revision
+            )
+            is_other = stream.cluster_id != before.last.cluster_id
+            if is_behind or is_other or now.last.timeline != before.last.timeline:
+                raise BackupError("it is not from the cluster whose changes are being stored")
+            time_ms = self._clock.monotonic_ms() + now.offset_ms + 2  # on the series' clock
+            full = replace(
+                full,
+                time_ms=time_ms,
+                series=now.last.series,
+                revision=head.revision,
+                index=head.applied_index,
+            )
+            return full.name
+
+        self._target.check_usable(Names(self._options.prefix), needs_names=True)
+        self._catalog.store_origin(before.last.timeline)
+        with self._cluster.backup() as offer:
+            name, content = store_download(
+                offer, self._target, name_of, self._options.recipients, self._reporter
+            )
+        self._catalog.add(full)
+        record = record_of(started_ms // 1000, name, content)
+        self._attempt(f"writing {LAST_KEY}", lambda: self._cluster.put(LAST_KEY, record))
+        size = f"{size_text(content.size_bytes)}, {content.keys} key{'s' * (content.keys != 1)}"
+        self._reporter.event("full", f"stored {name}: {size} at revision {full.revision}", full)
+
+    def _position(self) -> Position:
+        assert self._feed.position is not None, "the follower has started"
+        return self._feed.position
+
+    # --- Old files ---------------------------------------------------------------------------
+
+    def _own(self, timelines: list[Timeline]) -> Timeline | None:
+        name = self._position().last.timeline
+        return next((one for one in timelines if name in one.ids and self.is_restorable), None)
+
+    def _expired(self) -> list[File]:
+        timelines, keep = self._catalog.timelines(), self._options.keep
+        if keep is None or (own := self._own(timelines)) is None:
+            return []
+        now_ms = self._clock.unix_ms()
+        since_ms = now_ms - (keep - 1) * self._options.full_every_ms
+        return expired(timelines, own, keep, since_ms, now_ms + IDLE_MS)
+
+    def _remove_expired(self) -> None:
+        if not self._expired():
+            return
+        self._catalog.refresh()  # The files that are to remain may have been lost since.
+        self._newest_full()
+        files = self._expired()
+        for file in files:
+            if not self.is_restorable:
+                return  # A full backup is more urgent.
+            self._catalog.remove(file)
+            if file.is_full:
+                self._reporter.event("removed", f"removing the chain of {file.name}", file)
+        left = {name for timeline in self._catalog.timelines() for name in timeline.ids}
+        for name in {file.timeline for file in files} - left:
+            self._catalog.remove_origin(name)
+
+    def _merge(self) -> None:
+        own, started_ms = self._own(self._catalog.timelines()), self._clock.monotonic_ms()
+        for group in mergeable(own, self._options.merged_segments) if own else ():
+            if not self.is_restorable or self._clock.monotonic_ms() > started_ms + _MERGING_MS:
+                return
+            self.writer.merge(group, self._new_token())
+
+    def _attempt(self, step: str, work: Callable[[], object]) -> bool:
+        """Run a step and return whether it succeeded. Report a lasting failure once a minute."""
+        try:
+            work()
+        except (ClientError, BackupError) as error:
+            now_ms, warned_ms = self._clock.monotonic_ms(), self._warned_ms.get(step)
+            if warned_ms is None or now_ms >= warned_ms + _REPEAT_WARNING_MS:
+                self._warned_ms[step] = now_ms
+                self._reporter.warn(f"{step} failed, and will be retried: {error}")
+            return False
+        if self._warned_ms.pop(step, None) is not None:
+            self._reporter.warn(f"{step} works again")
+        return True

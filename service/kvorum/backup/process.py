@@ -1,0 +1,169 @@
+"""The threads and the health probes of a continuous backup."""
+
+import socket
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from threading import Event, Thread
+
+from kvorum.backup.errors import BackupError
+from kvorum.backup.files import File
+from kvorum.backup.follower import Follower, FollowOptions
+from kvorum.backup.ports import Clock, Reporter
+from kvorum.backup.writer import IDLE_MS
+from kvorum.client.errors import ClientError, Refused
+
+POLL_S = 0.1
+MAINTAIN_MS = 60_000
+_RETRY_S = 1.0
+_BACKOFF_MS_MAX = 300_000
+_STOP_S = 10.0
+_STUCK_MS = 900_000
+"""Every request has a timeout, so a step that takes this long is stuck."""
+
+
+class FollowProcess:
+    """Runs a follower until the main thread is interrupted."""
+
+    def __init__(
+        self, follower: Follower, options: FollowOptions, clock: Clock, reporter: Reporter
+    ) -> None:
+        self._follower, self._options = follower, options
+        self._clock, self._reporter = clock, reporter
+        self._stop_polling, self._stop_writing = Event(), Event()
+        self._end: BaseException | None = None  # a signal, or the crash of a thread
+        self._stepped_ms: dict[str, int] = {}  # when each thread last finished a step
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether no thread is stuck. Outages do not count, as a restart would lose the queue."""
+        since_ms = self._clock.monotonic_ms() - _STUCK_MS
+        return all(one > since_ms for one in list(self._stepped_ms.values()))
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether this process has stored a segment recently, and the target can restore it."""
+        writer = self._follower.writer
+        age_ms = self._clock.monotonic_ms() - writer.stored_ms
+        is_recent = age_ms <= 2 * max(IDLE_MS, self._options.max_lag_ms)
+        return writer.stored is not None and is_recent and self._follower.is_restorable
+
+    def interrupt(self, reason: KeyboardInterrupt) -> None:
+        """Raise ``reason`` from a signal handler. Python drops it if a finalizer is running."""
+        self._end = reason
+        raise reason
+
+    def run(self) -> File:
+        """Follow until interrupted, store what is queued, and return the last segment.
+
+        Raises BackupError, or ClientError if the cluster rejects the first request.
+        """
+        self._await_cluster()
+        threads = [self._start(self._keep_polling), self._start(self._keep_writing)]
+        try:
+            self._keep_maintaining()
+        except KeyboardInterrupt:
+            pass
+        finally:
+            for stop, thread in zip((self._stop_polling, self._stop_writing), threads, strict=True):
+                stop.set()
+                thread.join(_STOP_S)
+        follower = self._follower
+        if not follower.is_restorable:
+            follower.check()
+        if follower.writer.stored is None or not (
+            follower.writer.is_empty and follower.is_restorable
+        ):
+            raise BackupError("stopped before the latest changes could be restored from the target")
+        return follower.writer.stored
+
+    def _await_cluster(self) -> None:
+        """Wait for the cluster, but fail at once for wrong credentials or an old release."""
+        while self._end is None:
+            try:
+                return self._follower.start()
+            except ClientError as error:
+                if error.problem is not None and error.problem.status == HTTPStatus.NOT_FOUND:
+                    text = "the node's release is too old for --follow; upgrade it"
+                    raise BackupError(text) from error
+                if isinstance(error, Refused):
+                    raise
+                self._reporter.warn(f"waiting for the cluster: {error}")
+                self._pause(_RETRY_S)
+        raise self._end
+
+    @staticmethod
+    def _pause(seconds: float) -> None:
+        time.sleep(seconds)  # noqa: TID251 - unlike Event.wait, it is safe to interrupt
+
+    def _start(self, work: Callable[[], None]) -> Thread:
+        def run() -> None:
+            try:
+                work()
+            except Exception as error:  # noqa: BLE001 - raised again on the main thread
+                self._end = error
+
+        thread = Thread(target=run, daemon=True)
+        thread.start()
+        return thread
+
+    def _keep_polling(self) -> None:
+        is_last, works = False, True
+        while not is_last:
+            self._stepped_ms["poll"] = self._clock.monotonic_ms()
+            is_last = self._stop_polling.wait(POLL_S if works else _RETRY_S)
+            works = self._follower.poll()
+
+    def _keep_writing(self) -> None:
+        is_last, works = False, True
+        while not is_last:
+            self._stepped_ms["store"] = self._clock.monotonic_ms()
+            is_last = self._stop_writing.wait(POLL_S / 2 if works else _RETRY_S)
+            works = self._follower.store(everything=is_last)
+
+    def _keep_maintaining(self) -> None:
+        interval_ms = min(MAINTAIN_MS, self._options.full_every_ms // 4)
+        due_ms = backoff_ms = 0
+        while self._end is None:
+            is_urgent = not (backoff_ms or self._follower.is_restorable)
+            if is_urgent or self._clock.monotonic_ms() >= due_ms:
+                # Each attempt at a full backup makes a node write a snapshot, so back off.
+                works = self._follower.maintain()
+                backoff_ms = 0 if works else min(max(1000, 2 * backoff_ms), _BACKOFF_MS_MAX)
+                due_ms = self._clock.monotonic_ms() + (backoff_ms or interval_ms)
+            self._pause(POLL_S)
+        raise self._end
+
+
+@contextmanager
+def serving_probes(process: FollowProcess, port: int) -> Iterator[None]:
+    """Serve ``/livez`` and ``/readyz`` on all addresses. Raises BackupError."""
+
+    class Probes(BaseHTTPRequestHandler):
+        timeout = 5
+
+        def do_GET(self) -> None:
+            results = {"/livez": process.is_alive, "/readyz": process.is_ready}
+            statuses = {True: 200, False: 503, None: 404}
+            self.send_response(statuses[results.get(self.path)])
+            self.end_headers()
+
+        def log_message(self, *_: object, **__: object) -> None:
+            """Do not log probes."""
+
+    try:
+        is_dual = socket.has_dualstack_ipv6()
+        family = socket.AF_INET6 if is_dual else socket.AF_INET
+        listener = socket.create_server(("", port), family=family, dualstack_ipv6=is_dual)
+    except OSError as error:
+        raise BackupError(f"cannot listen on --probe-port {port}: {error.strerror}") from error
+    with ThreadingHTTPServer(("", port), Probes, bind_and_activate=False) as server:
+        server.socket.close()
+        server.socket = listener
+        Thread(target=server.serve_forever, daemon=True).start()
+        try:
+            yield
+        finally:
+            server.shutdown()

@@ -1,0 +1,133 @@
+"""Opening a target, and reading a single backup from a file or from S3."""
+
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from kvorum.app.restore_backup import Backup, Download, chunks_of, load_backup
+from kvorum.backup.age import MAGIC, Keys, decrypted
+from kvorum.backup.errors import BackupError, InvalidOption
+from kvorum.backup.location import S3Location, access_of
+from kvorum.backup.ports import Reporter
+from kvorum.backup.targets import Directory, Target
+from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.storage.fs import Opener, OsFileSystem
+
+if TYPE_CHECKING:
+    from kvorum.backup.s3 import Bucket
+
+_FILE_ENDINGS = (".snapshot", ".age", ".db", ".gz", ".zip")
+_LIBRARIES = ("minio", "urllib3", "certifi")
+"""The libraries installed by the ``s3`` extra."""
+
+
+def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
+    """Create an S3 client without connecting. Raise BackupError if it cannot be configured."""
+    try:
+        access = access_of(environ)
+        from kvorum.backup.s3 import Bucket  # noqa: PLC0415  # needs the s3 extra
+
+        return Bucket(access, location)
+    except ModuleNotFoundError as missing:
+        if (missing.name or "").partition(".")[0] not in _LIBRARIES:
+            raise
+        advice = "pip install 'minio>=7.2,<8'"
+        raise BackupError(f"{location} requires the minio library: {advice}") from missing
+    except ValueError as error:
+        raise InvalidOption(str(error)) from error
+
+
+def open_target(
+    where: Path | S3Location,
+    environ: Mapping[str, str],
+    unfinished: str = "",
+    *,
+    reads_back: bool = True,
+) -> Target:
+    """Return the target at a location. ``unfinished`` names a directory's temporary file."""
+    if isinstance(where, S3Location):
+        bucket = open_bucket(where, environ)
+        from kvorum.backup.s3_target import S3Target  # noqa: PLC0415  # needs the s3 extra
+
+        return S3Target(bucket, reads_back=reads_back)
+    if not reads_back:
+        raise InvalidOption(
+            "--no-read-back is only for s3://: backups in a directory are always read back"
+        )
+    return Directory(OsFileSystem(), where, unfinished)
+
+
+def is_target(where: Path | S3Location, environ: Mapping[str, str]) -> bool:
+    """Return whether a location is a directory or an S3 path, as opposed to a single file."""
+    if isinstance(where, Path):
+        return where.is_dir()
+    bucket = open_bucket(S3Location(where.bucket), environ)
+    from kvorum.backup.s3 import ObjectStoreError  # noqa: PLC0415  # needs the s3 extra
+
+    try:
+        return not where.path or bucket.size_bytes(where.path) is None
+    except ObjectStoreError as error:
+        # A policy for the objects under PATH/ does not cover the object PATH.
+        if error.store_code == "AccessDenied" and not where.path.endswith(_FILE_ENDINGS):
+            return True
+        raise
+
+
+class Source(Struct, frozen=True):
+    """A backup that can be read once, from the start. Error messages refer to ``path``."""
+
+    shown: str
+    path: Path
+    opener: Opener
+    identities: Keys = ()
+
+    @contextmanager
+    def reading(self) -> Iterator[None]:
+        """Convert errors from reading or restoring the backup to BackupError."""
+        try:
+            yield
+        except (DataDirectoryError, SnapshotDamaged) as error:
+            raise BackupError(str(error)) from error
+        except OSError as error:
+            raise BackupError(f"{self.shown} cannot be read: {error.strerror}") from error
+
+    def load(
+        self, reporter: Reporter, *, scratch: Path | None = None, check_hash: bool = True
+    ) -> Backup:
+        """Load the backup with :func:`load_backup`, showing progress. Raises BackupError."""
+        with self.reading(), reporter.progress("loading", 100) as on_progress:
+            backup = load_backup(
+                self._decrypted(),
+                self.path,
+                lambda done, total: on_progress(done * 100 // total),
+                scratch=scratch,
+                check_hash=check_hash,
+            )
+        for warning in backup.warnings:
+            reporter.warn(warning)
+        return backup
+
+    def _decrypted(self) -> Opener:
+        def parts() -> Iterator[bytes]:
+            with closing(self.opener.open_to_read(self.path)) as file:
+                yield from chunks_of(file)
+
+        with closing(self.opener.open_to_read(self.path)) as file:
+            if file.read(0, len(MAGIC)) != MAGIC:
+                return self.opener
+            return Download(decrypted(parts(), self.identities, self.shown), file.size_bytes())
+
+
+def source_of(file: Path | S3Location, environ: Mapping[str, str], identities: Keys = ()) -> Source:
+    """Open a backup file or S3 object. Raise BackupError if the object is unavailable."""
+    if isinstance(file, Path):
+        return Source(str(file), file, OsFileSystem(), identities)
+    bucket = open_bucket(S3Location(file.bucket), environ)
+    size_bytes = bucket.size_bytes(file.path)
+    if size_bytes is None:
+        raise BackupError(f"object not found: {file}")
+    download = Download(bucket.read(file.path), size_bytes)
+    return Source(str(file), Path(file.path.rpartition("/")[2]), download, identities)

@@ -1,0 +1,232 @@
+"""Timelines: which files belong to one history, and how the histories in a target are related.
+
+A *timeline* is the history of one cluster from its creation or restore. Its files are ordered by
+log index, never by time. It may have gaps, so it consists of *runs* of connected files. A *chain*
+is a full backup and the segments of its run after it.
+
+The backup process leaves a *mark*, a key named after the timeline, in the cluster. Marks are
+restored with the other keys and vanish with them, so they tell what a cluster continues when the
+stream of changes breaks:
+
+- a mark with the cluster's own ID: the same timeline, after a gap;
+- only marks with other IDs: those timelines, through a restore, which an ``Origin`` records;
+- no mark: nothing. The cluster was emptied, or is another one.
+
+A restore is an operator's decision, so it *supersedes* the timelines that ended before it. The
+others are the *tips*. A target has one newest state only if it has one tip.
+
+Format 1 recorded none of this, so the relations of its series are inferred from their names.
+"""
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from msgspec import Struct
+
+from kvorum.backup.files import File, Origin, Start, origin_name, position
+from kvorum.mvcc.changes import BatchHead
+
+_RESTORED_REVISION_MIN = 10**9
+"""Only a restore takes a cluster's revision this high between two series of format 1."""
+_RECORD_SLACK_MS = 60_000
+
+
+@dataclass
+class Run:
+    """Files of a timeline without a hole between them, in the order of their positions."""
+
+    first: File
+    end: File
+    fulls: list[File] = field(default_factory=list)
+    segments: list[File] = field(default_factory=list)
+
+
+class Timeline:
+    """The files of one history. It has several ``ids`` only if they are series of format 1."""
+
+    def __init__(self, files: Iterable[File], origin: Origin | None = None) -> None:
+        self.files = sorted(files, key=position)
+        self.origin = origin
+        self.first, self.end = self.files[0], self.files[-1]
+        self.ids = frozenset(file.timeline for file in self.files)
+        self.fulls = [file for file in self.files if file.is_full]
+        self.segments = [file for file in self.files if not file.is_full]
+
+    @property
+    def label(self) -> str:
+        """The name that ``--chain`` accepts."""
+        return f"{self.end.prefix}-{self.end.timeline}"
+
+    @property
+    def has_format_1(self) -> bool:
+        return any(file.start is Start.UNKNOWN for file in self.files)
+
+    @property
+    def ancestry(self) -> frozenset[str]:
+        return self.ids.union(self.origin.ancestors if self.origin else ())
+
+    @cached_property
+    def runs(self) -> list[Run]:
+        runs: list[Run] = []
+        for file in sorted(self.files, key=lambda file: (file.from_index, file.is_full)):
+            if not runs or file.from_index > runs[-1].end.index:
+                runs.append(Run(file, file))
+            run = runs[-1]
+            run.end = max(run.end, file, key=position)
+            (run.fulls if file.is_full else run.segments).append(file)
+        for run in runs:
+            run.segments.sort(key=position)
+        return runs
+
+    def is_lost_before(self, run: Run) -> bool:
+        """Return whether the hole before a run is due to lost files, and not to a gap."""
+        first = run.first
+        if first.is_full or first.follows_gap or run is self.runs[0]:
+            return False
+        return first.start is not Start.UNKNOWN or any(
+            file.series == first.series and file.index < first.from_index for file in self.files
+        )
+
+    def supersedes(self, other: "Timeline") -> bool:
+        """Return whether this timeline began with a restore after the end of ``other``."""
+        if self.origin is None or other is self or other.end.prefix != self.end.prefix:
+            return False
+        return any(self.origin.ends.get(one, -1) >= other.end.index for one in other.ids)
+
+    def continues(self, other: "Timeline") -> bool:
+        """Return whether this timeline supersedes ``other``, descends from it and is restorable."""
+        return self.supersedes(other) and bool(self.fulls and self.ancestry & other.ids)
+
+
+def timelines_of(files: Iterable[File], origins: Mapping[str, Origin]) -> list[Timeline]:
+    """Group files into timelines. ``origins`` are keyed by their file names."""
+    groups: dict[str, dict[str, list[File]]] = defaultdict(lambda: defaultdict(list))
+    for file in files:
+        groups[file.prefix][file.timeline].append(file)
+    timelines = []
+    for prefix, by_id in sorted(groups.items()):
+        found = [Timeline(group) for _, group in sorted(by_id.items())]
+        inferred = _inferred([one for one in found if one.has_format_1])
+        for timeline in (*inferred, *(one for one in found if not one.has_format_1)):
+            stored = (origins.get(origin_name(prefix, one)) for one in sorted(timeline.ids))
+            timeline.origin = next(filter(None, stored), timeline.origin)
+            timelines.append(timeline)
+    return sorted(timelines, key=lambda one: (one.end.prefix, one.end.revision))
+
+
+def _inferred(series: Sequence[Timeline]) -> list[Timeline]:
+    """Join series of format 1 into timelines, and give those of restored clusters an origin."""
+    timelines: list[Timeline] = []
+    for new in sorted(series, key=lambda one: one.first.time_ms):
+        first = new.segments[0] if new.segments else new.first
+        own = [one for one in timelines if one.end.cluster_id == first.cluster_id]
+        if own and not any(_is_behind(first, file) for file in own[-1].files):
+            timelines[timelines.index(own[-1])] = Timeline(
+                (*own[-1].files, *new.files), own[-1].origin
+            )
+            continue
+        ended = [one for one in timelines if one.end.time_ms <= first.time_ms]
+        if ended and not own and first.revision >= _RESTORED_REVISION_MIN:
+            ends = {one.end.timeline: one.end.index for one in ended}
+            parent = max(ended, key=lambda one: one.end.revision)
+            new.origin = Origin(tuple(sorted(parent.ancestry)), 0, ends)
+        timelines.append(new)
+    return timelines
+
+
+def _is_behind(later: File, file: File) -> bool:
+    """Return whether ``later`` cannot be from the same history as a file that is dated earlier."""
+    if file.time_ms >= later.time_ms:
+        return False
+    is_log_behind = 0 < later.log_ms < file.log_ms
+    return later.index < file.index or later.revision < file.revision or is_log_behind
+
+
+def tips_of(timelines: Collection[Timeline]) -> list[Timeline]:
+    """Return the timelines that none of the others supersedes."""
+    return [one for one in timelines if not any(other.supersedes(one) for other in timelines)]
+
+
+def route(segments: Iterable[File], index: int, goal: int) -> list[File]:
+    """Return the fewest segments that lead from a log index to ``goal``, or as far as possible."""
+    path: list[File] = []
+    best: File | None = None
+    for segment in sorted(segments, key=lambda file: file.from_index):
+        if segment.from_index > index and best is not None:
+            path.append(best)
+            index, best = best.index, None
+        if index >= goal or segment.from_index > index:
+            return path
+        if segment.index > (index if best is None else best.index):
+            best = segment
+    return path if best is None else [*path, best]
+
+
+# --- What a cluster continues ----------------------------------------------------------------
+
+
+class Mark(Struct, frozen=True):
+    timeline: str
+    revision: int  # at which it was created
+
+
+class Marks(Struct, frozen=True):
+    """What backup processes have written into a cluster.
+
+    ``records`` are the Unix time and revision in the keys that the metrics read. They are the only
+    trace that a process of format 1 leaves.
+    """
+
+    timelines: Sequence[Mark] = ()  # oldest first
+    records: Sequence[tuple[int, int]] = ()
+
+    def has(self, ids: Collection[str]) -> bool:
+        return any(mark.timeline in ids for mark in self.timelines)
+
+    def completed(self, timelines: Iterable[Timeline]) -> list[Mark]:
+        """Return the marks, preceded by those that the records stand for."""
+        implied = [
+            Mark(one.end.timeline, revision)
+            for one in timelines
+            if one.has_format_1 and not self.has(one.ids)
+            for time_ms, revision in self.records
+            if one.first.revision <= revision <= one.end.revision
+            and one.first.time_ms - _RECORD_SLACK_MS <= time_ms <= one.end.time_ms
+        ]
+        return [*implied, *self.timelines]
+
+
+def identify(
+    timelines: Sequence[Timeline], marks: Marks, head: BatchHead, diverged: Collection[str]
+) -> str | None:
+    """Return the timeline that a cluster is on, or None if it needs a new one.
+
+    ``head`` must have been fetched after ``timelines`` were listed. The cluster is known not to
+    continue the timelines in ``diverged``.
+    """
+    ends = {one: timeline.end for timeline in timelines for one in timeline.ids}
+    own = [
+        mark.timeline
+        for mark in marks.completed(timelines)
+        if mark.timeline.partition(".")[0] == head.cluster_id and mark.timeline not in diverged
+    ]
+    for one in reversed(own):
+        if one in ends and head.index >= ends[one].index and head.revision >= ends[one].revision:
+            return one
+    # Processes that start at the same time each leave a mark, and all use the first.
+    return next((one for one in own if one not in ends), None)
+
+
+def origin_of(timelines: Sequence[Timeline], marks: Marks, cluster_id: str) -> Origin | None:
+    """Describe a new timeline. Return None unless it was restored from one in the target."""
+    inherited = [
+        mark for mark in marks.completed(timelines) if mark.timeline.partition(".")[0] != cluster_id
+    ]
+    ancestors = tuple(dict.fromkeys(mark.timeline for mark in inherited))
+    if not any(timeline.ancestry.intersection(ancestors) for timeline in timelines):
+        return None
+    revision = max([mark.revision for mark in inherited] + [one for _, one in marks.records])
+    ends = {timeline.end.timeline: timeline.end.index for timeline in timelines}
+    return Origin(ancestors, revision, ends)

@@ -1,0 +1,69 @@
+"""The names and the stored format of continuous backups."""
+
+import pytest
+from msgspec.structs import replace
+
+from kvorum.backup.files import (
+    File,
+    decode_segment,
+    encode_segment,
+    files_of,
+    time_text,
+)
+from kvorum.mvcc.changes import Replay
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import Record
+from tests.unit.storage.logs import flipped
+
+
+def full(index: int, series: str = "c.1") -> File:
+    return File("kv", index * 1000, series, index, index)
+
+
+def test_names_round_trip_and_other_files_are_ignored() -> None:
+    file = File("a-b.c", 1_795_402_800_007, "ab12.cd", 9, 12, 10, 5550, True, True)
+    assert file.name == "a-b.c-20261123T030000.007Z-ab12.cd-r9-i12-a10-t5550-u.changes.age"
+    others = [
+        "kvorum-20261123T030000Z-r5.snapshot",
+        f"{file.name}.1f2e3d4c.unfinished",
+        file.name.replace("1123", "1399"),
+    ]
+    assert files_of([file.name, *others, full(3).name]) == [full(3), file]
+
+
+# --- Format version 1 ------------------------------------------------------------------------
+
+STORED_NAME = "kvorum-20270115T080000.400Z-c.1-r2-i4-a0-t400-u.changes"
+STORED = bytes.fromhex(
+    "4b564f52554d43310c000000931200cf000001a3185c5190170000009910a1630402cf5236d62c3aeda1500100cd"
+    "0190cd01901400000095059500020100019195a3616e6e0101a09090903a0000009311929401cd012cc401ff96c4"
+    "0131010101a0a09402cd0190c401ff96c40131010202a16caa746578742f706c61696e9193a16ccd1388cd145000"
+    "00000032177d4696d911971b2fc32b9c141fd19656ab573622df5549d313beedcf4004"
+)
+"""A segment with a user, a lease and two puts. Every later release must restore it."""
+
+
+def test_a_segment_of_version_1_is_restored() -> None:
+    [file] = files_of([STORED_NAME])
+    replay = Replay(StateMachine(), 0, 99, 1 << 62)
+    replay.add(decode_segment(file, STORED))
+    replay.verify()
+    machine = replay.finish()
+    assert dict(machine.store) == {b"\xff": Record(b"1", 1, 2, 2, "l", "text/plain")}
+    assert (list(machine.users.users), time_text(replay.time_ms)) == (
+        ["ann"],
+        "2027-01-15T08:00:00.400Z",
+    )
+    assert b"".join(encode_segment(file, bytes(decode_segment(file, STORED)))) == STORED
+
+
+def test_any_damage_to_a_segment_is_detected() -> None:
+    [file] = files_of([STORED_NAME])
+    for offset in range(len(STORED)):
+        for content in (flipped(STORED, offset), STORED[:offset]):
+            with pytest.raises(ValueError, match=r"checksum is wrong|format version"):
+                decode_segment(file, content)
+    with pytest.raises(ValueError, match="renamed"):
+        decode_segment(replace(file, revision=3), STORED)
+    with pytest.raises(ValueError, match="format version 3; use a newer release"):
+        decode_segment(file, b"KVORUMC3")
