@@ -4,6 +4,7 @@ import os
 from argparse import Namespace
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
+from dataclasses import replace
 from pathlib import Path
 
 from msgspec import Struct, structs
@@ -91,7 +92,7 @@ def run_save(client: Client, arguments: Namespace, console: Console) -> int:
 @contextmanager
 def _download(client: Client, timeout_s: float | None, console: Console) -> Iterator[SavedBackup]:
     """Open a backup download. Without a leader, fall back to a node's possibly stale state."""
-    _avoid_unresponsive(client, min(timeout_s or _PROBE_S, _PROBE_S))
+    _avoid_unresponsive(client, timeout_s or BACKUP_START_TIMEOUT_S)
     with ExitStack() as stack:
         newest = client.cluster.snapshot(timeout_s=timeout_s)
         try:
@@ -108,12 +109,13 @@ def _download(client: Client, timeout_s: float | None, console: Console) -> Iter
         yield backup
 
 
-def _avoid_unresponsive(client: Client, probe_s: float) -> None:
+def _avoid_unresponsive(client: Client, timeout_s: float) -> None:
     """Probe all endpoints, and make the client avoid those that do not respond.
 
-    A backup can take minutes to start, so a frozen node would otherwise block for that long.
+    A backup can take minutes to start, so a frozen node would otherwise block for that long. If
+    none responds, wait for one as long as for the backup.
     """
-    shell = shell_of(client)
+    shell, probe_s = shell_of(client), min(timeout_s, _PROBE_S)
 
     def is_silent(endpoint: str) -> bool:
         try:
@@ -131,7 +133,7 @@ def _avoid_unresponsive(client: Client, probe_s: float) -> None:
     silent = [endpoint for endpoint, is_so in probes if is_so]
     if len(silent) == len(endpoints):
         try:
-            shell.run(calls.node_status())  # retry in case they are only slow
+            shell.run(replace(calls.node_status(), first_byte_s=timeout_s))
         except DeadlineExceeded as error:
             if not any(reason.startswith("503 ") for reason in error.reasons.values()):
                 raise

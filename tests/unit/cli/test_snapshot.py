@@ -154,8 +154,9 @@ class TestSaveCommand:
                     super().answer(request)
 
         monkeypatch.setattr("kvorum.cli.snapshot._PROBE_S", 0.05)
+        monkeypatch.setattr("kvorum.cli.session.TIMEOUT_S", 0.1)  # of all other requests
         with serving(SlowNode(backup.read_bytes())) as node:
-            run = kvorum(f"snapshot save {tmp_path}/copy --endpoint {node.url} --timeout 2s")
+            run = kvorum(f"snapshot save {tmp_path}/copy --endpoint {node.url}")
         assert (run.code, run.err) == (0, "")
 
     def test_all_silent(self, tmp_path: Path) -> None:
