@@ -1,7 +1,7 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 
-import { claimed } from "../src/locks/claims.ts";
+import { claimed, claimKey } from "../src/locks/claims.ts";
 
 test("the oldest key holds the lock, and the others wait in order", () => {
   const item = (key: string, createRevision: number) => ({ key, createRevision, preview: `"${createRevision}"`, lease: key.split("/")[2]! });
@@ -30,6 +30,25 @@ test("other keys under the lock prefix are ignored", () => {
   ];
   const claim = { key: "_locks/job/x", createRevision: 4, lease: "x" };
   deepEqual(claimed([...others, ...notes, claim]), [
-    { kind: "lock", name: "job", claims: [{ lease: "x", token: 4, value: "" }] },
+    { kind: "lock", name: "job", claims: [{ lease: "x", token: 4, value: "", isHeld: true }] },
   ]);
+});
+
+test("a semaphore has as many holders as its limit", () => {
+  const items = [1, 2, 3].map((number) => ({
+    key: `_locks/a%2Fb:semaphore/l${number}`,
+    createRevision: number,
+    preview: `{"holder":"web:${number}","limit":2}`,
+    lease: `l${number}`,
+  }));
+  const [one] = claimed(items);
+  deepEqual([one!.kind, one!.name, claimKey(one!, one!.claims[0]!)], ["semaphore", "a/b", items[0]!.key]);
+  deepEqual(
+    one!.claims.map(({ value, isHeld }) => [value, isHeld]),
+    [
+      ['"web:1"', true],
+      ['"web:2"', true],
+      ['"web:3"', false],
+    ],
+  );
 });

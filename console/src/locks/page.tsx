@@ -12,7 +12,7 @@ import { below, may, single } from "../session.ts";
 import { consistency, isLeaderless, isLive, now } from "../status.ts";
 import { follow } from "../stream.ts";
 import { failure } from "../texts.ts";
-import { type Claim, type Claimed, claimed, type ClaimKey, claimKeys, encodedName } from "./claims.ts";
+import { type Claim, type Claimed, claimed, type ClaimKey, claimKey, claimKeys } from "./claims.ts";
 
 interface Lease {
   id: string;
@@ -79,15 +79,17 @@ function Left({ all, lease }: { all: Coordination; lease: string }) {
   return <span class="left">{left === null ? "" : `${duration(left)} left`}</span>;
 }
 
+const waiters = (one: Claimed): Claim[] => one.claims.filter((claim) => !claim.isHeld);
+
 function ClaimLine({ all, one, claim, place }: { all: Coordination; one: Claimed; claim: Claim; place: number }) {
-  const key = `_${one.kind}s/${encodedName(one.name)}/${claim.lease}`;
+  const role = one.kind === "election" ? "leader" : "holder";
   return (
-    <li class={place ? "" : "holder"}>
-      <span>{place ? `waiter ${place}` : one.kind === "lock" ? "holder" : "leader"}</span>
+    <li class={claim.isHeld ? "holder" : ""}>
+      <span>{claim.isHeld ? role : `waiter ${place + 1 - one.claims.length + waiters(one).length}`}</span>
       <bdi class="mono">{identity(claim)}</bdi>
       <span class="muted">token {count(claim.token)}</span>
       <Left all={all} lease={claim.lease} />
-      {!place && may("write", single(key)) && (
+      {claim.isHeld && may("write", single(claimKey(one, claim))) && (
         <button type="button" disabled={!isLive.value} onClick={() => (all.revoking.value = { lease: claim.lease, held: one })}>
           Release…
         </button>
@@ -103,11 +105,11 @@ function ClaimedCard({ all, one }: { all: Coordination; one: Claimed }) {
   return (
     <li>
       <h3>
-        <Icon name={one.kind === "lock" ? "lock" : "crown"} size={16} />
+        <Icon name={one.kind === "election" ? "crown" : "lock"} size={16} />
         <bdi class="mono">{visible(one.name)}</bdi>
         <span class="muted">
           {one.kind}
-          {one.claims.length > 1 && `, ${count(one.claims.length - 1)} waiting`}
+          {waiters(one).length > 0 && `, ${count(waiters(one).length)} waiting`}
         </span>
       </h3>
       <ol>
@@ -135,7 +137,8 @@ function RevokeLease({ all, lease, held }: { all: Coordination } & Revocation) {
     all.revoking.value = null;
     void all.refresh();
   };
-  const [holder, next] = held?.claims ?? [];
+  const holder = held?.claims.find((claim) => claim.lease === lease);
+  const [next] = held ? waiters(held) : [];
   const { keys = [], keyCount = 0 } = attached.value ?? {};
   return (
     <FormDialog

@@ -2,7 +2,6 @@
 
 import math
 import os
-import platform
 import signal
 import subprocess
 import threading
@@ -22,8 +21,9 @@ from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, 
 from kvorum.cli.session import with_client
 from kvorum.cli.values import from_word
 from kvorum.client import Client
+from kvorum.client.calls import Kind, queue_key
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, PermissionDenied
-from kvorum.client.leasing import Keeper, is_transient, lease_clock
+from kvorum.client.leasing import Keeper, is_transient, lease_clock, process_name, semaphore_queue
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
 from kvorum.client.sync.shell import shell_of
@@ -64,21 +64,21 @@ def _show(leader: Claim | None, arguments: Namespace, console: Console) -> None:
     value = json_line(leader.value) if leader else ""
     console.print_result(
         arguments.output,
-        json=json_line({"leader": _leader_fields(leader) if leader else None}),
+        json=json_line({"leader": _claim_fields(leader) if leader else None}),
         raw=value,
         text=f"{printable(value)} leads with token {leader.token}" if leader else "no leader",
     )
 
 
-def _leader_fields(leader: Claim) -> dict[str, object]:
-    return {"lease": leader.lease, "token": leader.token, "value": leader.value}
+def _claim_fields(claim: Claim) -> dict[str, object]:
+    return {"lease": claim.lease, "token": claim.token, "value": claim.value}
 
 
 def _lead(client: Client, arguments: Namespace, console: Console) -> NoReturn:
     """Campaign, then stay leader until a signal arrives or leadership is lost."""
     lost = InterruptibleEvent()
     word = arguments.value
-    value = f"{platform.node()}:{os.getpid()}" if word is None else Raw(from_word(word, arguments))
+    value = process_name() if word is None else Raw(from_word(word, arguments))
     client.elections.show(arguments.name)  # fail early if the cluster is unreachable
     with (
         signals.graceful_termination(),
@@ -87,7 +87,7 @@ def _lead(client: Client, arguments: Namespace, console: Console) -> NoReturn:
         leader = Claim(leadership.lease_id, leadership.token, value)
         console.print_result(
             arguments.output,
-            json=json_line({"name": arguments.name, **_leader_fields(leader)}),
+            json=json_line({"name": arguments.name, **_claim_fields(leader)}),
             raw=str(leader.token),
             text=f"leads {printable(arguments.name)} with token {leader.token}; Ctrl-C resigns",
         )
@@ -274,17 +274,40 @@ def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
         raise usage_error("--show cannot be combined with a COMMAND")
     queue = client.locks.show(arguments.name)
     holder, waiting = queue.holder, len(queue.queue)
-    if holder is None:
+    permits = _semaphore_entries(client, arguments.name)
+    if holder is None and not permits:
         raise CommandFailed(Exit.NOT_FOUND, f"lock {printable(arguments.name)} is not held")
-    held = {"lease": holder.lease, "token": holder.token}
-    waits = f"; {waiting}{' or more' * queue.more} waiting" if waiting else ""
+    held = _claim_fields(holder) if holder else None
+    fields: dict[str, object] = {"holder": held, "waiting": waiting, "more": queue.more}
+    lines = []
+    if holder is not None:
+        waits = f"; {waiting}{' or more' * queue.more} waiting" if waiting else ""
+        lines.append(f"held by {_described(holder)}{waits}")
+    if permits:
+        fields["semaphore"] = [_claim_fields(one) | {"held": one.held} for one in permits]
+        lines += [
+            f"semaphore {'held' if one.held else 'awaited'} by {_described(one)}" for one in permits
+        ]
     console.print_result(
         arguments.output,
-        json=json_line({"holder": held, "waiting": waiting, "more": queue.more}),
-        raw=str(holder.token),
-        text=f"held by lease {holder.lease} with token {holder.token}{waits}",
+        json=json_line(fields),
+        raw=str((holder or permits[0]).token),
+        text="\n".join(lines),
     )
     return Exit.DONE
+
+
+def _semaphore_entries(client: Client, name: str) -> list[Claim]:
+    """Return the holders and waiters of the semaphore with this name, in order."""
+    try:
+        return semaphore_queue(client.range(prefix=f"{queue_key(Kind.SEMAPHORE, name)}/"))
+    except PermissionDenied:  # The grant covers only the lock.
+        return []
+
+
+def _described(claim: Claim) -> str:
+    who = "" if claim.value is None else f" ({printable(json_line(claim.value))})"
+    return f"lease {claim.lease} with token {claim.token}{who}"
 
 
 def _report_holder(client: Client, arguments: Namespace, console: Console) -> None:
@@ -297,8 +320,8 @@ def _report_holder(client: Client, arguments: Namespace, console: Console) -> No
     if queue.holder is not None and console.stderr.isatty():
         waiting = f"; {len(queue.queue)} ahead in the queue" if queue.queue else ""
         console.warn(
-            f"kvorum: waiting for {printable(arguments.name)}, held by lease "
-            f"{queue.holder.lease}{waiting}"
+            f"kvorum: waiting for {printable(arguments.name)}, held by "
+            f"{_described(queue.holder)}{waiting}"
         )
 
 

@@ -17,7 +17,7 @@ import math
 import os
 import platform
 import time
-from collections.abc import Callable, Generator, Hashable, Iterator
+from collections.abc import Callable, Generator, Hashable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from threading import RLock
@@ -32,7 +32,7 @@ from kvorum.client.calls import Kind
 from kvorum.client.completion import HidesInternals
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Unavailable
 from kvorum.client.feeds import Pager, WatchFeed, WatchOptions
-from kvorum.client.model import Claim, Duration, Json, LeaseInfo
+from kvorum.client.model import Claim, Duration, Json, KeyValue, LeaseInfo
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.retry import Pause
 from kvorum.client.txn import Comparison, key, put
@@ -380,6 +380,23 @@ class SemaphorePlan(ClaimPlan):
             f"all {self._limit} permits of the semaphore {self.name!r} are held; "
             f"{claim.position - self._limit} other clients were waiting ahead of this one"
         )
+
+
+def semaphore_queue(items: Iterable[KeyValue]) -> list[Claim]:
+    """Return the entries of a semaphore in order, from its keys.
+
+    An entry of release 0.5 records neither its holder nor the limit, and counts as held.
+    """
+    claims = []
+    entries = sorted((item for item in items if item.lease), key=lambda one: one.create_revision)
+    for position, item in enumerate(entries):
+        fields = item.value if isinstance(item.value, dict) else {}
+        limit = fields.get("limit")
+        is_held = not isinstance(limit, int) or position < limit
+        claims.append(
+            Claim(item.lease, item.create_revision, fields.get("holder"), position, is_held)
+        )
+    return claims
 
 
 # --- Local validity of a lease ---------------------------------------------------------------

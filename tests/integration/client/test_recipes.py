@@ -2,6 +2,8 @@
 
 import asyncio
 import json
+import os
+import platform
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
@@ -366,6 +368,21 @@ async def test_all_waiters_notice_permits_that_are_released_together(
     await asyncio.wait_for(waiting, 7)
     for permit in permits:
         await call(permit.release)
+
+
+async def test_the_cli_shows_who_holds_and_awaits_a_semaphore(
+    url: str, other: Client, name: str
+) -> None:
+    def entries() -> list[tuple[str, bool]]:
+        printed, _ = CommandLine(url).shown("lock", name, "--show", "-o", "json")
+        return [(one["value"], one["held"]) for one in json.loads(printed)["semaphore"]]
+
+    me = f"{platform.node()}:{os.getpid()}"
+    with other.semaphore(name, 1):
+        waiting = asyncio.create_task(call(other.semaphore(name, 1).acquire))
+        await soon(lambda: entries() == [(me, True), (me, False)])
+        assert CommandLine(url).shown("lock", name, "--show")[0].count(f'("{me}")\n') == 2
+    (await waiting).release()
 
 
 @pytest.mark.parametrize("limit", [0, -1, 1.5, True])

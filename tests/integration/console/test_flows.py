@@ -6,6 +6,8 @@ from pathlib import Path
 import httpx
 from selenium.webdriver import Chrome
 
+from kvorum.client import Client
+from kvorum.client.leasing import process_name
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.test_editing import EXACT, put, raw
 from tests.support.browser import requested
@@ -137,6 +139,18 @@ def test_a_stuck_lock_is_released_from_its_row(page: ConsolePage, store: httpx.C
     page.wait("the holder is gone", lambda: "web-1" not in page.text)
     assert store.get("/locks/stuck").json()["holder"]["value"] == "web-2"
     store.delete(f"/leases/{waiter['lease']}")
+
+
+def test_a_semaphore_lists_its_holders_by_process(page: ConsolePage, store: httpx.Client) -> None:
+    with (
+        Client(str(store.base_url)) as client,
+        client.semaphore("flow/exports", 2, ttl_s=600),
+        client.semaphore("flow/exports", 2, ttl_s=600),
+    ):
+        page.open("locks")
+        page.sees("flow/exports", "semaphore")
+        assert page.text.count(f'"{process_name()}"') == 2
+        assert "waiter" not in page.text
 
 
 def test_history_is_compacted(page: ConsolePage, store: httpx.Client) -> None:

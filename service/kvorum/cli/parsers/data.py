@@ -381,7 +381,7 @@ def _add_lock(commands: Commands) -> None:
     wait = lock.one_of()
     wait.duration("--wait TIME", "how long to wait for the lock (default: no limit)")
     wait.flag("--no-wait", "fail immediately if the lock is held")
-    wait.flag("--show", "print the current holder")
+    wait.flag("--show", "print the current holder, and the holders of the semaphore NAME")
     summary = "what to do with COMMAND when the lock is lost (default: kill)"
     lock.add("--lost", summary, choices=("kill", "warn"), default="kill")
 

@@ -1,6 +1,7 @@
 """`kvorum lock` and `kvorum elect`, as processes that compete."""
 
 import json
+import platform
 import shlex
 import signal
 import sys
@@ -112,9 +113,10 @@ class TestLock:
         with kvorum.started("lock", name, "-o", "json") as process:
             held = json.loads(line_of(process))
             shown = kvorum("lock", name, "--show").out
-            assert shown == f"held by lease {held['lease']} with token {held['token']}\n"
+            who = f"{platform.node()}:{process.pid}"
+            assert shown == f'held by lease {held["lease"]} with token {held["token"]} ("{who}")\n'
             told = kvorum("lock", name, "--show", "-o", "json").json
-            assert told["holder"] == {"lease": held["lease"], "token": held["token"]}
+            assert told["holder"] == {"lease": held["lease"], "token": held["token"], "value": who}
         assert (
             "cannot be combined with a COMMAND"
             in kvorum("lock", name, "--show", "--", "true", code=2).err
