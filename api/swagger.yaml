@@ -4040,7 +4040,7 @@ paths:
         in: path
         required: true
         description: The `requestId` of a response, or the Idempotency-Key of a request, percent-encoded.
-        example: order-4711-put
+        example: 7c9e6679f4254d0e
         schema:
           type: string
           maxLength: 128

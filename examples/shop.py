@@ -5,17 +5,19 @@ Run any number of workers: `uvicorn shop:create_app --factory --workers 4`.
 
 import os
 import socket
-import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from uuid import uuid4
 
 from apscheduler.schedulers.asyncio import AsyncIOScheduler
 from fastapi import FastAPI, HTTPException
 
 from kvorum.client import AsyncClient
+
+EPOCH = datetime.fromtimestamp(0, UTC)
+"""The start of the schedule, which aligns the runs of all workers."""
 
 
 @dataclass
@@ -39,17 +41,20 @@ def create_app(report_interval_s: float = 60) -> FastAPI:
     workers = kv.mirror("shop/workers/")
 
     async def write_report() -> None:
-        """Run in every worker. They all compute the same tick, and `once` picks one of them."""
-        tick = int(time.time() / report_interval_s)
+        """Run in every worker. They all compute the same tick, and `once` picks one of them.
+
+        The tick is the planned time, which keeps growing even if the interval is changed.
+        """
+        now, interval = datetime.now(UTC), timedelta(seconds=report_interval_s)
+        tick = now - (now - EPOCH) % interval
         if await kv.once("shop/report", tick):
             report = Report(await kv.value("shop/visits", 0), worker)
-            await kv.put(f"shop/reports/{tick}", report, ttl_s=3600)
+            await kv.put(f"shop/reports/{tick.isoformat()}", report, ttl_s=3600)
 
     @asynccontextmanager
     async def lifespan(_: FastAPI) -> AsyncIterator[None]:
         scheduler = AsyncIOScheduler()
-        epoch = datetime.fromtimestamp(0, UTC)  # Aligns the runs of all workers with the ticks.
-        scheduler.add_job(write_report, "interval", seconds=report_interval_s, start_date=epoch)
+        scheduler.add_job(write_report, "interval", seconds=report_interval_s, start_date=EPOCH)
         async with kv, kv.register(f"shop/workers/{worker}", os.getpid()), settings, workers:
             scheduler.start()
             yield

@@ -1,5 +1,6 @@
 """Tests of the example against real nodes. The kvorum_… fixtures come with kvorum."""
 
+import time
 from itertools import islice
 
 from fastapi.testclient import TestClient
@@ -36,6 +37,17 @@ def test_one_worker_writes_each_report(kvorum_client):
     ):
         keys = [change.events[0].key for change in islice(changes, 5)]
     assert len(set(keys)) == 5
+
+
+def test_reports_continue_with_a_longer_interval(kvorum_client):
+    now = time.time()
+    for seconds_ago in range(256, 0, -1):  # The runs of an earlier deployment.
+        kvorum_client.once("shop/report", int(now) - seconds_ago)
+    with (
+        kvorum_client.watch(prefix="shop/reports/") as changes,
+        TestClient(create_app(report_interval_s=1.1)),
+    ):
+        assert next(changes)
 
 
 def test_the_counter_survives_a_failover(kvorum_cluster):

@@ -124,7 +124,7 @@ def write_id(chosen: str | None) -> str:
     if not _REQUEST_ID.fullmatch(chosen):
         raise InvalidRequest(
             "request_id must be 1 to 128 visible ASCII characters without spaces, "
-            'for example "order-4711-put"'
+            "for example a random UUID"
         )
     return chosen
 

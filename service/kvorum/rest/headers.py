@@ -208,7 +208,7 @@ def parse_request_id(text: bytes, name: str) -> str:
     if not _REQUEST_ID.fullmatch(text):
         raise InvalidRequest(
             f"{name} must be one value of 1 to 128 visible ASCII characters without spaces, "
-            'for example "order-4711-put"'
+            "for example a random UUID"
         )
     return text.decode("ascii")
 

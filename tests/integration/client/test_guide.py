@@ -149,7 +149,7 @@ def test_an_application_connects_as_documented(tmp_path: Path) -> None:
         node.close()
     assert code == 0, printed
     assert '"value":"hello"' in printed
-    first, retried = re.findall(r'"order-1042","success":true,[^}]*"revision":(\d+)', printed)
+    first, retried = re.findall(r'"7c9e6679f4254d0e","success":true,[^}]*"revision":(\d+)', printed)
     assert first == retried
 
 

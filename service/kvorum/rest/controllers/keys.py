@@ -769,7 +769,7 @@ CommandId = Annotated[
     in_path(
         "id",
         "The `requestId` of a response, or the Idempotency-Key of a request, percent-encoded.",
-        "order-4711-put",
+        "7c9e6679f4254d0e",
         max_length=128,
     ),
 ]
