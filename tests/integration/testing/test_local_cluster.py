@@ -122,11 +122,11 @@ async def test_fixtures_share_one_empty_store(
     assert os.environ["KVORUM_ENDPOINT"] == kvorum_url
 
 
-def run_pytest(directory: Path, *options: str) -> str:
+def run_pytest(directory: Path, *options: str, **variables: str) -> str:
     command = [sys.executable, "-m", "pytest", "-q", "-Werror", *UNRELATED_PLUGINS, *options]
     environ = {**os.environ, "KVORUM_ENDPOINT": "http://production.invalid", "KVORUM_USER": "me"}
     done = subprocess.run(
-        command, cwd=directory, env=environ, capture_output=True, text=True, check=False
+        command, cwd=directory, env=environ | variables, capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
@@ -160,6 +160,47 @@ def test_xdist_workers_get_separate_stores(tmp_path: Path) -> None:
     assert "20 passed" in run_pytest(tmp_path, "-n2")
 
 
+def test_module_level_clients_use_the_test_nodes(node: LocalCluster, tmp_path: Path) -> None:
+    application = """
+        import os
+        from kvorum.client import AsyncClient, Client
+
+        kv, explicit = Client.from_env(), Client(os.environ["KVORUM_ENDPOINT"])
+        async_kv = AsyncClient.from_env()
+        kv.put("written on import", 1)
+        settings = kv.mirror("settings/").start()
+        kv.register("me", "up").start()
+    """
+    tests = """
+        import asyncio, app, pytest
+
+        @pytest.mark.parametrize("number", range(2))
+        def test_one_node(kvorum_client, number):
+            assert app.settings.current == {}
+            app.kv.increment("settings/n"), app.explicit.increment("settings/n")
+            assert asyncio.run(app.async_kv.increment("settings/n")) == 3
+            assert [item.key for item in kvorum_client.range()] == ["me", "settings/n"]
+
+        @pytest.mark.parametrize("number", [1, 2])
+        def test_session(kvorum_session_client, number):
+            assert app.kv.increment("n") == kvorum_session_client.value("n") == number
+
+        def test_three_nodes(kvorum_cluster):
+            assert len(app.kv.cluster.members().members) == 3
+
+        def test_session_again(kvorum_session_url):
+            assert app.kv.value("n") == 2
+    """
+    (tmp_path / "app.py").write_text(dedent(application))
+    (tmp_path / "test_app.py").write_text(dedent(tests))
+    (tmp_path / "grpc.py").write_text("raise SystemExit('a node imported the project')")
+    with Client(node.endpoints) as developers:
+        revision = developers.put("last", 1).revision
+        environ = {"KVORUM_ENDPOINT": node.endpoints[0], "KVORUM_USER": "", "PYTHONPATH": "."}
+        assert "6 passed" in run_pytest(tmp_path, **environ)
+        assert developers.put("last", 2).revision == revision + 1
+
+
 def test_the_example_application() -> None:
     options = "-pno:cacheprovider", "-Wignore:Using `httpx` with `starlette.testclient`"
-    assert "5 passed" in run_pytest(Path(__file__).parents[3] / "examples", *options)
+    assert "6 passed" in run_pytest(Path(__file__).parents[3] / "examples", *options)

@@ -11,6 +11,7 @@ therefore kills the ones that it inherited from this module.
 The interface mirrors ``aio.runtime``, because the generated modules use both.
 """
 
+import _thread
 import atexit
 import os
 import sys
@@ -87,25 +88,42 @@ def _after_fork() -> None:
         return
     if util := sys.modules.get("multiprocessing.util"):  # Its children skip the atexit handlers.
         util.register_after_fork(_stop_all, lambda stop: util.Finalize(None, stop, exitpriority=0))
-    expects_patch = "gevent.monkey" in sys.modules and not is_cooperative()
-    if expects_patch:
-        import_module("gevent.events").subscribers.append(_on_gevent_event)
-    delay_s = _PATCH_WAIT_S if expects_patch else _RESUME_DELAY_S
-    never = threading.Event()
-
-    def resume_later() -> None:
-        never.wait(delay_s)
-        _resume_all()
-
-    if expects_patch:  # threading could not remove a thread from its table after the patch.
-        import_module("_thread").start_new_thread(resume_later, ())
+    if is_cooperative():
+        sys.modules["gevent"].spawn_later(_RESUME_DELAY_S, _resume_all)
     else:
-        spawn(resume_later, "kvorum-resume")
+        _Resumption().start()
 
 
-def _on_gevent_event(event: object) -> None:
-    if type(event).__name__ == "GeventDidPatchAllEvent":
-        _resume_all()
+class _Resumption:
+    """Resumes the recipes in a child that gevent may be about to patch.
+
+    A thread that runs during the patch can deadlock, because its locks and its ID change under it.
+    """
+
+    def __init__(self) -> None:
+        self._is_patching = False
+        self._timer = threading.Lock()  # Unlike an Event, it stays native after the patch.
+        self._timer.acquire()
+
+    def start(self) -> None:
+        if "gevent.monkey" in sys.modules:
+            import_module("gevent.events").subscribers.append(self._on_gevent_event)
+        _thread.start_new_thread(self._run, ())  # threading would lose track of it in the patch.
+
+    def _on_gevent_event(self, event: object) -> None:
+        if type(event).__name__ == "GeventWillPatchAllEvent":
+            self._is_patching = True
+        elif type(event).__name__ == "GeventDidPatchAllEvent":
+            _resume_all()
+
+    def _run(self) -> None:
+        self._timer.acquire(timeout=_RESUME_DELAY_S)
+        if "gevent" in sys.modules:
+            self._timer.acquire(timeout=_PATCH_WAIT_S)
+        if not self._is_patching:
+            _resume_all()
+            if is_cooperative():  # gevent was imported after the fork. Its hub runs in this thread.
+                sys.modules["gevent"].wait()
 
 
 def _resume_all() -> None:

@@ -1,0 +1,211 @@
+"""The how-to on production servers: its own code and commands, under the real servers.
+
+The servers run side by side against one node, each with its own name in place of "shop".
+"""
+
+import os
+import re
+import shlex
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+import httpx
+import pytest
+from celery import Celery
+
+from kvorum.client import Client
+from tests.support.nodes import NodeProcess
+from tests.support.plain_http import NO_TLS
+from tests.support.ports import free_port
+from tests.support.wait import eventually
+
+PAGE = (Path(__file__).parents[3] / "docs/how-to/run-in-production-servers.md").read_text()
+FILES = dict(re.findall(r"^```python\n# (\S+)\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL))
+NAMES = ("flask", "django", "celery", "uvicorn")
+COMMANDS = dict(zip(NAMES, re.findall(r"^```sh\n(.*)$", PAGE, re.MULTILINE), strict=True))
+
+DJANGO_PROJECT = """
+import shop
+from django.http import JsonResponse
+from django.urls import path
+
+SECRET_KEY, ALLOWED_HOSTS, ROOT_URLCONF = "test", ["*"], __name__
+urlpatterns = [path("", lambda request: JsonResponse(shop.greet()))]
+"""
+
+
+class Server:
+    """One of the page's commands, running in a directory with the page's files."""
+
+    def __init__(self, name: str, directory: Path, client: Client) -> None:
+        self.name = name
+        self.processes = 3 if name in ("flask", "celery") else 2  # These start in the parent.
+        self._client = client
+        self._last_seen = ""
+        self._port = free_port()
+        self._log = directory / "log"
+        self._broker = {
+            "broker_url": "filesystem://",
+            "broker_transport_options": dict.fromkeys(
+                ("data_folder_in", "data_folder_out", "control_folder"), str(directory / "queue")
+            )
+            | {"polling_interval": 0.1},
+            "worker_enable_remote_control": False,
+        }
+        (directory / "queue").mkdir(parents=True)
+        config = "".join(f"{key} = {value!r}\n" for key, value in self._broker.items())
+        for file, code in (FILES | {"project.py": DJANGO_PROJECT, "broker.py": config}).items():
+            (directory / file).write_text(code.replace('"shop/', f'"{name}/'))
+        program, *arguments = shlex.split(COMMANDS[name])
+        environ = {
+            "KVORUM_ENDPOINT": client.router.current,
+            "GUNICORN_CMD_ARGS": f"--bind 127.0.0.1:{self._port} --no-control-socket",
+            "UVICORN_PORT": str(self._port),
+            "DJANGO_SETTINGS_MODULE": "project",
+            "CELERY_CONFIG_MODULE": "broker",
+        }
+        with self._log.open("w") as log:
+            self.process = subprocess.Popen(
+                [Path(sys.executable).with_name(program), *arguments],
+                cwd=directory,
+                env=os.environ | environ,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                start_new_session=True,
+            )
+
+    def close(self) -> None:
+        with suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+        print(f"--- {self.name} ---\n{self._last_seen}\n{self.log()}")
+
+    def log(self) -> str:
+        return self._log.read_text()
+
+    def registered(self) -> set[int]:
+        keys = self._client.range(prefix=f"{self.name}/workers/")
+        return {int(item.key.rpartition(":")[2]) for item in keys}
+
+    def candidates(self) -> set[int]:
+        election = self._client.elections.show(f"{self.name}/reports")
+        claims = [election.holder, *election.queue] if election.holder else []
+        return {int(claim.value.rpartition(":")[2]) for claim in claims}
+
+    def await_workers(self, *, without: set[int]) -> set[int]:
+        """Wait until every process is registered and campaigns. Return the children's IDs."""
+
+        def have_started() -> bool:
+            registered, candidates = self.registered() - without, self.candidates() - without
+            self._last_seen = f"registered: {registered}, candidates: {candidates}"
+            return len(registered) == self.processes and registered == candidates
+
+        eventually(f"the workers of {self.name} start", have_started)
+        return self.registered() - without - {self.process.pid}
+
+    def await_report(self) -> None:
+        key = f"{self.name}/last-report"
+        self._client.delete(key, missing_ok=True)
+        eventually(f"the job of {self.name} runs", lambda: self._client.value(key, None))
+
+    def await_greeting(self, greeting: str, *, stale: bool = False) -> None:
+        expected = {"greeting": greeting, "stale": stale}
+        eventually(f"{self.name} serves {expected}", lambda: self._greeting() == expected)
+
+    def _greeting(self) -> object:
+        if self.name == "celery":
+            key = f"{self.name}/greeted"
+            self._client.delete(key, missing_ok=True)
+            with Celery(set_as_current=False, changes=self._broker, fixups=[]) as app:
+                app.send_task("tasks.store_greeting")
+            return eventually("the task runs", lambda: self._client.value(key, None))
+        with suppress(httpx.TransportError):  # Its worker is being replaced.
+            return httpx.get(f"http://127.0.0.1:{self._port}", verify=NO_TLS).json()
+        return None
+
+
+def await_exit(pids: set[int]) -> None:
+    def is_running(pid: int) -> bool:
+        try:
+            os.kill(pid, 0)
+        except ProcessLookupError:
+            return False
+        return True
+
+    eventually(f"the processes {pids} exit", lambda: not any(map(is_running, pids)))
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
+    own = NodeProcess(tmp_path)
+    try:
+        own.start()
+        yield own
+    finally:
+        own.close()
+
+
+@pytest.mark.timeout(300)
+def test_the_servers_survive_a_reload_an_outage_and_sigterm(
+    node: NodeProcess, tmp_path: Path
+) -> None:
+    with ExitStack() as stack:
+        client = stack.enter_context(Client(node.url))
+        servers = []
+        for name in NAMES:
+            client.put(f"{name}/settings/greeting", "Hello")
+            servers.append(Server(name, tmp_path / name, client))
+            stack.callback(servers[-1].close)
+        workers = {server: server.await_workers(without=set()) for server in servers}
+        for server in servers:
+            server.await_greeting("Hello")
+
+        reload(workers)
+        change_greeting(client, servers, "Hi")
+
+        node.stop(signal.SIGKILL)
+        flask, django, _, uvicorn = servers
+        for server in (flask, django):
+            server.process.send_signal(signal.SIGHUP)
+        await_exit(workers[flask] | workers[django])
+        for server in (flask, django, uvicorn):
+            server.await_greeting("Hi", stale=True)
+
+        node.start()
+        change_greeting(client, servers, "Back")
+        for server in servers:  # The leases of workers that exited meanwhile have to expire.
+            server.await_workers(without=set())
+        terminate(servers)
+
+
+def change_greeting(client: Client, servers: list[Server], greeting: str) -> None:
+    for server in servers:
+        client.put(f"{server.name}/settings/greeting", greeting)
+    for server in servers:
+        server.await_greeting(greeting)
+        server.await_report()
+
+
+def reload(workers: dict[Server, set[int]]) -> None:
+    """Replace all workers, and check that the old ones have released everything as they exit."""
+    for server in workers:
+        server.process.send_signal(signal.SIGHUP)
+    for server, old in workers.items():
+        await_exit(old)
+        assert not old & (server.registered() | server.candidates())
+    for server, old in workers.items():
+        workers[server] = server.await_workers(without=old)
+
+
+def terminate(servers: list[Server]) -> None:
+    for server in servers:
+        server.process.terminate()
+    for server in servers:
+        assert server.process.wait(60) == 0
+        assert (server.registered(), server.candidates()) == (set(), set())
+        assert "Traceback" not in server.log()

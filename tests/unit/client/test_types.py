@@ -1,0 +1,60 @@
+"""The types in public signatures can be imported, and type checkers catch wrong uses of them."""
+
+import re
+import subprocess
+import sys
+from importlib.util import find_spec
+from pathlib import Path
+
+import pytest
+
+import kvorum.client
+from tools.generate_python_docs import DOCUMENT
+
+USAGE = Path(__file__).with_name("typed_usage.py")
+FROM_ELSEWHERE = {
+    *("Any", "Callable", "Iterable", "Iterator", "Mapping", "Path", "Self", "Sequence", "Unpack"),
+    *("None", "True", "False", "BaseTransport", "TracerProvider"),
+}
+
+
+def test_every_type_in_the_reference_is_exported() -> None:
+    stubs = "".join(
+        re.findall(r"^```python\n(.*?)^```", DOCUMENT.read_text(), re.MULTILINE | re.DOTALL)
+    )
+    signatures = re.sub(r'""".*"""', "", stubs)
+    assert set(re.findall(r"\b[A-Z][a-z]\w+", signatures)) - FROM_ELSEWHERE <= {
+        *kvorum.client.__all__
+    }
+
+
+@pytest.mark.parametrize("name", [n for n in kvorum.client.__all__ if n.startswith("Async")])
+def test_each_client_has_its_own_types(name: str) -> None:
+    asynchronous, blocking = getattr(kvorum.client, name), getattr(kvorum.client, name[5:])
+    assert asynchronous is not blocking
+    if isinstance(blocking, type):
+        assert asynchronous.__module__ == blocking.__module__.replace(".sync.", ".aio.")
+
+
+def test_all_exported_names_exist() -> None:
+    assert all(hasattr(kvorum.client, name) for name in kvorum.client.__all__)
+
+
+def mypy() -> list[str]:
+    return [sys.executable, "-m", "mypy", "--follow-imports=silent"]
+
+
+def pyright() -> list[str]:
+    """Return the command of the bundled program. Its Python wrapper would look for updates."""
+    program = Path(find_spec("pyright").origin).with_name("dist") / "index.js"
+    return ["node", str(program), "--pythonpath", sys.executable]
+
+
+@pytest.mark.deploy
+@pytest.mark.parametrize("checker", [mypy, pyright])
+def test_type_checkers_reject_exactly_the_wrong_uses(checker: object) -> None:
+    lines = enumerate(USAGE.read_text().splitlines(), 1)
+    wrong = {number for number, line in lines if line.endswith("# rejected")}
+    done = subprocess.run([*checker(), USAGE], capture_output=True, text=True, check=False)
+    reported = re.findall(r"typed_usage\.py:(\d+):(?:\d+ -)? error", done.stdout)
+    assert set(map(int, reported)) == wrong, done.stdout + done.stderr
