@@ -95,6 +95,7 @@ async def closed_node(
     async with cluster_of(1, None, audit, **options) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
+        await cluster.until(lambda: not member.service.cluster_uid.is_awaited)
         node = ClosedNode(member.auth)
         await node.add_user("root", role="root")
         await member.auth.internal.users.change(SetMode(mode))
