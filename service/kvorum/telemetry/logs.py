@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from threading import Condition, Thread
+from time import monotonic
 from typing import Final, Literal, TextIO
 
 import msgspec
@@ -32,6 +33,10 @@ _COLOURS = {"DEBUG": "2", "WARNING": "33", "ERROR": "31", "CRITICAL": "1;31"}
 _MESSAGE_WIDTH = 40
 WAITING_BYTES_MAX: Final = 1 << 20
 """The size of the lines that may wait for a slow reader. Further lines are dropped."""
+WRITE_S: Final = 0.01
+"""How long a caller waits for its line, so that a process that is killed next does not lose it."""
+BACKOFF_S: Final = 1.0
+"""After a wait in vain, callers do not wait for this long, nor while earlier lines are queued."""
 FLUSH_S: Final = 1.0
 """How long an exiting process waits for its last lines to be written."""
 _DROPPED: Final = "log lines were dropped, because the log could not be written"
@@ -88,6 +93,7 @@ class NonBlockingHandler(logging.Handler):
         self._waiting_bytes_max = waiting_bytes_max
         self._lines: deque[bytes] = deque()  # includes the line that is being written
         self._waiting_bytes = 0
+        self._waits_from_s = 0.0
         self._is_closing = False
         self._changed = Condition()
         Thread(target=self._run, name="logs", daemon=True).start()
@@ -101,8 +107,11 @@ class NonBlockingHandler(logging.Handler):
         with self._changed:
             if self._waiting_bytes >= self._waiting_bytes_max:
                 self.dropped += 1
-            else:
-                self._queue(line)
+                return
+            may_wait = not self._lines and monotonic() >= self._waits_from_s
+            self._queue(line)
+            if may_wait and not self._changed.wait_for(lambda: not self._lines, WRITE_S):
+                self._waits_from_s = monotonic() + BACKOFF_S
 
     def flush(self) -> None:
         """Wait up to ``FLUSH_S`` for the queued lines. ``logging`` calls this at exit."""

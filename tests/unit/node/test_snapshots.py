@@ -196,17 +196,23 @@ async def test_an_unreadable_snapshot_replaces_no_local_one() -> None:
     await again.close()
 
 
+@pytest.mark.parametrize(
+    ("leader_level", "advice"),
+    [(NEWEST_LEVEL + 1, "upgrade this node"), (NEWEST_LEVEL, "leader's memory may be damaged")],
+)
 async def test_an_unreadable_snapshot_is_logged_and_sent_once(
-    caplog: pytest.LogCaptureFixture,
+    caplog: pytest.LogCaptureFixture, leader_level: int, advice: str
 ) -> None:
     [(snapshot, content), _] = UNREADABLE
     bench = Bench(await with_own_snapshots(MemoryFileSystem()))
+    bench.peers.levels[OTHER] = leader_level
     with caplog.at_level(logging.ERROR, "kvorum.node"):
         for _ in range(5):
             assert await bench.send(snapshot, content) == [len(content)], "no bytes are missing"
             bench.clock.advance(RETRY_S)
     [record] = [record for record in caplog.records if record.name == "kvorum.node"]
     assert "cannot be loaded" in record.message
+    assert advice in record.message
     assert f"format level {NEWEST_LEVEL + 1}: this release knows" in str(vars(record)["why"])
     assert (bench.failures, bench.installed) == (1, [])
 

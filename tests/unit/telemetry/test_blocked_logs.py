@@ -4,6 +4,7 @@ import fcntl
 import json
 import logging
 import os
+import select
 from collections.abc import Iterator
 from typing import BinaryIO
 
@@ -59,6 +60,14 @@ def test_a_full_pipe_does_not_prevent_the_exit(monkeypatch: pytest.MonkeyPatch) 
         patch.setattr(logs, "FLUSH_S", 0.01)
         logging.getLogger().handlers[0].flush()  # It would hang here.
     assert dropped_lines()
+
+
+def test_a_line_is_written_before_the_call_returns_if_the_reader_keeps_up(
+    pipe: BinaryIO, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(logs, "WRITE_S", 60)
+    log.info("last words")
+    assert select.select([pipe], [], [], 0)[0]
 
 
 def test_lines_for_a_closed_pipe_are_counted_as_dropped(pipe: BinaryIO) -> None:
