@@ -10,6 +10,9 @@ SAMPLES_MIN = 6
 OBJECTS_SLACK = 20
 SLACK = {RESIDENT: 8192, BLOCKS: 3000, DESCRIPTORS: 2, SERIES: 20}
 """The growth that is tolerated, however long the run is."""
+_CONTAINERS = [f"objects of builtins.{name}" for name in ("dict", "list", "tuple")]
+UNSETTLED_SLACK = SLACK | {BLOCKS: 10_000} | dict.fromkeys(_CONTAINERS, 200)
+"""The same for a run that is too short for the history and the outcomes to reach a steady state."""
 
 
 def growth(samples: Sequence[Counter[str]]) -> Counter[str]:
@@ -27,10 +30,11 @@ def growth(samples: Sequence[Counter[str]]) -> Counter[str]:
     return +Counter(rises)
 
 
-def leaks(samples: Sequence[Counter[str]]) -> list[str]:
+def leaks(samples: Sequence[Counter[str]], *, is_settled: bool = True) -> list[str]:
     """Describe each value that has grown by more than its slack."""
+    slack = SLACK if is_settled else UNSETTLED_SLACK
     return [
         f"{name} grew by {rise}, to {samples[-1][name]}"
         for name, rise in growth(samples).most_common()
-        if rise > SLACK.get(name, OBJECTS_SLACK)
+        if rise > slack.get(name, OBJECTS_SLACK)
     ]

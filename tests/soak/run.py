@@ -26,6 +26,8 @@ from tests.support.tracebacks import tracebacks
 
 WARM_UP_ROUNDS_MIN = 4
 ROUNDS_PER_OUTAGE = 11
+SETTLED_S = 60
+"""A shorter warm-up leaves request outcomes growing, because they are kept for at least 20 s."""
 STEP_S_MAX = 120
 REPORT_S = 120
 INTERRUPTED_SHARE_MAX = 0.1
@@ -63,6 +65,7 @@ class Soak:
     async def run(self, seconds: float, cpu_share: float) -> list[str]:
         """Run rounds for ``seconds``, but at least enough for a verdict. Return the problems."""
         cluster, started_s, used_s = self._cluster, time.monotonic(), self._cluster.cpu_s()
+        await asyncio.gather(*map(cluster.measure, cluster.nodes))  # This freezes what exists.
         await fill_tables(cluster.endpoint(cluster[1], "ETCD_ADDRESS"))
         warm_up = reports = 0
         while (elapsed_s := time.monotonic() - started_s) < seconds or (
@@ -77,7 +80,7 @@ class Soak:
             due_s = started_s + (cluster.cpu_s() - used_s) / cpu_share
             await asyncio.sleep(max(0, due_s - time.monotonic()))
         self._report(time.monotonic() - started_s)
-        return self._problems(warm_up)
+        return self._problems(warm_up, is_settled=seconds / 3 >= SETTLED_S)
 
     async def _round(self, count: int) -> None:
         cluster, number, tls = self._cluster, 1 + count % 2, count % 4 >= 2
@@ -113,11 +116,11 @@ class Soak:
             shown = ", ".join(f"{counts[n]} {n}" for n in (BLOCKS, RESIDENT, DESCRIPTORS, SERIES))
             self._say(f"{elapsed_s:.0f} s, {len(self.samples)} rounds, node {number}: {shown}")
 
-    def _problems(self, warm_up: int) -> list[str]:
+    def _problems(self, warm_up: int, *, is_settled: bool) -> list[str]:
         problems = []
         for number, samples in enumerate(zip(*self.samples[warm_up:], strict=True), 1):
             self._say(f"largest rises on node {number}: {dict(growth(samples).most_common(5))}")
-            problems += [f"node {number}: {leak}" for leak in leaks(samples)]
+            problems += [f"node {number}: {leak}" for leak in leaks(samples, is_settled=is_settled)]
         unsent = [" ".join(each) for each in OPERATIONS if each not in self._operations]
         unsent += sorted(METHODS.keys() - self._methods)
         if unsent:
