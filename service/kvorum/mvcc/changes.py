@@ -148,8 +148,8 @@ def _frames(
                     break
         if not rows:
             break
-        leases = filter(None, map(machine.lease, sorted(ids)))
-        yield encode_frame(Events(rows, [(one.id, one.ttl_ms, one.deadline_ms) for one in leases]))
+        leases = list(filter(None, map(machine.last_lease_row, sorted(ids))))
+        yield encode_frame(Events(rows, leases))
     yield END
 
 

@@ -85,6 +85,9 @@ TTL_MS_MAX: Final = 1 << 53
 NEWEST_MAX: Final = 1000
 """The number of most recently granted leases that can be listed in grant order."""
 
+ENDED_MAX: Final = 10_000
+"""Between this many and twice as many ended leases are remembered for continuous backups."""
+
 LeaseRow = tuple[str, int, int]
 """A lease as stored in a snapshot: ID, ttl_ms and deadline_ms."""
 LeasesView = FrozenMap[str, LeaseRow]
@@ -101,7 +104,10 @@ def lease_rows(view: LeasesView) -> Iterator[LeaseRow]:
 class Leases:
     """All leases, including expired ones that await removal. ``now_ms`` is always log time."""
 
-    __slots__ = ("_by_id", "_deadlines", "_granted", "_ids", "_sum", "_view", "newest")
+    __slots__ = (
+        *("_by_id", "_deadlines", "_ended", "_ended_before", "_granted"),
+        *("_ids", "_sum", "_view", "newest"),
+    )
 
     def __init__(self) -> None:
         self._by_id: tuple[dict[str, Lease], ...] = tuple({} for _ in range(_SHARDS))
@@ -110,6 +116,8 @@ class Leases:
         self._view: LeasesView | None = None
         self._sum = 0
         self._granted = 0  # the leases that are not implicit
+        self._ended: dict[str, LeaseRow] = {}  # not replicated: see last_row
+        self._ended_before: dict[str, LeaseRow] = {}
         self.newest: deque[Lease] = deque(maxlen=NEWEST_MAX)  # in grant order; some may be gone
 
     def __len__(self) -> int:
@@ -135,6 +143,23 @@ class Leases:
 
     def find(self, lease_id: str) -> Lease | None:
         return self._shard(lease_id).get(lease_id)
+
+    def last_row(self, lease_id: str) -> LeaseRow | None:
+        """Return a lease as it is, or as it was before it ended if this node remembers that.
+
+        The history has keys whose lease has ended, and a restore of them needs its TTL. The result
+        may differ between nodes, so no command may depend on it.
+        """
+        lease = self.find(lease_id)
+        if lease is None:
+            return self._ended.get(lease_id) or self._ended_before.get(lease_id)
+        return self._ended.get(lease_id) or _row(lease)
+
+    def _remember(self, lease: Lease) -> None:
+        if lease.id not in self._ended:
+            if len(self._ended) >= ENDED_MAX:
+                self._ended_before, self._ended = self._ended, {}
+            self._ended[lease.id] = _row(lease)
 
     def expiring(self, after_ms: int, until_ms: int) -> Iterator[Lease]:
         """Iterate over the leases with ``after_ms < deadline_ms <= until_ms``, earliest first."""
@@ -181,6 +206,7 @@ class Leases:
 
     def kill(self, lease: Lease, now_ms: int) -> None:
         """Expire a lease now, so that ``expire_leases`` deletes its remaining keys."""
+        self._remember(lease)
         self.move(lease, now_ms)
 
     def attach(self, lease_id: str, key: bytes) -> None:
@@ -200,6 +226,7 @@ class Leases:
         """Add a lease whose ID is not in use."""
         if self._view is not None:
             self._view.keep(lease.id, None)
+        self._ended.pop(lease.id, None)
         self._shard(lease.id)[lease.id] = lease
         self._ids.add(lease.id)
         self._deadlines.add((lease.deadline_ms, lease.id))
@@ -224,6 +251,7 @@ class Leases:
         assert not lease.key_count, "the lease's keys must be deleted first"
         if self._view is not None:
             self._view.lose(lease.id, _row(lease))
+        self._remember(lease)
         del self._shard(lease.id)[lease.id]
         self._ids.remove(lease.id)
         self._deadlines.remove((lease.deadline_ms, lease.id))

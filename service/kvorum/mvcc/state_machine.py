@@ -29,7 +29,7 @@ from kvorum.mvcc.format_level import (
     WHOLE_LEASES_LEVEL,
 )
 from kvorum.mvcc.hashing import combine
-from kvorum.mvcc.leases import Lease, Leases
+from kvorum.mvcc.leases import Lease, LeaseRow, Leases
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
@@ -168,6 +168,10 @@ class StateReads:
     def lease(self, lease_id: str) -> Lease | None:
         """Return a lease, or None if it does not exist or has expired."""
         return self._leases.get(lease_id, self.time_ms)
+
+    def last_lease_row(self, lease_id: str) -> LeaseRow | None:
+        """Return a lease's TTL and deadline, even if it has ended recently."""
+        return self._leases.last_row(lease_id)
 
     def leases(self, after: str, limit: int) -> Sequence[Lease]:
         """Return up to ``limit`` unexpired leases with IDs greater than ``after``, in order."""

@@ -169,7 +169,22 @@ def test_leases_restart_but_the_ttl_of_a_key_runs_on() -> None:
     followed.poll()
     restored = followed.restored(3)
     left = {lease.id: lease.deadline_ms - restored.time_ms for lease in restored.leases("", 9)}
-    assert left == {"kept": 60_000, "ttl-2": 30_000, "brief": UNKNOWN_TTL_MS}
+    assert left == {"kept": 60_000, "ttl-2": 30_000, "brief": 60_000}
+
+
+@pytest.mark.parametrize("is_remembered", [True, False])
+def test_a_key_that_is_deleted_before_its_batch_keeps_its_ttl(*, is_remembered: bool) -> None:
+    followed = Followed()
+    followed.put(b"a", ttl_ms=10**9)
+    followed.apply(Delete("mistake", b"a"))
+    if not is_remembered:  # The node restarts from a snapshot.
+        followed.machine = copy_of(followed.machine, with_past=True)
+    followed.poll()
+    replay = Replay(followed.base, EPOCH_MS, 1, UNLIMITED)
+    replay.add(memoryview(followed.batches[0]))
+    [lease] = replay.finish().leases("", 9)
+    expected = (10**9, []) if is_remembered else (UNKNOWN_TTL_MS, [lease.id])
+    assert (lease.ttl_ms, replay.guessed_leases) == expected
 
 
 def test_users_are_those_of_the_restored_revision_without_logins() -> None:
