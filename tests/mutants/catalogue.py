@@ -8,12 +8,14 @@ from tests.mutants.corruption import CORRUPTION
 from tests.mutants.disks import DISKS
 from tests.mutants.reconfiguration import RECONFIGURATION
 from tests.mutants.requests import REQUESTS
+from tests.mutants.timing import TIMING
 from tests.mutants.workloads import WORKLOADS
 
 _ALL = (
     *CONSENSUS,
     *RECONFIGURATION,
     *REQUESTS,
+    *TIMING,
     *DISKS,
     *COPIES,
     *CORRUPTION,

@@ -21,6 +21,7 @@ from tests.mutants.rules_kit import keep_to
 from tests.mutants.snapshot_kit import restore
 from tests.mutants.soak_kit import abandon, find_leak
 from tests.mutants.state_kit import freeze
+from tests.mutants.timing import TIMING_KITS
 from tests.mutants.twin_kit import compare
 from tests.mutants.workload_kits import WORKLOAD_KITS
 from tests.simulation.copy_scenarios import play_one
@@ -97,6 +98,7 @@ KITS: Mapping[str, Kit] = {
     "twin": compare,
     "rules": keep_to,
     **WORKLOAD_KITS,
+    **TIMING_KITS,
     "soak": find_leak,
     "copies": play_one,
     "abandoned": abandon,

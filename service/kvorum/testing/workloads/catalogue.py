@@ -11,6 +11,7 @@ from kvorum.testing.workloads.corruption import Corruption
 from kvorum.testing.workloads.etcd import Etcd
 from kvorum.testing.workloads.members import Moves, ReadReplicas, Upgrade
 from kvorum.testing.workloads.quorum_loss import QuorumLoss
+from kvorum.testing.workloads.stale_age import StaleAge
 from kvorum.testing.workloads.values import Values
 
 WORKLOADS: tuple[type[Workload], ...] = (
@@ -19,6 +20,7 @@ WORKLOADS: tuple[type[Workload], ...] = (
     Etcd,
     Bulk,
     Values,
+    StaleAge,
     Administration,
     ContinuousBackup,
     Upgrade,
