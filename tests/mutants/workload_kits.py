@@ -15,6 +15,7 @@ from kvorum.testing.workloads.base import Workload
 from kvorum.testing.workloads.bulk import Bulk
 from kvorum.testing.workloads.continuous_backup import ContinuousBackup
 from kvorum.testing.workloads.etcd import Etcd
+from kvorum.testing.workloads.etcd_locks import EtcdLocks
 from kvorum.testing.workloads.members import Moves, ReadReplicas
 from kvorum.testing.workloads.quorum_loss import QuorumLoss
 from kvorum.testing.workloads.values import Values
@@ -41,6 +42,7 @@ def alone(workload: type[Workload], faults: tuple[str, ...], seed: int) -> Repor
 WORKLOAD_KITS: Mapping[str, Callable[[int], Report]] = {
     "etcd": partial(alone, Etcd, ()),
     "etcd with stalls": partial(alone, Etcd, ("stalled disk", "isolate the leader")),
+    "etcd locks": partial(alone, EtcdLocks, ("stalled disk",)),
     "bulk": partial(alone, Bulk, ()),
     "values": partial(alone, Values, ()),
     "administration": partial(alone, Administration, ()),

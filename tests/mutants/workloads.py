@@ -1,6 +1,7 @@
 """Mutants for the simulator's workloads. Each is paired with the check that must detect it."""
 
 from kvorum.etcd import txn
+from kvorum.etcd.concurrency import Candidates
 from kvorum.etcd.kv import KeyValues
 from kvorum.etcd.leader import _RetryingCall
 from kvorum.etcd.watch import ClientWatch
@@ -63,12 +64,21 @@ VERDICTS = (
     ),
     (
         Mutant(
+            "etcd-lock-without-waiting",
+            "a lock is granted while an older key is in its queue",
+            ("etcd locks",),
+            (Edit(Candidates, "hold", "if predecessor is None:", "if True:"),),
+        ),
+        "was granted, but the queue was",
+    ),
+    (
+        Mutant(
             "sliced-delete-visible",
             "readers see a revision while it is only partly applied",
             ("etcd",),
             (Edit(StateMachine, "resume", "if shadow is None else shadow", ""),),
         ),
-        "log says|watch",
+        "log says",
     ),
     (
         Mutant(

@@ -18,4 +18,5 @@ The modules can also be used separately::
     checks             the Raft invariants
     linearizability    the linearizability checker
     oracle             a reference model that replays the committed log
+    workloads          further clients, operators and faults, each with its checks
 """

@@ -9,6 +9,7 @@ from typing import TypeVar
 from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Outcome
 from kvorum.node.service import KvService
+from kvorum.raft.types import Index
 from kvorum.testing.linearizability import Answer, Kind, Operation
 from kvorum.testing.oracle import Oracle
 from kvorum.testing.sim_clients import Actor, Line, Machine
@@ -127,6 +128,11 @@ class Workload:
         if not is_unknown:
             told.refused.append(request_id)
         return None
+
+    def appended_s(self, index: int) -> float:
+        """Return the loop time at which a leader appended the committed entry ``index``."""
+        invariants = self.cluster.invariants
+        return invariants.born_s[Index(index), invariants.decided[Index(index)].entry.term]
 
     def saw(self, revision: int, start_s: float, *, created: bool = False) -> None:
         """Record that a linearizable call that started at ``start_s`` has returned a revision."""

@@ -9,6 +9,7 @@ from kvorum.testing.workloads.continuous_backup import ContinuousBackup
 from kvorum.testing.workloads.copies import Copies
 from kvorum.testing.workloads.corruption import Corruption
 from kvorum.testing.workloads.etcd import Etcd
+from kvorum.testing.workloads.etcd_locks import EtcdLocks
 from kvorum.testing.workloads.members import Moves, ReadReplicas, Upgrade
 from kvorum.testing.workloads.quorum_loss import QuorumLoss
 from kvorum.testing.workloads.stale_age import StaleAge
@@ -18,6 +19,7 @@ WORKLOADS: tuple[type[Workload], ...] = (
     Copies,
     Corruption,
     Etcd,
+    EtcdLocks,
     Bulk,
     Values,
     StaleAge,

@@ -16,7 +16,6 @@ from kvorum.mvcc.changes import BatchHead, Received, Replay, decode_frame, encod
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.service import KvService
-from kvorum.raft.types import Index
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.log_clock import CLOCK_FAULTS
 from kvorum.testing.memory_fs import MemoryFileSystem
@@ -99,9 +98,9 @@ class ContinuousBackup(Workload):
 
     def _check_time(self, oracle: Oracle, revision: int, until_ms: int) -> None:
         """Require that a restore to a time has no write that the leader accepted after it."""
-        invariants, index = self.cluster.invariants, Index(oracle.made_by[revision])
+        index = oracle.made_by[revision]
         if index and not CLOCK_FAULTS & self.cluster.trace.faults.keys():
-            appended_ms = invariants.born_s[index, invariants.decided[index].entry.term] * 1000
+            appended_ms = self.appended_s(index) * 1000
             if appended_ms > until_ms + _ROUNDING_MS:
                 raise WrongAnswer(f"a restore to {until_ms} ms has a write of {appended_ms:.0f} ms")
 

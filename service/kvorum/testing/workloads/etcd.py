@@ -5,7 +5,6 @@ from random import Random
 from msgspec.structs import replace
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.raft.types import Index
 from kvorum.testing.oracle import Oracle
 from kvorum.testing.sim_cluster import ClusterOptions
 from kvorum.testing.workloads.base import Workload
@@ -49,8 +48,4 @@ class Etcd(Workload):
         check_calls(past, self._keys.calls, store.compacted)
         for watch in self._watches:
             check_watch(past, watch, store.compacted)
-        check_renewals(store, self._leases.renewals, self._appended_s)
-
-    def _appended_s(self, index: int) -> float:
-        invariants = self.cluster.invariants
-        return invariants.born_s[Index(index), invariants.decided[Index(index)].entry.term]
+        check_renewals(store, self._leases.renewals, self.appended_s)

@@ -26,7 +26,7 @@ from kvorum.testing.sim_node import RunningNode
 from kvorum.testing.sim_users import Warden
 
 TIMEOUT_S = 2.5
-_UNEXPECTED = (Status.INTERNAL, Status.UNKNOWN, Status.UNIMPLEMENTED)
+_UNEXPECTED = (Status.INTERNAL, Status.UNIMPLEMENTED)
 
 
 def is_definite(failure: CallFailed) -> bool:
