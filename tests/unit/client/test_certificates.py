@@ -4,6 +4,8 @@ import asyncio
 import shutil
 import socket
 import ssl
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -68,6 +70,26 @@ async def test_calls_and_watches_show_the_new_one(
                 assert (await first_of(other)).revision == 1
             assert (await first_of(watch)).revision == 2
     assert seen == ["bob", "carol", "dave"]
+
+
+def test_a_client_created_before_the_patch_of_gevent_uses_tls(
+    node: Node, authority: Authority
+) -> None:
+    program = """if True:
+        import sys
+        from kvorum.client import Client
+
+        url, ca, cert, key = sys.argv[1:]
+        client = Client(url, ca_file=ca, cert_file=cert, key_file=key)
+        from gevent import monkey
+
+        monkey.patch_all()
+        with client.watch("k") as changes:
+            print(client.value("k"), next(changes).revision)
+    """
+    node.socket = server_context(authority).wrap_socket(node.socket, server_side=True)
+    arguments = node.url.replace("http:", "https:"), authority.ca, *authority.user("alice")
+    assert subprocess.check_output([sys.executable, "-c", program, *arguments]) == b"k 1\n"
 
 
 async def test_a_name_may_end_with_a_dot(
