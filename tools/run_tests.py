@@ -8,6 +8,8 @@ The selected tests are split into jobs by folder and run by four workers. Tests 
 mostly wait but have deadlines to meet, so they run at normal priority. Jobs that only compute run
 beside them at a lower priority, which keeps all cores busy.
 
+The summary lists when each job started, its wall and CPU time, and its slowest tests.
+
 With pytest arguments, a single pytest process runs instead.
 """
 
@@ -76,6 +78,8 @@ NICE_TIMEOUT_S = 900
 """Per-test timeout of low-priority jobs, which other jobs can starve for a while."""
 
 NO_TESTS_COLLECTED = 5
+SLOWEST_SHOWN = 8
+DURATION = re.compile(r"[\d.]+s (setup|call|teardown) +tests/")
 COUNT = re.compile(r"(\d+) (passed|failed|error|skipped)")
 FAILURE = re.compile(r"(FAILED|ERROR) tests/")
 SUMMARY = re.compile(r"=+ .*\b(passed|failed|errors?|skipped)\b.* in [\d.]+s.*=+$")
@@ -127,6 +131,16 @@ def plan(tiers: Collection[str]) -> list[Job]:
     return jobs
 
 
+class Timing(NamedTuple):
+    """The cost of a finished job. ``cpu_s`` includes the processes that its tests waited for."""
+
+    wall_s: float
+    cpu_s: float
+    started_s: float
+    name: str
+    slowest: Sequence[str]
+
+
 class Worker(threading.Thread):
     """Run jobs one after the other, prefix their output and count their results."""
 
@@ -134,6 +148,7 @@ class Worker(threading.Thread):
         super().__init__(name=name)
         self.counts: Counter[str] = Counter()
         self.failures: list[str] = []
+        self.timings: list[Timing] = []
         self.finished = False
         self._options = options
         self._queues = queues
@@ -152,10 +167,12 @@ class Worker(threading.Thread):
         command = [sys.executable, "-m", "pytest", *job.folders, *self._options, "--color=no"]
         command += [f"--ignore={folder}" for folder in job.ignored]
         command += ["-o", f"cache_dir=.pytest_cache/{self.name}"]
+        command += [f"--durations={SLOWEST_SHOWN}", "--durations-min=1"]
         if job.niceness:
             command = ["nice", "-n", str(job.niceness), *command, f"--timeout={NICE_TIMEOUT_S}"]
         started_s = time.monotonic()
         known_failures = len(self.failures)
+        slowest = []
         with subprocess.Popen(
             command,
             cwd=ROOT,
@@ -167,10 +184,16 @@ class Worker(threading.Thread):
             assert process.stdout is not None, "stdout is a pipe"
             for line in process.stdout:
                 self._record(line.rstrip())
-        name, code = " ".join(job.folders), process.returncode
+                if DURATION.match(line):
+                    slowest.append(line.rstrip())
+            _, status, usage = os.wait4(process.pid, 0)
+            code = process.returncode = os.waitstatus_to_exitcode(status)
+        name, wall_s = " ".join(job.folders), time.monotonic() - started_s
+        cpu_s = usage.ru_utime + usage.ru_stime
+        self.timings.append(Timing(wall_s, cpu_s, started_s, name, slowest))
         if code not in (0, NO_TESTS_COLLECTED) and len(self.failures) == known_failures:
             self.failures.append(f"ERROR {name}: pytest exited with code {code}")
-        self._record(f"{name}: exit code {code} after {time.monotonic() - started_s:.0f} s")
+        self._record(f"{name}: exit code {code} after {wall_s:.0f} s ({cpu_s:.0f} s of CPU)")
 
     def _record(self, line: str) -> None:
         print(f"{self.name} | {line}\n", end="", flush=True)
@@ -178,6 +201,16 @@ class Worker(threading.Thread):
             self.failures.append(line)
         if SUMMARY.match(line):
             self.counts.update({outcome: int(number) for number, outcome in COUNT.findall(line)})
+
+
+def print_timings(timings: Iterable[Timing], started_s: float) -> None:
+    """Print the jobs, longest first. Their start is relative to ``started_s``."""
+    print(f"\n{'start':>7} {'wall':>7} {'CPU':>7}  job, and its slowest tests")
+    for job in sorted(timings, reverse=True):
+        times_s = (job.started_s - started_s, job.wall_s, job.cpu_s)
+        print(*(f"{each:5.0f} s" for each in times_s), "", job.name)
+        for test in job.slowest:
+            print(f"{'':27}{test}")
 
 
 def run_jobs(jobs: Sequence[Job], options: Sequence[str]) -> int:
@@ -201,6 +234,7 @@ def run_jobs(jobs: Sequence[Job], options: Sequence[str]) -> int:
     failures += [f"ERROR worker {each.name} crashed" for each in workers if not each.finished]
     used = os.times()
     cpu_s = used.children_user + used.children_system
+    print_timings((timing for worker in workers for timing in worker.timings), started_s)
     print("", *failures, sep="\n")
     elapsed_s = time.monotonic() - started_s
     print(f"{elapsed_s:.0f} s ({cpu_s:.0f} s of CPU), {counts['skipped']} skipped")
