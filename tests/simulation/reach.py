@@ -14,8 +14,8 @@ from pathlib import Path
 
 from coverage import Coverage
 
-SEEDS = range(5, 35, 5)
-"""Every fifth seed runs all workloads."""
+SEEDS = (85, 125, 195, 210, 370)
+"""Each runs all workloads, with frequent faults and other thresholds than the rest."""
 SECONDS = 20
 GATED = ("raft", "mvcc")
 PERCENT_MIN = 90

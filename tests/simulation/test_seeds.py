@@ -14,8 +14,6 @@ from kvorum.testing.simulation import run_seed
 from tests.simulation import reach
 from tests.support.compiled import skip_if_compiled
 
-FRESH_SEEDS = 2
-
 
 @pytest.mark.timeout(900)  # It uses half a minute of CPU time, at a low priority in CI.
 def test_the_fixed_seeds_pass_and_reach_raft_mvcc_and_every_command() -> None:
@@ -35,6 +33,7 @@ def test_too_little_reach_is_a_problem() -> None:
     ]
 
 
-@pytest.mark.parametrize("number", range(FRESH_SEEDS))
-def test_a_fresh_seed(number: int) -> None:
-    assert run_seed(secrets.randbits(32) + number).entries
+def test_fresh_seeds() -> None:
+    first = secrets.randbits(32)
+    for seed in (first, first + 1):
+        assert run_seed(seed, seconds=30).entries

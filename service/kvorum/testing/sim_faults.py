@@ -100,8 +100,8 @@ class Faults:
 def draw(random: Random, kinds: Sequence[str]) -> FaultOptions:
     """Choose at random which faults a seed uses, how often and for how long."""
     share = random.choice((0.15, 0.4, 0.8))
-    return FaultOptions(
-        kinds=tuple(kind for kind in kinds if random.random() < share),
+    return FaultOptions(  # The kinds are drawn last, so that a new one does not change the rest.
         pause_s=random.choice((0.3, 1.0, 3.0)),
         lasting_s=random.choice(((0.01, 0.5), (0.05, 3.0), (1.0, 6.0))),
+        kinds=tuple(kind for kind in kinds if random.random() < share),
     )

@@ -161,6 +161,8 @@ class _Simulation:
         reconciling = asyncio.ensure_future(operator.run())
         for machine in cluster.machines:
             cluster.start(machine)
+        # Some clusters form undisturbed, so that the nodes' own first writes precede all others.
+        await asyncio.sleep(self._random_for("start").choice((0.0, 0.0, 1.0)))
         cluster.start_clients()
         await faults.run(kinds, chosen, until_s)
         faults.heal()
