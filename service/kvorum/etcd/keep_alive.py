@@ -180,11 +180,13 @@ async def _renew(node: KvService, leases: Mapping[int, str], renewed: _Renewed) 
         ttls_ms = await _renew_together(node, list(leases.values()))
     except (KvorumError, CallFailed) as error:
         renewed.update(dict.fromkeys(leases, error))
-        if isinstance(error, PermissionDenied) and len(leases) > 1:
-            await _renew_permitted(node, leases, renewed)
+        is_denied = isinstance(error, PermissionDenied)
     else:
+        is_denied = False
         for number, ttl_ms in zip(leases, ttls_ms, strict=True):
             renewed[number] = ttl_ms // 1000
+    if is_denied and len(leases) > 1:
+        await _renew_permitted(node, leases, renewed)
 
 
 async def _renew_permitted(node: KvService, leases: Mapping[int, str], renewed: _Renewed) -> None:
