@@ -17,9 +17,9 @@ from kvorum.node.types import KeyQuery, ReadResult
 from kvorum.raft.state import State
 from kvorum.testing import simulate
 from kvorum.testing.memory_fs import MemoryFile
-from kvorum.testing.simulation import Failed, run_seed
+from kvorum.testing.simulation import Failed, Focus, run_seed
 
-SEEDS = range(3, 18)  # The first two are slow and covered by other tests.
+SEEDS = range(3, 18)  # The first two are slow.
 SECONDS = 30.0
 
 
@@ -88,7 +88,7 @@ def test_finds(
 
 def hunt() -> None:
     for seed in SEEDS:
-        run_seed(seed, seconds=SECONDS)
+        run_seed(seed, seconds=SECONDS, focus=Focus(workloads=()))
 
 
 def test_a_failure_travels_between_processes() -> None:

@@ -15,7 +15,7 @@ from tests.simulation import reach
 from tests.support.compiled import skip_if_compiled
 
 
-@pytest.mark.timeout(900)  # It uses half a minute of CPU time, at a low priority in CI.
+@pytest.mark.timeout(900)  # It uses most of a minute of CPU time, at a low priority in CI.
 def test_the_fixed_seeds_pass_and_reach_raft_mvcc_and_every_command() -> None:
     skip_if_compiled("kvorum.mvcc.apply")  # Compiled statements cannot be measured.
     # A new process, because this one has run the modules' top-level statements already.

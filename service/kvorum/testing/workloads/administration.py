@@ -55,6 +55,7 @@ class Administration(Workload):
         # A seed with a warden leaves the mode to it, and the first two users.
         self._warden = next((u for u in self.cluster.users if isinstance(u, Warden)), None)
         self._is_set_up = False
+        self._due: list[int] = []
         self._tables: dict[int, Contents] = {}  # Copies from running nodes, by applied index.
         self._port = EtcdPort(self.cluster, self.line, self.random)
         self.add_client(*[self._change_users] * 16, self._change_mode, self._alarm, pause_s=0.2)
@@ -89,7 +90,11 @@ class Administration(Workload):
         if self._warden is not None and not self._warden.token:
             return
         if self._is_set_up:
-            await asyncio.gather(*map(self._change, self.random.sample(self._changes(), 3)))
+            changes = self._changes()
+            if not self._due:  # Every kind has its turn before one repeats.
+                self._due = self.random.sample(range(len(changes)), len(changes))
+            due, self._due = self._due[:3], self._due[3:]
+            await asyncio.gather(*(self._change(changes[position]) for position in due))
             return
         users = AddUser("root", "", ("root",)), AddUser("ann", "$2b$1", ("readers",))
         grant = GrantPermission("readers", Permission(Access.READ, _RANGES[0]))
