@@ -118,7 +118,7 @@ class _Unreadable(Exception):
 
 @contextmanager
 def _unreadable() -> Iterator[None]:
-    """Tell damage from errors that say nothing about the file, such as a lack of descriptors."""
+    """Convert errors that indicate damage, but not others such as a lack of descriptors."""
     try:
         yield
     except OSError as error:
