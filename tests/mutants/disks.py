@@ -2,7 +2,7 @@
 
 from kvorum.storage import segment, snapshot_store
 from kvorum.storage.recovery import Replay, SegmentScan
-from kvorum.storage.snapshot_file import SnapshotScan, SnapshotWriter
+from kvorum.storage.snapshot_file import SnapshotEncoder, SnapshotScan
 from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.storage.wal import LogWriter, Wal
 from kvorum.testing.memory_fs import MemoryFileSystem
@@ -142,7 +142,7 @@ DISKS = (
         "snapshot-renamed-before-sync",
         "a snapshot gets its name before its content is durable",
         ("disk", "simulator"),
-        (Edit(SnapshotWriter, "finish", "self._file.sync()", "pass"),),
+        (Edit(SnapshotEncoder, "finish", "self._file.sync()", "pass"),),
     ),
     Mutant(
         "snapshot-name-not-synced",
