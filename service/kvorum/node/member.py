@@ -287,7 +287,7 @@ class Member:
             is_quarantined=bool(self.quarantine.reason),
             duplicate_members=len(self.suspects.duplicates()),
             repairs=0 if store is None else store.repairs,
-            last_repair_timestamp_seconds=None if store is None else store.repaired_at_s,
+            last_repair_timestamp_seconds=0.0 if store is None else store.repaired_at_s,
         )
 
     def _on_fence_raised(self) -> None:

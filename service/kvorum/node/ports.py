@@ -181,8 +181,8 @@ class RepairStore(Protocol):
     def repairs(self) -> int: ...
 
     @property
-    def repaired_at_s(self) -> float | None:
-        """The Unix time of the last repair, or None."""
+    def repaired_at_s(self) -> float:
+        """The Unix time of the last repair, or 0."""
 
     def mark_outdated(self, reason: str) -> "Future[None]":
         """Durably mark the directory as an old or cloned copy. Fails with ``OSError``."""

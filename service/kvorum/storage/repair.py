@@ -110,7 +110,7 @@ class RepairFiles:
         self._space = space
         self._last = last = read_repairs(fs, path, now_s())
         self.repairs = last.count
-        self.repaired_at_s = last.time_s if last.count else None
+        self.repaired_at_s = last.time_s
         unreadable = _Outdated(member_id, f"its data directory has a damaged {OUTDATED}")
         mark = _read(fs, path / OUTDATED, _Outdated, unreadable)
         self.defect = damage or (mark.reason if mark and mark.member_id == member_id else "")

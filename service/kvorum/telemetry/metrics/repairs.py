@@ -6,12 +6,12 @@ from kvorum.telemetry.metrics.meters import SampledTopic
 
 
 class RepairSample(Struct, frozen=True, kw_only=True):
-    """The state of a node at scrape time. The time is None if it was never repaired."""
+    """The state of a node at scrape time."""
 
     is_quarantined: bool
     duplicate_members: int
     repairs: int
-    last_repair_timestamp_seconds: float | None
+    last_repair_timestamp_seconds: float
 
 
 _GAUGES = {
@@ -19,7 +19,7 @@ _GAUGES = {
     "diverged, or is an old or cloned copy. It is normally repaired within seconds.",
     "duplicate_members": "Members of which this node is called by two processes. One of them runs "
     "on a copy of the data directory, and should be stopped.",
-    "last_repair_timestamp_seconds": "Unix time of this node's last automatic repair, if any. "
+    "last_repair_timestamp_seconds": "Unix time of this node's last automatic repair, or 0. "
     "Check its disk and memory.",
 }
 
