@@ -61,6 +61,8 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         history_revisions_max=settings.history_revisions_max,
         history_age_s_max=_history_age_s(settings),
         history_bytes_max=settings.history_bytes_max,
+        history_age_s_min=_history_age_s_min(settings),
+        history_recent_bytes_max=settings.history_recent_bytes_max,
         quota_bytes=settings.quota_bytes,
         lease_checkpoint_s=settings.lease_checkpoint_ms / 1000,
         watchers_max=settings.watchers_max,
@@ -86,6 +88,16 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         etcd_address=_advertised_address(settings),
         is_read_replica=settings.read_replica,
     )
+
+
+def _history_age_s_min(settings: Settings) -> int:
+    """Return the history's minimum age. A limit that an operator has lowered stays strict."""
+    is_lowered = any(
+        getattr(settings, name) < Settings.model_fields[name].default
+        for name in ("history_revisions_max", "history_bytes_max")
+    )
+    is_set = "history_age_s_min" in settings.model_fields_set
+    return 0 if is_lowered and not is_set else settings.history_age_s_min
 
 
 def _history_age_s(settings: Settings) -> int:

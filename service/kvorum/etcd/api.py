@@ -41,6 +41,7 @@ from kvorum.node.auth.login import Caller
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.status import MemberView
+from kvorum.shared_limits import PEER
 from kvorum.tls.peer_certificate import PeerCertificate
 
 # --- Handlers -------------------------------------------------------------------------------------
@@ -351,7 +352,9 @@ class Callers:
         Return None if the credentials are not cached. Use :meth:`service_for` then.
         """
         auth = self._auth
-        return auth.anonymous if auth.ignores_credentials else auth.cached_service(caller_of(call))
+        found = auth.anonymous if auth.ignores_credentials else auth.cached_service(caller_of(call))
+        PEER.set(call.peer)
+        return found
 
     async def service_for(self, call: Call, *, may_wait: bool = False) -> KvService:
         """Authenticate a call, and return a service with the caller's permissions.
@@ -361,13 +364,15 @@ class Callers:
         """
         caller = caller_of(call)
         try:
-            return await self._auth.service_for(caller, may_wait=may_wait)
+            found = await self._auth.service_for(caller, may_wait=may_wait)
         except Unauthenticated as error:
             if caller.authorization:  # clients authenticate again and retry
                 raise EtcdError.INVALID_TOKEN.error() from error
             if caller.certificate is None:
                 raise EtcdError.USER_EMPTY.error() from error
             raise EtcdError.PERMISSION_DENIED.error() from error
+        PEER.set(call.peer)
+        return found
 
 
 def caller_of(call: Call) -> Caller:

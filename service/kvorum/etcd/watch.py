@@ -35,6 +35,7 @@ from kvorum.node.service import KvService
 from kvorum.node.types import ADDRESS, is_present, wait_until_caught_up
 from kvorum.node.watches.feed import Change, Changes, FrameCache, ProgressNotifier, is_cacheable
 from kvorum.node.watches.watch import Watch
+from kvorum.shared_limits import PEER
 
 _BATCH_MAX: Final = 1000
 _BATCH_BYTES_MAX: Final = 1 << 20
@@ -290,6 +291,7 @@ class WatchStream:
         Watches continue after the client has sent its last request.
         """
         ADDRESS.set(host_of(self._messages.call.peer))  # _receive's task has its own context
+        PEER.set(self._messages.call.peer)
         receiving = self._receive()
         try:
             while True:

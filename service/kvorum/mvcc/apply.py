@@ -47,7 +47,7 @@ from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.leases import Lease, Leases
 from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.store import KEY_BYTES, Store, charge, charge_of, charge_of_put
+from kvorum.mvcc.store import KEY_BYTES, LEASE_BYTES, Store, charge, charge_of, charge_of_put
 from kvorum.mvcc.types import (
     FULL_MESSAGE,
     LEASE_RESERVED_MESSAGE,
@@ -181,19 +181,24 @@ class Quota:
 
     ``is_full`` and ``alarms`` (the members with a NOSPACE alarm) are replicated state; the quota
     itself comes with each batch. A write that keeps the size within ``limit_bytes`` needs no
-    further check.
+    further check. The sizes that callers pass are those of the keys; granted leases are added here.
     """
 
-    __slots__ = ("_quota_bytes", "alarms", "is_full", "limit_bytes")
+    __slots__ = ("_leases", "_quota_bytes", "alarms", "is_full", "limit_bytes")
 
     def __init__(self, *, is_full: bool = False, alarms: Iterable[int] = ()) -> None:
         self.is_full = is_full
         self.alarms = frozenset(alarms)
         self._quota_bytes = 0
+        self._leases: Leases | None = None
         self.limit_bytes = NO_BOUND
 
-    def begin(self, stamp: Stamp) -> None:
-        """Use the storage quota in a new batch's stamp. An unstamped batch has no quota."""
+    def begin(self, stamp: Stamp, leases: Leases | None) -> None:
+        """Use the storage quota in a new batch's stamp. An unstamped batch has no quota.
+
+        ``leases`` is None at the format levels at which they do not count.
+        """
+        self._leases = leases
         self._quota_bytes = stamp.quota_bytes
         if self.is_full and not stamp.quota_bytes and stamp != UNSTAMPED:
             self.is_full = False
@@ -209,15 +214,30 @@ class Quota:
         if growth_bytes <= 0 or not self._quota_bytes:
             return False
         self.settle(size_bytes)
-        if not self.is_full and size_bytes + growth_bytes > self._quota_bytes:
+        if not self.is_full and size_bytes + self._lease_bytes() + growth_bytes > self._quota_bytes:
             self.is_full = True
             self._set_limit()
         return self.is_full
 
+    def take_lease(self, size_bytes: int) -> bool:
+        """Charge for a lease that is about to be granted, or return False if there is no space."""
+        if self._leases is None:
+            return not self.alarms
+        if self.rejects(size_bytes, LEASE_BYTES):
+            return False
+        self.limit_bytes -= LEASE_BYTES
+        return True
+
+    def _lease_bytes(self) -> int:
+        return 0 if self._leases is None else LEASE_BYTES * self._leases.granted
+
     def settle(self, size_bytes: int) -> None:
         """Clear ``is_full`` once the store has shrunk to ``RELIEF_PERCENT`` of the quota."""
         quota_bytes = self._quota_bytes
-        if self.is_full and quota_bytes and size_bytes * 100 <= quota_bytes * RELIEF_PERCENT:
+        if not (self.is_full and quota_bytes):
+            return
+        size_bytes += self._lease_bytes()
+        if size_bytes * 100 <= quota_bytes * RELIEF_PERCENT:
             self.is_full = False
             self._set_limit()
 
@@ -234,7 +254,7 @@ class Quota:
         elif not self._quota_bytes:
             self.limit_bytes = NO_BOUND
         else:
-            self.limit_bytes = -1 if self.is_full else self._quota_bytes
+            self.limit_bytes = -1 if self.is_full else self._quota_bytes - self._lease_bytes()
 
 
 # --- Writes -------------------------------------------------------------------------------
@@ -772,10 +792,10 @@ class Execution:
             return self._outcome(command, Status.CONFLICT, LEASE_RESERVED_MESSAGE, time_ms)
         if leases.find(command.lease) is not None:  # even if it has expired but still has keys
             return self._outcome(command, Status.CONFLICT, LEASE_TAKEN_MESSAGE, time_ms)
-        if self._quota.alarms:
-            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
-        if leases.granted >= self._store.thresholds.leases_max:
+        if leases.granted >= self._store.thresholds.leases_max and not self._quota.alarms:
             return self._outcome(command, Status.FULL, LEASES_FULL_MESSAGE, time_ms)
+        if not self._quota.take_lease(self._store.size_bytes):
+            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         leases.grant(command.lease, command.ttl_ms, time_ms)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 

@@ -2,7 +2,7 @@
 
 A batch is a fixed header followed by a MessagePack array of commands::
 
-    u8  version (2 or 3)
+    u8  version (2 to 5)
     u64 time_ms                 log time at which a leader appended the batch
     u32 outcomes_count_max      how many outcomes to retain after this batch
     u32 outcomes_age_s_max      and for how long, in log time
@@ -10,7 +10,9 @@ A batch is a fixed header followed by a MessagePack array of commands::
     u32 history_age_s_max       and for how long
     u64 history_bytes_max       and how many bytes of them
     u64 quota_bytes             size limit of the store; 0 for none
-    u64 checked_index           version 3 only; see below
+    u64 checked_index           versions 3 and 5; see below
+    u32 history_age_s_min       versions 4 and 5: younger revisions are kept beyond those limits,
+    u64 history_recent_bytes_max    unless the history exceeds this size
     ... MessagePack: [[tag, request_id, key, ...], ...]
 
 An empty batch is valid. It advances time, so that leases expire and old history is compacted while
@@ -225,7 +227,10 @@ Change = (
 _HEADER = struct.Struct(">BQIIIIQQ")
 _VERSION = 2
 _CHECKED = struct.Struct(">Q")
-_CHECKED_VERSION = 3
+_CHECKED_FLAG = 1
+_RECENT = struct.Struct(">IQ")
+_RECENT_VERSION = 4
+_NEWEST_VERSION = _RECENT_VERSION | _CHECKED_FLAG
 
 FIRST_ATTEMPT = (1 << 63) - 1
 """The ``after_index`` of a command that cannot have had an earlier attempt."""
@@ -580,6 +585,8 @@ class Stamp(Struct, frozen=True, gc=False):
     history_age_s_max: int = 0
     history_bytes_max: int = 0
     quota_bytes: int = 0
+    history_age_s_min: int = 0  # Other values than 0 require RECENT_HISTORY_LEVEL.
+    history_recent_bytes_max: int = 0
 
 
 UNSTAMPED = Stamp()
@@ -607,16 +614,15 @@ def encode_batch(
 
     ``checked_index`` requires the format level that supports users.
     """
-    header = _header(stamp)
-    if checked_index is not None:
-        header = bytes((_CHECKED_VERSION,)) + header[1:] + _CHECKED.pack(checked_index)
+    header = _header(stamp, checked_index)
     # 0xdd: MessagePack's array with a 32-bit length
     return b"".join((header, b"\xdd", len(commands).to_bytes(4, "big"), *commands))
 
 
 def stamped(batch: bytes, stamp: Stamp) -> bytes:
     """Return an encoded batch with its stamp (log time and limits) replaced by ``stamp``."""
-    return batch[:1] + _header(stamp)[1:] + batch[_HEADER.size :]
+    checked_index = checked_index_of(batch) if batch[0] & _CHECKED_FLAG else None
+    return _header(stamp, checked_index) + batch[_header_bytes(batch[0]) :]
 
 
 def checked_index_of(batch: bytes) -> int:
@@ -624,7 +630,7 @@ def checked_index_of(batch: bytes) -> int:
 
     The batch must be valid.
     """
-    if batch[0] == _VERSION:
+    if not batch[0] & _CHECKED_FLAG:
         return 0
     checked_index: int = _CHECKED.unpack_from(batch, _HEADER.size)[0]
     return checked_index
@@ -635,17 +641,17 @@ def decode_batch(batch: bytes) -> tuple[Stamp, list[Command]]:
 
     Raises ``ValueError`` if this release cannot read it.
     """
-    size_bytes = _HEADER.size
-    if batch and batch[0] != _VERSION:
-        if batch[0] != _CHECKED_VERSION:
-            raise ValueError(
-                f"batch version {batch[0]}: this release reads versions {_VERSION} and "
-                f"{_CHECKED_VERSION}"
-            )
-        size_bytes += _CHECKED.size
+    version = batch[0] if batch else _VERSION
+    if not _VERSION <= version <= _NEWEST_VERSION:
+        raise ValueError(
+            f"batch version {version}: this release reads versions {_VERSION} to {_NEWEST_VERSION}"
+        )
+    size_bytes = _header_bytes(version)
     if len(batch) < size_bytes:
         raise ValueError(f"batch of {len(batch)} bytes: its header alone takes {size_bytes}")
     _, *numbers = _HEADER.unpack_from(batch)
+    if version >= _RECENT_VERSION:
+        numbers += _RECENT.unpack_from(batch, size_bytes - _RECENT.size)
     try:
         commands = _decode(memoryview(batch)[size_bytes:])
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -653,9 +659,21 @@ def decode_batch(batch: bytes) -> tuple[Stamp, list[Command]]:
     return Stamp(*numbers), commands
 
 
-def _header(stamp: Stamp) -> bytes:
-    return _HEADER.pack(
-        _VERSION,
+def _header_bytes(version: int) -> int:
+    size_bytes = _HEADER.size + _CHECKED.size if version & _CHECKED_FLAG else _HEADER.size
+    return size_bytes + _RECENT.size if version >= _RECENT_VERSION else size_bytes
+
+
+def _header(stamp: Stamp, checked_index: int | None) -> bytes:
+    version, optional = _VERSION, b""
+    if stamp.history_age_s_min:
+        version = _RECENT_VERSION
+        optional = _RECENT.pack(stamp.history_age_s_min, stamp.history_recent_bytes_max)
+    if checked_index is not None:
+        version |= _CHECKED_FLAG
+        optional = _CHECKED.pack(checked_index) + optional
+    fixed = _HEADER.pack(
+        version,
         stamp.time_ms,
         stamp.outcomes_count_max,
         stamp.outcomes_age_s_max,
@@ -664,3 +682,4 @@ def _header(stamp: Stamp) -> bytes:
         stamp.history_bytes_max,
         stamp.quota_bytes,
     )
+    return fixed + optional

@@ -21,7 +21,9 @@ level  what it adds
        typed results in outcomes (:mod:`kvorum.mvcc.results`),
        renewals of many leases at once (:class:`kvorum.mvcc.commands.LeaseKeepAlives`),
        counters with a TTL (:class:`kvorum.mvcc.commands.IncrementWithTtl`),
-       the cluster's UID (:mod:`kvorum.node.cluster_uid`)
+       the cluster's UID (:mod:`kvorum.node.cluster_uid`),
+       a minimum age of the history (:class:`kvorum.mvcc.commands.Stamp`),
+       leases that count toward the quota (:class:`kvorum.mvcc.apply.Quota`)
 =====  ===========================================================================
 """
 
@@ -46,6 +48,8 @@ RESULTS_LEVEL: Final = 9
 KEEP_ALIVES_LEVEL: Final = 9
 CLUSTER_UID_LEVEL: Final = 9
 INCREMENT_TTL_LEVEL: Final = 9
+RECENT_HISTORY_LEVEL: Final = 9
+LEASE_QUOTA_LEVEL: Final = 9
 
 
 def encode_level(level: int) -> bytes:

@@ -24,6 +24,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import (
     FIRST_LEVEL,
+    LEASE_QUOTA_LEVEL,
     OUTCOMES_BYTES_LEVEL,
     RESULTS_LEVEL,
     WHOLE_LEASES_LEVEL,
@@ -35,7 +36,7 @@ from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.results import with_result_in_message
 from kvorum.mvcc.snapshot import FrozenState, Head
-from kvorum.mvcc.store import Store, StoreReads
+from kvorum.mvcc.store import LEASE_BYTES, Store, StoreReads
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EXPIRED_MESSAGE, Outcome, Repeated, Status
 from kvorum.mvcc.verification import Digests, verify_members
@@ -117,8 +118,14 @@ class StateReads:
 
     @property
     def size_bytes(self) -> int:
-        """The bytes that all current keys count toward the storage quota."""
-        return self._store.size_bytes
+        """The bytes that all current keys and leases count toward the storage quota."""
+        lease_bytes = LEASE_BYTES if self._level >= LEASE_QUOTA_LEVEL else 0
+        return self._store.size_bytes + lease_bytes * self._leases.granted
+
+    @property
+    def granted_leases(self) -> int:
+        """The number of leases other than those of keys with a TTL."""
+        return self._leases.granted
 
     @property
     def is_full(self) -> bool:
@@ -189,6 +196,8 @@ class StateReads:
 
 HISTORY_STEP_MS: Final = 10_000
 """How far history may exceed its age limit before an empty batch is due just to compact it."""
+RECENT_STEP_MS: Final = 1000
+"""The same for history that was kept only for its minimum age."""
 _OFF: Final = Mode.OFF  # Cached, because enum member lookup is slow.
 _CONTENTS: Final = (
     *("applied_index", "_level", "_store", "_leases"),
@@ -332,7 +341,7 @@ class StateMachine(StateReads):
         stamp, commands = decode_batch(data)
         time_ms = self._outcomes.advance_time(stamp)
         self._store.begin(time_ms)
-        self._quota.begin(stamp)
+        self._quota.begin(stamp, self._leases if self._level >= LEASE_QUOTA_LEVEL else None)
         if _is_outdated(data, self.users):
             commands = []
         results: list[Outcome] = []
@@ -384,10 +393,18 @@ class StateMachine(StateReads):
         self._quota.settle(self._store.size_bytes)
         if stamp != UNSTAMPED:  # whose zeros are not limits
             self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
-            oldest_ms = time_ms - stamp.history_age_s_max * 1000
-            self._store.evict(stamp.history_revisions_max, oldest_ms, stamp.history_bytes_max)
+            self._compact_history(stamp, time_ms)
         self.applied_index = index
         return results
+
+    def _compact_history(self, stamp: Stamp, time_ms: int) -> None:
+        """Enforce the history's limits, but spare recent revisions up to their own size limit."""
+        store, spared = self._store, None
+        if stamp.history_age_s_min and _exceeds_limits(store, stamp):
+            recent_ms = time_ms - stamp.history_age_s_min * 1000
+            spared = store.surplus(store.revision, recent_ms, stamp.history_recent_bytes_max)
+        oldest_ms = time_ms - stamp.history_age_s_max * 1000
+        store.evict(stamp.history_revisions_max, oldest_ms, stamp.history_bytes_max, spared)
 
     def due_ms(self, stamp: Stamp) -> int | None:
         """Return the log time at which a lease or token next expires, or compaction is due.
@@ -396,14 +413,14 @@ class StateMachine(StateReads):
         nothing is due.
         """
         store = self._store
-        if (
-            store.history_revisions > stamp.history_revisions_max
-            or store.history_bytes > stamp.history_bytes_max
-            or store.needs_sweep
-        ):
+        is_excessive = _exceeds_limits(store, stamp)
+        may_wait = stamp.history_age_s_min and store.history_bytes <= stamp.history_recent_bytes_max
+        if store.needs_sweep or (is_excessive and not may_wait):
             return self.time_ms
         oldest_ms = store.oldest_event_ms
-        if oldest_ms is not None:
+        if oldest_ms is not None and is_excessive:
+            oldest_ms += stamp.history_age_s_min * 1000 + RECENT_STEP_MS
+        elif oldest_ms is not None:
             oldest_ms += stamp.history_age_s_max * 1000 + HISTORY_STEP_MS
         due = (self._leases.first_deadline_ms, self.users.tokens.due_ms, oldest_ms)
         return min((one for one in due if one is not None), default=None)
@@ -558,6 +575,14 @@ class StateMachine(StateReads):
     def _check_next(self, index: int) -> None:
         expected = self.applied_index + 1
         assert index == expected, f"entry {index} applied where {expected} was next"
+
+
+def _exceeds_limits(store: Store, stamp: Stamp) -> bool:
+    """Return whether the history exceeds its limit on revisions or on bytes."""
+    return (
+        store.history_revisions > stamp.history_revisions_max
+        or store.history_bytes > stamp.history_bytes_max
+    )
 
 
 def _is_outdated(batch: bytes, users: UsersTable) -> bool:

@@ -442,7 +442,9 @@ def _count_back(count: int, keys: KeyRange, later: Iterable[Event]) -> Iterator[
 KEY_BYTES: Final = 256
 """The fixed quota cost of a key, in addition to its name, value and content type."""
 IMPLICIT_LEASE_BYTES: Final = 320
-"""The extra cost of an implicit lease. Changing either cost would make replicas diverge."""
+"""The extra cost of a key with an implicit lease."""
+LEASE_BYTES: Final = 320
+"""The cost of a granted lease. Changing any of these costs would make replicas diverge."""
 
 
 def charge(key: bytes, value: bytes, lease: str, content_type: str) -> int:
@@ -715,12 +717,16 @@ class Store(StoreReads):
         self._history.forget(min(revision, self.compactable_revision))
         self._history.sweep()
 
-    def evict(self, revisions_max: int, oldest_allowed_ms: int, bytes_max: int) -> None:
+    def evict(
+        self, revisions_max: int, oldest_allowed_ms: int, bytes_max: int, spared: int | None = None
+    ) -> None:
         """Compact the history to meet the retention limits on count, age and size.
 
-        The revisions of the current batch are kept until the next one.
+        Revisions after ``spared`` are kept, and so are those of the current batch.
         """
         limit = self.surplus(revisions_max, oldest_allowed_ms, bytes_max)
+        if spared is not None:
+            limit = min(limit, spared)
         self._history.forget(min(limit, self.compactable_revision))
         self._history.sweep()
 

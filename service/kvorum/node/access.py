@@ -36,6 +36,7 @@ from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, single_key
 from kvorum.node.types import Action
+from kvorum.shared_limits import Holder, current_holder
 
 # --- Permissions ----------------------------------------------------------------------
 
@@ -102,6 +103,11 @@ class Permissions:
 
 UNRESTRICTED: Final = Permissions()
 """The permissions of the node itself. Its requests are not audited."""
+
+
+def holder_of(permissions: Permissions, key: bytes | None = None) -> Holder | None:
+    """Identify the client whose request is being served, or return None for the node's own work."""
+    return None if permissions is UNRESTRICTED else current_holder(permissions.user, key)
 
 
 class TxnReadPermissions(Permissions):

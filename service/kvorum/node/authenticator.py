@@ -57,6 +57,7 @@ from kvorum.node.ports import Clock
 from kvorum.node.service import Components, KvService
 from kvorum.node.types import ADDRESS, Identity
 from kvorum.security import MergedRoles, token_text
+from kvorum.shared_limits import PEER
 from kvorum.tls.peer_certificate import PeerCertificate
 
 _log = logging.getLogger("kvorum.node")
@@ -294,6 +295,7 @@ class Authenticator:
         each request of a long-lived connection or stream. A successful call counts against the
         user's rate limit.
         """
+        PEER.set(caller.address)
         if self._is_audited:
             ADDRESS.set(caller.address)
         if self._machine.users.counters.mode is _OFF:

@@ -15,6 +15,7 @@ from math import inf
 from typing import Final
 
 from kvorum.mvcc.commands import Stamp
+from kvorum.mvcc.format_level import RECENT_HISTORY_LEVEL
 from kvorum.mvcc.types import is_implicit
 from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
@@ -222,6 +223,8 @@ class Stamps:
     Two limits are extended. The newest event is kept however old it is, so that a client can read
     the current state and then watch from its revision, as etcd clients do. A busy cluster keeps
     more outcomes than configured, so that retried writes are still deduplicated.
+
+    Recent history is kept beyond its limits, unless ``keeps_recent_history`` is cleared.
     """
 
     def __init__(self, context: NodeContext, log_time: LogTime) -> None:
@@ -230,6 +233,7 @@ class Stamps:
         self._machine = context.machine
         self._outcomes = context.options.outcomes_count_max
         self._counted_ms = 0  # the log time of the last count
+        self.keeps_recent_history = True
 
     def now(self) -> Stamp:
         options, time_ms = self._options, self._log_time.stamp_ms()
@@ -242,6 +246,11 @@ class Stamps:
             self._outcomes = options.outcomes_count_max * OUTCOMES_FACTOR
         elif not 0 <= time_ms - self._counted_ms < _COUNTED_MS:
             self._counted_ms, self._outcomes = time_ms, self._outcomes_count(time_ms)
+        recent_s = recent_bytes = 0
+        if self.keeps_recent_history and self._machine.level >= RECENT_HISTORY_LEVEL:
+            recent_s = min(options.history_age_s_min, options.history_age_s_max)
+        if recent_s:
+            recent_bytes = max(options.history_recent_bytes_max, options.history_bytes_max)
         return Stamp(
             time_ms,
             self._outcomes,
@@ -250,6 +259,8 @@ class Stamps:
             max(options.history_age_s_max, newest_age_s),
             options.history_bytes_max,
             options.quota_bytes,
+            recent_s,
+            recent_bytes,
         )
 
     def _outcomes_count(self, time_ms: int) -> int:

@@ -242,6 +242,12 @@ class Settings(BaseSettings):
     kept for a year, because etcd does not compact by age either."""
     history_bytes_max: int = Field(64 * MIB, ge=MIB, le=1 << 40)
     """Maximum bytes of keys and values in past revisions."""
+    history_age_s_min: int = Field(30, ge=0, le=86_400)
+    """Seconds for which revisions are kept beyond HISTORY_REVISIONS_MAX and HISTORY_BYTES_MAX, so
+    that a burst of writes does not break lists and watches. If it is unset and one of those is
+    below its default, it is 0."""
+    history_recent_bytes_max: int = Field(256 * MIB, ge=MIB, le=1 << 40)
+    """Size of the history at which revisions younger than HISTORY_AGE_S_MIN are compacted too."""
     quota_bytes: int = Field(2048 * MIB, ge=0, le=1 << 44)
     """Store size in bytes at which writes are rejected until keys are deleted. 0: no limit. Use the
     same value on all nodes."""

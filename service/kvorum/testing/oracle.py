@@ -22,7 +22,7 @@ from kvorum.mvcc.commands import (
     Stamp,
     decode_batch,
 )
-from kvorum.mvcc.format_level import WHOLE_LEASES_LEVEL, decode_level
+from kvorum.mvcc.format_level import LEASE_QUOTA_LEVEL, WHOLE_LEASES_LEVEL, decode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import Status, prefix_range
@@ -65,8 +65,10 @@ class Oracle:
                 raise WrongAnswer(f"no node was seen to commit entry {number}")
             if entry.kind is EntryKind.COMMANDS:
                 self._apply(entry)
-            elif entry.kind is EntryKind.LEVEL and decode_level(entry.data) >= WHOLE_LEASES_LEVEL:
-                self.store.ends_whole_leases = True
+            elif entry.kind is EntryKind.LEVEL:
+                level = decode_level(entry.data)
+                self.store.ends_whole_leases |= level >= WHOLE_LEASES_LEVEL
+                self.store.charges_leases |= level >= LEASE_QUOTA_LEVEL
 
     @property
     def revision(self) -> int:
@@ -177,6 +179,8 @@ def check_state(oracle: Oracle, machine: StateMachine, node: str) -> None:
         raise WrongAnswer(
             f"{node} is compacted at {machine.compacted_revision}, not {store.compacted}"
         )
+    if machine.size_bytes != store.size_bytes:
+        raise WrongAnswer(f"{node} counts {machine.size_bytes} bytes, not {store.size_bytes}")
     if frozenset(machine.alarms) != store.alarms:
         raise WrongAnswer(f"{node} has the alarms {machine.alarms}, not {store.alarms}")
     if not store.alarms and machine.is_full is not store.is_full:

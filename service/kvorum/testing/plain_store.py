@@ -92,6 +92,7 @@ class PlainStore:
         """The revision up to which the real store has compacted its history."""
         self.is_full = False
         self.ends_whole_leases = False  # True from format level 8 on.
+        self.charges_leases = False  # True from format level 9 on.
         self._stamp = UNSTAMPED
         self._begun_at = 0  # A batch never compacts its own revisions.
         self._keys: dict[bytes, Kept] = {}
@@ -133,7 +134,10 @@ class PlainStore:
     @property
     def size_bytes(self) -> int:
         """The size that counts against the storage quota."""
-        return _size_bytes(self._keys)
+        return _size_bytes(self._keys) + (320 * self._granted() if self.charges_leases else 0)
+
+    def _granted(self) -> int:
+        return sum(not id_.startswith("ttl-") for id_ in self.leases)
 
     # --- Batches ---
 
@@ -173,12 +177,19 @@ class PlainStore:
     def _compact_history(self) -> None:
         """Compact the oldest revisions until the history is within all its limits."""
         stamp = self._stamp
-        too_old_ms = self.now_ms - stamp.history_age_s_max * 1000
-        while self.compacted < self._begun_at and (
-            self.revision - self.compacted > stamp.history_revisions_max
-            or self._made_ms[self.compacted] < too_old_ms
-            or sum(self._made_bytes[self.compacted :]) > stamp.history_bytes_max
-        ):
+        while self.compacted < self._begun_at:
+            age_ms = self.now_ms - self._made_ms[self.compacted]
+            size_bytes = sum(self._made_bytes[self.compacted :])
+            if stamp.history_age_s_min and age_ms <= stamp.history_age_s_min * 1000:
+                is_kept = size_bytes <= stamp.history_recent_bytes_max
+            else:
+                is_kept = (
+                    self.revision - self.compacted <= stamp.history_revisions_max
+                    and age_ms <= stamp.history_age_s_max * 1000
+                    and size_bytes <= stamp.history_bytes_max
+                )
+            if is_kept:
+                return
             self.compacted += 1
 
     # --- Commands ---
@@ -370,8 +381,9 @@ class PlainStore:
     def _grant(self, grant: LeaseGrant) -> None:
         is_taken = grant.lease in self.leases or grant.lease.startswith("ttl-")
         _require(not is_taken, Status.CONFLICT)
-        granted = sum(not id_.startswith("ttl-") for id_ in self.leases)
-        _require(not self.alarms and granted < self._thresholds.leases_max, Status.FULL)
+        _require(not self.alarms and self._granted() < self._thresholds.leases_max, Status.FULL)
+        if self.charges_leases:
+            self._require_space(320)
         self.leases[grant.lease] = _Lease(grant.ttl_ms, self.now_ms + grant.ttl_ms)
 
     def _renew_or_revoke(self, command: LeaseKeepAlive | LeaseRevoke) -> None:

@@ -20,8 +20,9 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
+from kvorum.mvcc.format_level import LEASE_QUOTA_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES
+from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES, LEASE_BYTES
 from kvorum.mvcc.types import Outcome, Status
 
 KEEP = (100_000,) * 5
@@ -193,3 +194,29 @@ def test_what_takes_memory_counts(write: Put | Txn, extra_bytes: int, *, overwri
 
 def test_it_is_part_of_the_states_hash() -> None:
     assert StateMachine(is_full=True).state_hash != StateMachine().state_hash
+
+
+@pytest.mark.parametrize(("level", "granted"), [(LEASE_QUOTA_LEVEL - 1, 5), (LEASE_QUOTA_LEVEL, 3)])
+def test_leases_without_keys_count_from_their_format_level_on(
+    machine: StateMachine, apply: Apply, level: int, granted: int
+) -> None:
+    machine.apply_level(1, level)
+    grants = [LeaseGrant(f"g{number}", f"l{number}", 60_000) for number in range(5)]
+    assert sum(outcome.success for outcome in apply(*grants, quota_kb=1)) == granted
+    assert machine.is_full is (level == LEASE_QUOTA_LEVEL)
+    assert machine.size_bytes == (3 * LEASE_BYTES if machine.is_full else 0)
+
+
+def test_a_lease_takes_space_from_puts_in_its_batch_until_it_is_revoked(
+    machine: StateMachine, apply: Apply
+) -> None:
+    machine.apply_level(1, LEASE_QUOTA_LEVEL)
+    value = b"1" * (1000 - KEY_BYTES - LEASE_BYTES)
+    outcomes = apply(
+        LeaseGrant("a", "l", 60_000),
+        Put("b", b"k", value),
+        LeaseRevoke("c", "l"),
+        Put("d", b"k", value),
+        quota_kb=1,
+    )
+    assert [outcome.success for outcome in outcomes] == [True, False, True, True]

@@ -25,6 +25,7 @@ from kvorum.node.watches.feed import (
     event_bytes,
 )
 from kvorum.node.watches.watch import EndReason, Watch
+from kvorum.shared_limits import Holder, SharedLimit
 
 # --- Finding the feeds of a key ---------------------------------------------------------------
 
@@ -47,8 +48,12 @@ class LookupLimits:
     def __init__(self) -> None:
         self._lengths: dict[int, int] = {}
         self._ranges: dict[Selector, int] = {}
+        self.shared = SharedLimit("watched_ranges", "different watched ranges", self._usage)
 
-    def acquire(self, selector: Selector) -> None:
+    def _usage(self) -> tuple[int, int]:
+        return len(self._ranges), RANGES_MAX
+
+    def acquire(self, selector: Selector, holder: Holder | None = None) -> None:
         """Count a new watch against the limits. Raise ``Overloaded`` above ``RANGES_MAX``."""
         kind = self.kind(selector)
         if kind == "prefix":
@@ -61,15 +66,21 @@ class LookupLimits:
                     f"this node has reached its limit of {RANGES_MAX} different watched ranges; "
                     "watch a key or a prefix instead, or use another node"
                 )
+            if holder is not None:
+                if not watches:
+                    self.shared.check(holder)
+                self.shared.add(holder)
             self._ranges[selector] = watches + 1
 
-    def release(self, selector: Selector) -> None:
+    def release(self, selector: Selector, holder: Holder | None = None) -> None:
         """Stop counting a closed watch. If it was the last, its feed must be dropped first."""
         kind = self.kind(selector)
         if kind == "prefix":
             _decrement(self._lengths, len(selector.keys.start))
         elif kind == "range":
             _decrement(self._ranges, selector)
+            if holder is not None:
+                self.shared.remove(holder)
 
     def kind(self, selector: Selector) -> Kind:
         """Return how a watched range is indexed. This does not change while it has watches."""

@@ -31,13 +31,14 @@ from kvorum.errors import Compacted, InvalidRequest, Overloaded, Stopped, UserLi
 from kvorum.mvcc.commands import Access, Mode
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.access import UNRESTRICTED, Permissions
+from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.context import NodeContext
 from kvorum.node.latency import StallDetector
 from kvorum.node.options import WATCH_SLICE_EVENTS
 from kvorum.node.watches.fanout import Fanout
 from kvorum.node.watches.feed import Batch, History, HistoryReader, Link, Selector
 from kvorum.node.watches.watch import EndReason, Watch
+from kvorum.shared_limits import SharedLimit
 from kvorum.telemetry.metrics.requests import UserMetrics
 from kvorum.telemetry.metrics.store import WatchMetrics
 
@@ -113,6 +114,11 @@ class WatchHub:
         self._batch: Batch | None = None  # the most recently built one
         self._is_scheduled = False
         self._is_closed = False
+        self._shared = SharedLimit("watches", "watches (WATCHERS_MAX)", self._usage)
+        self.limits = (self._shared, self._feeds.limits.shared)
+
+    def _usage(self) -> tuple[int, int]:
+        return len(self.watches), self._watchers_max
 
     # --- For front ends -------------------------------------------------------------------
 
@@ -143,9 +149,15 @@ class WatchHub:
         if self._user_limit is not None:
             self._user_limit.check(permissions)
         selector = Selector(keys, puts, deletes)
-        self._feeds.limits.acquire(selector)
+        holder = holder_of(permissions, keys.start)
+        if holder is not None:
+            self._shared.check(holder)
+        self._feeds.limits.acquire(selector, holder)
         watch = Watch(self, selector, self._loop, revision, position, permissions=permissions)
         self.watches[watch] = None
+        if holder is not None:
+            watch.holder = holder
+            self._shared.add(holder)
         if self._user_limit is not None:
             self._user_limit.opened(permissions)
         self._metrics.watchers = len(self.watches)
@@ -247,13 +259,15 @@ class WatchHub:
         feed = watch.feed
         watch.end(reason, resume_revision)
         self.watches.pop(watch, None)
+        if watch.holder is not None:
+            self._shared.remove(watch.holder)
         if self._user_limit is not None:
             self._user_limit.closed(watch.permissions)
         self._metrics.watchers = len(self.watches)
         self._metrics.ended(reason)
         if feed is not None:
             self._fanout.on_watch_left(feed)
-        self._feeds.limits.release(watch.selector)
+        self._feeds.limits.release(watch.selector, watch.holder)
 
     # --- Delivery steps -------------------------------------------------------------------
 

@@ -10,6 +10,7 @@ from typing import Literal, Protocol
 from kvorum.errors import WatchEnded
 from kvorum.node.access import Permissions
 from kvorum.node.watches.feed import Batch, Change, Changes, Feed, Link, Selector
+from kvorum.shared_limits import Holder
 
 EndReason = Literal["compacted", "lagging", "stopping", "forbidden", "closed"]
 """Why a watch ended. ``closed`` means that its reader closed it."""
@@ -63,6 +64,7 @@ class Watch:
         "_waiter",
         "address",
         "feed",
+        "holder",
         "is_queued",
         "needs_leader",
         "notifies_synced",
@@ -87,6 +89,8 @@ class Watch:
         self.permissions = permissions
         self.address = ""
         """The client's address, if auditing is enabled."""
+        self.holder: Holder | None = None
+        """The client that the watch is counted for, or None if it is the node's own."""
         self.revision = revision
         """The store's revision when the watch was opened."""
         self.selector = selector

@@ -35,6 +35,8 @@ def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOpt
         watch_slice_events=draw(node.watch_slice_events, 3, 20),
         range_slice_keys=draw(node.range_slice_keys, 1, 3),
         pending_writes_max=draw(node.pending_writes_max, 100, 24),
+        history_age_s_min=draw(0, 1, 3),
+        history_recent_bytes_max=draw(32 << 20, 30_000),
     )
     if not options.clients.value_bytes:  # Large values would need too many round trips.
         node = replace(
