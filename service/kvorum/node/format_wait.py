@@ -19,7 +19,7 @@ from kvorum.node.context import NodeContext
 from kvorum.node.health import levels_of_peers
 
 CONNECT_WAIT_S: Final = 2.0
-"""How long to wait for a member that is not connected. It may be starting, or down for good."""
+"""How long to wait for a member that is not connected. It may be starting, or permanently down."""
 
 
 class FormatWait:
