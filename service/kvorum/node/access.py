@@ -217,7 +217,7 @@ def _weight_of_compare(compare: Compare, machine: StateMachine) -> int:
     end, of_value = compare.end, compare.field is _VALUE
     if end is not None:
         keys = machine.count(KeyRange(compare.key, end or None))
-        weight = 1 + min(keys, DELETE_KEYS_MAX) // _KEYS_OF_A_RANGE
+        weight = 1 + keys // _KEYS_OF_A_RANGE
         return weight + HEAVY if of_value else weight  # Values can be of any size.
     if not of_value:
         return 1

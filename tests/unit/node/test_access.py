@@ -70,5 +70,12 @@ def test_what_costs_much_weighs_much(
     assert at_least <= weight_of(command, machine) <= at_least + DELETE_KEYS_MAX
 
 
+def test_the_weight_of_a_comparison_grows_with_its_range() -> None:
+    machine, keys = StateMachine(), 2 * DELETE_KEYS_MAX
+    puts = [encode_command(Put(f"r{n}", b"k%d" % n, b"1")) for n in range(keys)]
+    machine.apply(1, encode_batch(puts, Stamp()))
+    assert weight_of(over(Field.VERSION), machine) >= keys // 8
+
+
 def test_a_limit_bounds_what_a_deletion_weighs(machine: StateMachine) -> None:
     assert weight_of(Txn("r", (), (DeleteOp(b"k", b"l", 10),)), machine) < 20
