@@ -44,8 +44,8 @@ async def soak_cluster(directory: Path, **changes: str) -> AsyncIterator[SoakClu
         await asyncio.to_thread(cluster.start_all)
         await cluster.log_in()
         yield cluster
-        for node in cluster.nodes:
-            assert await asyncio.to_thread(node.stop) == 0, node.log[-4000:]
+        node = cluster[1]  # The other is killed: as leader, it would wait for a successor.
+        assert await asyncio.to_thread(node.stop) == 0, node.log[-4000:]
     found = [each for node in cluster.nodes for each in tracebacks(node.full_log)]
     assert not found, f"the nodes logged {len(found)} tracebacks, starting with: {found[0]}"
     assert not errors, f"errors in the client's event loop: {errors}"
