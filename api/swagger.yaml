@@ -4140,6 +4140,103 @@ paths:
           $ref: '#/components/responses/PermissionDenied'
         '500':
           $ref: '#/components/responses/InternalError'
+  /cluster/load:
+    get:
+      tags:
+      - cluster
+      summary: Get the clients, prefixes and keys that cause the most load
+      description: Covers REST and the etcd port of all members. Keys and prefixes are named only if the
+        caller may read them. Works without a leader, except for users once STALE_RIGHTS_S_MAX has passed.
+      operationId: clusterLoad
+      parameters:
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of rows in each list.
+        schema:
+          type: integer
+          maximum: 100
+          minimum: 1
+          default: 20
+          format: int64
+      responses:
+        '200':
+          description: The heaviest clients, prefixes and keys, each sorted by `share`.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ClusterLoad'
+              example:
+                members:
+                - name: Node-1
+                  windowSeconds: 7.2
+                  reports: true
+                total:
+                  requestsPerSecond: 12.5
+                  writesPerSecond: 2.0
+                  receivedBytesPerSecond: 1000.0
+                  sentBytesPerSecond: 9000.0
+                  secondsPerSecond: 0.41
+                  errorsPerSecond: 0.0
+                  watches: 5
+                  leases: 3
+                  share: 0.93
+                  isEstimate: false
+                clients:
+                - requestsPerSecond: 12.5
+                  writesPerSecond: 2.0
+                  receivedBytesPerSecond: 1000.0
+                  sentBytesPerSecond: 9000.0
+                  secondsPerSecond: 0.41
+                  errorsPerSecond: 0.0
+                  watches: 5
+                  leases: 3
+                  share: 0.93
+                  isEstimate: false
+                  user: app
+                  address: 10.0.0.7
+                  prefix: tenant-a/
+                  key: null
+                prefixes:
+                - requestsPerSecond: 12.5
+                  writesPerSecond: 2.0
+                  receivedBytesPerSecond: 1000.0
+                  sentBytesPerSecond: 9000.0
+                  secondsPerSecond: 0.41
+                  errorsPerSecond: 0.0
+                  watches: 5
+                  leases: 3
+                  share: 0.93
+                  isEstimate: false
+                  user: app
+                  address: 10.0.0.7
+                  prefix: tenant-a/
+                  key: null
+                keys:
+                - requestsPerSecond: 12.5
+                  writesPerSecond: 2.0
+                  receivedBytesPerSecond: 1000.0
+                  sentBytesPerSecond: 9000.0
+                  secondsPerSecond: 0.41
+                  errorsPerSecond: 0.0
+                  watches: 5
+                  leases: 3
+                  share: 0.93
+                  isEstimate: false
+                  user: app
+                  address: 10.0.0.7
+                  prefix: tenant-a/
+                  key: null
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /cluster/status:
     get:
       tags:
@@ -5070,6 +5167,35 @@ components:
       - leaderId
       - info
       - store
+    ClusterLoad:
+      title: ClusterLoad
+      description: The heaviest clients, prefixes and keys, each sorted by `share`.
+      type: object
+      properties:
+        members:
+          type: array
+          items:
+            $ref: '#/components/schemas/LoadMemberItem'
+        total:
+          $ref: '#/components/schemas/LoadRates'
+        clients:
+          type: array
+          items:
+            $ref: '#/components/schemas/LoadItem'
+        prefixes:
+          type: array
+          items:
+            $ref: '#/components/schemas/LoadItem'
+        keys:
+          type: array
+          items:
+            $ref: '#/components/schemas/LoadItem'
+      required:
+      - members
+      - total
+      - clients
+      - prefixes
+      - keys
     ClusterLogAnswer:
       title: ClusterLogAnswer
       description: A page of the log.
@@ -6437,6 +6563,214 @@ components:
       - count
       - more
       - revision
+    LoadItem:
+      title: LoadItem
+      description: 'The load of a client, prefix or key.
+
+
+        A client''s row names its heaviest prefix, and the other rows name their heaviest client. Keys
+        and prefixes are text for display, with control characters and invalid UTF-8 escaped.'
+      type: object
+      properties:
+        requestsPerSecond:
+          description: Completed requests.
+          examples:
+          - 12.5
+          type: number
+          format: double
+        writesPerSecond:
+          description: Those of them that write.
+          examples:
+          - 2.0
+          type: number
+          format: double
+        receivedBytesPerSecond:
+          description: Size of request bodies.
+          examples:
+          - 1000.0
+          type: number
+          format: double
+        sentBytesPerSecond:
+          description: Size of responses and watch events.
+          examples:
+          - 9000.0
+          type: number
+          format: double
+        secondsPerSecond:
+          description: Server time from request to response, without waits for locks.
+          examples:
+          - 0.41
+          type: number
+          format: double
+        errorsPerSecond:
+          description: Failed requests, except missing keys and failed conditions.
+          examples:
+          - 0.0
+          type: number
+          format: double
+        watches:
+          description: Open watches.
+          examples:
+          - 5
+          type: integer
+          format: int64
+        leases:
+          description: Live leases, granted since the granting member started.
+          examples:
+          - 3
+          type: integer
+          format: int64
+        share:
+          description: The largest share of the cluster's requests, writes, bytes, time, watches or leases,
+            from 0 to 1. It is lower if the cluster has little of that load.
+          examples:
+          - 0.93
+          type: number
+          format: double
+        isEstimate:
+          description: Whether the figures come from a sample.
+          examples:
+          - false
+          type: boolean
+        user:
+          description: User name, or empty if unauthenticated.
+          examples:
+          - app
+          type: string
+        address:
+          description: IP address of the client.
+          examples:
+          - 10.0.0.7
+          type: string
+        prefix:
+          description: One or two levels of folders. Empty if there is none, and null if the caller may
+            not read all keys in it.
+          examples:
+          - tenant-a/
+          anyOf:
+          - type: string
+          - type: 'null'
+        key:
+          description: Null except in `keys`, and if the caller may not read it.
+          examples:
+          - null
+          anyOf:
+          - type: string
+          - type: 'null'
+      required:
+      - requestsPerSecond
+      - writesPerSecond
+      - receivedBytesPerSecond
+      - sentBytesPerSecond
+      - secondsPerSecond
+      - errorsPerSecond
+      - watches
+      - leases
+      - share
+      - isEstimate
+      - user
+      - address
+      - prefix
+      - key
+    LoadMemberItem:
+      title: LoadMemberItem
+      description: A member's part in the figures.
+      type: object
+      properties:
+        name:
+          description: Its SELF_ID.
+          examples:
+          - Node-1
+          type: string
+        windowSeconds:
+          description: The period that its rates cover.
+          examples:
+          - 7.2
+          type: number
+          format: double
+        reports:
+          description: 'False if its load is missing: it is down, stalled or runs an older release.'
+          type: boolean
+      required:
+      - name
+      - windowSeconds
+      - reports
+    LoadRates:
+      title: LoadRates
+      description: The load of the last 5 to 10 seconds, summed over the members that reported.
+      type: object
+      properties:
+        requestsPerSecond:
+          description: Completed requests.
+          examples:
+          - 12.5
+          type: number
+          format: double
+        writesPerSecond:
+          description: Those of them that write.
+          examples:
+          - 2.0
+          type: number
+          format: double
+        receivedBytesPerSecond:
+          description: Size of request bodies.
+          examples:
+          - 1000.0
+          type: number
+          format: double
+        sentBytesPerSecond:
+          description: Size of responses and watch events.
+          examples:
+          - 9000.0
+          type: number
+          format: double
+        secondsPerSecond:
+          description: Server time from request to response, without waits for locks.
+          examples:
+          - 0.41
+          type: number
+          format: double
+        errorsPerSecond:
+          description: Failed requests, except missing keys and failed conditions.
+          examples:
+          - 0.0
+          type: number
+          format: double
+        watches:
+          description: Open watches.
+          examples:
+          - 5
+          type: integer
+          format: int64
+        leases:
+          description: Live leases, granted since the granting member started.
+          examples:
+          - 3
+          type: integer
+          format: int64
+        share:
+          description: The largest share of the cluster's requests, writes, bytes, time, watches or leases,
+            from 0 to 1. It is lower if the cluster has little of that load.
+          examples:
+          - 0.93
+          type: number
+          format: double
+        isEstimate:
+          description: Whether the figures come from a sample.
+          examples:
+          - false
+          type: boolean
+      required:
+      - requestsPerSecond
+      - writesPerSecond
+      - receivedBytesPerSecond
+      - sentBytesPerSecond
+      - secondsPerSecond
+      - errorsPerSecond
+      - watches
+      - leases
+      - share
+      - isEstimate
     LockBody:
       title: LockBody
       description: A lock or campaign request. Give an existing `lease`, or `ttlSeconds` to create one.

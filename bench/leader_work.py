@@ -154,6 +154,9 @@ class _Client:
             taken = puts.direct.take(REQUEST % (puts.left % KEYS), self)
             assert taken, "the fast path accepts the request"
 
+    def unsent_bytes(self) -> int:
+        return 0
+
     def respond(self, answer: bytes, *, last: bool) -> None:
         assert answer.startswith(b"HTTP/1.1 200 "), answer
         assert not last, "the connection stays open"

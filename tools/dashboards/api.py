@@ -81,6 +81,28 @@ _GRPC = (
     ),
 )
 
+_USERS = (
+    Panel(
+        "Requests by user",
+        "Requests per second of the heaviest users, on REST and the etcd port. Busy nodes estimate "
+        "them from a sample. For addresses and prefixes, run kvorum top.",
+        by("user", f"topk(10, {rate('kvorum_user_requests_total', 'user')})"),
+        unit="reqps",
+    ),
+    Panel(
+        "Server time by user",
+        "Seconds of request time per second, which is the average number of requests in progress. "
+        "It rises for all users if the cluster is slow.",
+        by("user", f"topk(10, {rate('kvorum_user_request_seconds_total', 'user')})"),
+    ),
+    Panel(
+        "Traffic by user",
+        "Bytes per second in requests, responses and watch events. See docs/how-to/find-load.md.",
+        by("user, direction", f"topk(10, {rate('kvorum_user_bytes_total', 'user, direction')})"),
+        unit="Bps",
+    ),
+)
+
 _WATCHES = (
     Panel(
         "Open watches",
@@ -250,6 +272,7 @@ API = Dashboard(
     (
         Row("HTTP", _REST),
         Row("gRPC", _GRPC),
+        Row("Users", _USERS),
         Row("Watches and limits", _WATCHES),
         Row("TLS and audit", _SECURITY),
         Row("Process", _PROCESS),

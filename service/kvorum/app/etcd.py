@@ -16,6 +16,7 @@ from kvorum.asgi import ASGIApp
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.gateway import BODY_BYTES_MAX, EtcdHttp
 from kvorum.etcd.leader import WaitLimits
+from kvorum.etcd.load import CallLoad
 from kvorum.etcd.metrics import CallCounts
 from kvorum.etcd.server import services
 from kvorum.etcd.txn import RequestLimits
@@ -77,7 +78,7 @@ class EtcdServer:
             ),
             limits=RequestLimits(settings.etcd_max_txn_ops, settings.etcd_max_request_bytes),
         )
-        self._calls = CallCounts(durations)
+        self._calls = CallCounts(durations, CallLoad(auth))
         if sockets:
             registry.register(self._calls)
         handlers = self._calls.counted(handlers)

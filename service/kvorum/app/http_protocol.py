@@ -25,7 +25,7 @@ from kvorum.asgi import UNREAD, ASGIApp, ConnectionRequests, UnreadResponses
 from kvorum.compiling import mypyc_attr
 from kvorum.node.auth.login import Caller
 from kvorum.rest.fastpath import FastPath, FastRequest
-from kvorum.rest.middleware import ADMISSION, CALLER
+from kvorum.rest.middleware import ADMISSION, CALLER, UNSENT
 from kvorum.telemetry.spans import Admission
 from kvorum.tls.peer_certificate import EXTRA, certificate_of
 
@@ -180,6 +180,7 @@ class HttpProtocol(DetailedErrorProtocol):
         self._in_head = self._in_message = self._head_started = True
         super().on_message_begin()
         self.scope["state"].update({CALLER: self._origin, UNREAD: self.unread})
+        self.scope["state"][UNSENT] = self.unsent_bytes
         certificate = self._origin.certificate
         if self.admission is not None or certificate is not None:
             extensions = {ADMISSION: self.admission, EXTRA: certificate}
@@ -353,6 +354,9 @@ class HttpProtocol(DetailedErrorProtocol):
             self.on_response_complete()
         else:
             self._responded_s = self.loop.time()
+
+    def unsent_bytes(self) -> int:
+        return 0 if self.transport.is_closing() else self.transport.get_write_buffer_size()
 
     def _watch_idleness(self, delay_s: float) -> None:
         """Start the timer that closes an idle keep-alive connection.

@@ -87,6 +87,9 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         begins_at_one=bool(settings.etcd_address),
         etcd_address=_advertised_address(settings),
         is_read_replica=settings.read_replica,
+        slow_request_s=settings.slow_request_ms / 1000,
+        slow_request_bytes=settings.slow_request_bytes,
+        slow_request_keys=settings.slow_request_keys,
     )
 
 

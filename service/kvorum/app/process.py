@@ -66,6 +66,7 @@ from kvorum.storage.worker import SpaceReclaimer, ThreadWorker
 from kvorum.telemetry.audit import AuditLog
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.store import DiskMetrics, DiskSample
+from kvorum.telemetry.stalls import StallWatchdog
 
 if TYPE_CHECKING:
     from kvorum.telemetry.otel import Tracing
@@ -395,6 +396,10 @@ class _Process:
         pauses = self._metrics.gc_pauses
         pauses.start()
         _tune_gc()
+        timeout_ms = self._settings.max_election_timeout_ms
+        watchdog = StallWatchdog(max(timeout_ms / 4, self._settings.broadcast_time_ms) / 1000)
+        node.member.stall.stack_since_tick = watchdog.tick
+        watchdog.start()
         code = FAILED
         try:
             async with TaskGroup() as tasks:
@@ -412,6 +417,7 @@ class _Process:
         else:
             code = STOPPED
         finally:
+            watchdog.stop()
             pauses.stop()
         _log.info("stopped")
         return code

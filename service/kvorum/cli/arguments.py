@@ -28,7 +28,7 @@ TOPICS = {
     "Leases and locks": ("lease", "lock", "elect"),
     "Import and export": ("import", "export"),
     "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),
-    "Cluster": ("status", "check", "selftest", "member", "transfer", "rollout"),
+    "Cluster": ("status", "top", "check", "selftest", "member", "transfer", "rollout"),
     "Backup and recovery": ("snapshot", "backup", "recover", "wal-dump"),
     "Running nodes": ("serve", "dev", "variables", "certs"),
     "Other": ("completion", "help", "version"),

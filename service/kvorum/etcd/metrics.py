@@ -20,6 +20,7 @@ from prometheus_client.registry import Collector
 
 from kvorum.etcd.api import DUPLEX, METHODS, STREAMS, CallWrapper
 from kvorum.etcd.errors import go_status_name
+from kvorum.etcd.load import CallLoad, StreamLoad
 from kvorum.etcd.maintenance import STORAGE_VERSION, VERSION
 from kvorum.http2.calls import (
     CallFailed,
@@ -54,7 +55,8 @@ class _MethodStats:
 class CallCounts(Collector):
     """Counts calls by method and status. Unknown methods are not counted, to bound the series."""
 
-    def __init__(self, durations: Mapping[str, Distribution]) -> None:
+    def __init__(self, durations: Mapping[str, Distribution], load: CallLoad) -> None:
+        self._load = load
         self._durations = durations  # by package.Service/Method
         self._by_path: dict[str, _MethodStats] = {}
 
@@ -77,12 +79,12 @@ class CallCounts(Collector):
         return self._by_path.setdefault(path, _MethodStats(self._durations[path[1:]]))
 
     def _unary(self, path: str, handler: UnaryHandler) -> UnaryHandler:
-        counts = self._stats_for(path)
+        counts, load = self._stats_for(path), self._load
 
         def handle(call: UnaryCall, request: bytes) -> None:
             counts.started += 1
             counts.received_bytes += len(request)
-            counted = _CountedCall(call, counts)
+            counted = _CountedCall(call, counts, load, request)
             try:
                 handler(counted, request)
             except Exception as error:
@@ -96,16 +98,20 @@ class CallCounts(Collector):
 
         async def handle(call: StreamCall) -> None:
             counts.started += 1
+            counted = _CountedStream(call, counts, self._load)
             try:
-                await handler(_CountedStream(call, counts))
+                await handler(counted)
             except asyncio.CancelledError:
                 counts.failed[Status.CANCELLED] += 1
+                counted.load.ended(Status.CANCELLED)
                 raise
             except Exception as error:
                 status = error.status if isinstance(error, CallFailed) else Status.INTERNAL
                 counts.failed[status] += 1
+                counted.load.ended(status)
                 raise
             counts.succeeded += 1
+            counted.load.ended(Status.OK)
 
         return handle
 
@@ -162,9 +168,13 @@ class CallCounts(Collector):
 class _CountedCall(CallWrapper[UnaryCall]):
     """Wraps a unary call to record its status, response size and duration."""
 
-    __slots__ = ("_counts", "_started_s")
+    __slots__ = ("_counts", "_load", "_request", "_started_s")
 
-    def __init__(self, call: UnaryCall, counts: _MethodStats) -> None:
+    def __init__(
+        self, call: UnaryCall, counts: _MethodStats, load: CallLoad, request: bytes
+    ) -> None:
+        self._load = load
+        self._request = request
         self._call = call
         self._counts = counts
         self._started_s = perf_counter()
@@ -177,8 +187,12 @@ class _CountedCall(CallWrapper[UnaryCall]):
         counts = self._counts
         counts.succeeded += 1
         counts.sent_bytes += len(message)
-        counts.durations.observe(perf_counter() - self._started_s)
+        now_s = perf_counter()
+        seconds = now_s - self._started_s
+        counts.durations.observe(seconds)
         self._call.respond(message)
+        if weight := self._load.sampler.request(len(self._request) + len(message), seconds, now_s):
+            self._load.unary(self._call, self._request, message, seconds, weight)
 
     def fail(self, status: Status, text: str) -> None:
         self.failed(status)
@@ -186,25 +200,33 @@ class _CountedCall(CallWrapper[UnaryCall]):
 
     def failed(self, status: Status) -> None:
         self._counts.failed[status] += 1
-        self._counts.durations.observe(perf_counter() - self._started_s)
+        now_s = perf_counter()
+        seconds = now_s - self._started_s
+        self._counts.durations.observe(seconds)
+        if weight := self._load.sampler.request(len(self._request), seconds, now_s):
+            self._load.unary(self._call, self._request, status, seconds, weight)
 
 
 class _CountedStream(CallWrapper[StreamCall]):
     """Wraps a streaming call to count the bytes that it receives and sends."""
 
-    __slots__ = ("_counts",)
+    __slots__ = ("_counts", "load")
 
-    def __init__(self, call: StreamCall, counts: _MethodStats) -> None:
+    def __init__(self, call: StreamCall, counts: _MethodStats, load: CallLoad) -> None:
+        self.load = StreamLoad(load, call)
         self._call = call
         self._counts = counts
 
     async def receive(self) -> bytes | None:
         message = await self._call.receive()
         self._counts.received_bytes += len(message or b"")
+        if message is not None:
+            self.load.received(message)
         return message
 
     async def send(self, message: bytes) -> None:
         self._counts.sent_bytes += len(message)
+        self.load.sent(message)
         await self._call.send(message)
 
 

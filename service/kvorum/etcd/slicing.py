@@ -83,6 +83,7 @@ class _Work:
     def cancel(self) -> None:
         """Stop building the response, because the client has left."""
         self.is_wanted = False
+        self.call.fail(Status.CANCELLED, "the call was cancelled")  # so that it is counted
 
 
 class _Budget:

@@ -69,6 +69,10 @@ class Permissions:
     def check_keys(self, access: Access, keys: KeyRange) -> None:
         """Require ``access`` to every key of a range."""
 
+    def may_read(self, _keys: KeyRange) -> bool:
+        """Return whether every key of a range may be read. Nothing is audited."""
+        return True
+
     def check_lease(self, access: Access, lease: Lease | None) -> None:
         """Require ``access`` to every key of a lease, which is None if it does not exist."""
 

@@ -48,6 +48,7 @@ class Applier:
         self._long_slice_s = context.options.long_slice_s
         self._apply_times = context.metrics.replication.applies
         self._tracing = context.tracing
+        self._timeline = context.timeline
         self.paused: tuple[Entry, int | None, float] | None = None  # with its start, in ns and s
         if context.tracing is not None:
             context.tracing.entries.reached(Index(context.machine.applied_index))
@@ -72,7 +73,7 @@ class Applier:
         for _ in range(COMMITTED_MAX):
             if log.applied == log.commit or now_s >= until_s:
                 return
-            start_s = now_s
+            start_s = self._timeline.applying_since_s = now_s
             self.apply(log.take_committed(1, 0))
             if self.paused is not None:
                 return

@@ -309,6 +309,13 @@ class Authenticator:
             return None
         return session.service
 
+    def user_of(self, caller: Caller) -> str:
+        """Return the user of cached credentials, or "". This does not count as a request."""
+        if self._machine.users.counters.mode is _OFF:
+            return ""
+        session = self._sessions.get(self._cache_key(caller))
+        return "" if session is None else session.permissions.user
+
     async def service_for(self, caller: Caller, *, may_wait: bool = False) -> KvService:
         """Authenticate the caller and return a ``KvService`` that has its permissions.
 

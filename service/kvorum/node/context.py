@@ -1,12 +1,13 @@
 """The objects that nearly every component of a node needs."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.leader import Fence, KnownLeader
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, LogStore, Peers, SnapshotStore
+from kvorum.node.timeline import Timeline
 from kvorum.node.tracing import NodeTracing
 from kvorum.raft.core import Core
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
@@ -36,3 +37,4 @@ class NodeContext:
     """Return a member's SELF_ID, or its member id if the name is not known yet."""
     wake: Callable[[], None]
     """Schedule a step of the driver in the next iteration of the event loop."""
+    timeline: Timeline = field(default_factory=Timeline)

@@ -326,6 +326,8 @@ class StallDetector:
         self._next_transfer_s = self._next_log_s = -inf
         self._is_logged = False  # the current stall
         self.is_disk_stalled = False  # the current write has stalled
+        self.stack_since_tick: Callable[[], str] = str
+        """Called on each tick. Returns the stack in which the event loop stalled, if known."""
 
     def writing_s(self) -> float:
         """Return the seconds that the log write in progress has taken, or 0 if there is none."""
@@ -355,11 +357,12 @@ class StallDetector:
 
     def tick(self, late_s: float) -> None:
         """Check for a stalled disk or event loop. ``late_s`` is how late this tick is."""
+        stack = self.stack_since_tick()
         if late_s > self._timeout_s:
             self._metrics.stalls.inc("event_loop")
             _log.warning(
                 "the event loop stalled for longer than an election timeout",
-                extra={"seconds": round(late_s, 3)},
+                extra={"seconds": round(late_s, 3), "stack": stack},
             )
             if self._writing_since_s is not None:
                 self._writing_since_s = self._clock.monotonic_s()  # Do not blame the disk.

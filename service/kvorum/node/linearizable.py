@@ -179,6 +179,7 @@ class LinearizableReads:
         self._clock = context.clock
         self._leadership = context.leadership
         self._traces = None if context.tracing is None else context.tracing.reads
+        self._timeline = context.timeline
         self._batch_delay = batch_delay
         self._wake = batch_delay.wake
         self._next: _Batch | None = None
@@ -271,6 +272,7 @@ class LinearizableReads:
         if self._traces is not None:
             self._traces.confirmed(state.index)
         took_s = self._clock.monotonic_s() - self._first_sent_s
+        self._timeline.round_confirmed(self._first_sent_s, self._first_sent_s + took_s)
         self._metrics.read_index_batch(took_s)
         if took_s > self._leadership.latency.normal_s_max:
             self._leadership.latency.requests.add(took_s)

@@ -41,6 +41,8 @@ from kvorum.node.housekeeping import (
 from kvorum.node.latency import LatencyMonitor, StallDetector
 from kvorum.node.leader import Eligibility, Fence, KnownLeader
 from kvorum.node.linearizable import LinearizableReads, ReadBatchDelay
+from kvorum.node.load.accounts import Accounts
+from kvorum.node.load.exchange import LoadExchange
 from kvorum.node.locks import WaitQueues
 from kvorum.node.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
 from kvorum.node.membership import LeadershipTransfer, MembershipChanges
@@ -350,7 +352,9 @@ class Member:
             sender=SnapshotSender(context, request_snapshot=self._taker.request_snapshot),
             roles=roles,
             log_memory=self._log_memory,
-            reports=Reports(context, own_report),
+            reports=Reports(
+                context, own_report, LoadExchange(context, Accounts(context, self.hub.watches))
+            ),
             quarantine=self.quarantine,
             progress=self.progress,
         )
@@ -395,6 +399,7 @@ class Member:
             drain=drain,
             readiness=readiness,
             reports=self.periodic.reports,
+            accounts=self.periodic.reports.load.accounts,
             new_request_id=self._new_request_id,
             audit=self._ports.audit,
         )

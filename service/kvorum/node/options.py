@@ -78,6 +78,9 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     has_open_peers: bool = False  # the peer port accepts unauthenticated connections
     begins_at_one: bool = False  # a new store advances to revision 1, as in etcd
     etcd_address: str = ""  # advertised to clients; "" if etcd's API is not served
+    slow_request_s: float = 0  # slower requests are logged; 0 disables this
+    slow_request_bytes: int = 0  # larger requests are logged; 0 disables this
+    slow_request_keys: bool = True  # those lines name keys
     inbox_max: int = 8192  # messages from peers waiting for the driver
 
     # The thresholds that select rare paths. They have no settings; the simulator lowers them.

@@ -24,6 +24,7 @@ from kvorum.mvcc.commands import Mode
 from kvorum.node.context import NodeContext
 from kvorum.node.health import StateComparison
 from kvorum.node.latency import StallDetector
+from kvorum.node.load.exchange import NOTE_START, LoadExchange
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.quarantine import Quarantine, SuspectPeers
 from kvorum.node.status import MembersView, MemberView
@@ -184,8 +185,9 @@ _decode = msgspec.json.Decoder(MemberReport).decode
 class Reports:
     """Exchanges status reports with the peers, and keeps the latest from each."""
 
-    def __init__(self, context: NodeContext, own: OwnReport) -> None:
+    def __init__(self, context: NodeContext, own: OwnReport, load: LoadExchange) -> None:
         self.own = own
+        self.load = load
         self._core = context.core
         self._peers = context.peers
         self._clock = context.clock
@@ -211,6 +213,9 @@ class Reports:
 
     def heard(self, note: StatusNote) -> None:
         """Respond to a peer's request for this node's status, or store the report that it sent."""
+        if note.report.startswith(NOTE_START):
+            self.load.heard(note)
+            return
         if not note.report:
             self._send(note.sender, _encode(self.own.make()))
             return

@@ -395,6 +395,8 @@ class Proposals:
         self._on_resolved = on_resolved
         self._machine = context.machine
         self._traces = None if context.tracing is None else context.tracing.writes
+        self._timeline = context.timeline
+        self._timeout_s = context.options.request_timeout_s
         self._flow = _FlowControl(context.options)
         self._clock = context.clock
         self._metrics = context.metrics.raft
@@ -521,6 +523,11 @@ class Proposals:
 
     def on_applied(self, entry: Entry, outcomes: Sequence[Outcome]) -> None:
         """Complete the writes of an applied entry, and requeue proposals that it overwrote."""
+        for batch in self._placed.get(entry.index, ()):
+            due_s, timeout_s = [write.deadline_s for write in batch.writes], self._timeout_s
+            if batch.entry == entry.id:
+                oldest_s, newest_s = min(due_s) - timeout_s, max(due_s) - timeout_s
+                self._timeline.batch_applied(oldest_s, newest_s, batch.sent_s)
         resolved = self.writes.resolve(outcomes)
         if resolved:
             self._metrics.proposals_committed(resolved)

@@ -1,16 +1,18 @@
 """``KvService``, the interface of a node to its REST and gRPC front ends."""
 
+from asyncio import Future
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import Conflict, KvorumError, NoLeader
+from kvorum.load_report import ClusterLoad
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.format_level import ALARMS_LEVEL, INCREMENT_LEVEL, INCREMENT_TTL_LEVEL, MOVES_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
-from kvorum.node.access import UNRESTRICTED, Need, Permissions
+from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.audit import Audit, Auditor
 from kvorum.node.auth.admin import AdminContext, AuthAdmin
 from kvorum.node.cluster_uid import ClusterUid
@@ -19,6 +21,7 @@ from kvorum.node.format_wait import FormatWait
 from kvorum.node.health import Drain, FirstUsers, Readiness
 from kvorum.node.housekeeping import FirstRevision
 from kvorum.node.linearizable import LinearizableReads
+from kvorum.node.load.accounts import Accounts
 from kvorum.node.locks import LockService, WaitQueues
 from kvorum.node.log_time import LogTime
 from kvorum.node.membership import LeadershipTransfer, MembershipChanges
@@ -66,6 +69,7 @@ class Components:
     drain: Drain
     readiness: Readiness
     reports: Reports
+    accounts: Accounts
     new_request_id: Callable[[], str]
     audit: Audit | None
 
@@ -120,6 +124,7 @@ class KvService:
         self.cluster_uid = components.cluster_uid
         self.overviews = Overviews(components.reports, self.members)
         self.readiness = components.readiness
+        self.accounts = components.accounts
         self._offer(writes, reads, components.lock_queues)
 
     def _offer(self, writes: WriteService, reads: ReadService, queues: WaitQueues) -> None:
@@ -132,7 +137,6 @@ class KvService:
         self.write = writes.write
         self.txn = writes.txn
         self.txn_result = writes.txn_result
-        self.grant_lease = writes.grant_lease
         self.keep_alive = writes.keep_alive
         self.keep_all_alive = writes.keep_all_alive
         self.check_renewal = writes.check_renewal
@@ -205,6 +209,12 @@ class KvService:
         else:
             await self._formats.require(INCREMENT_LEVEL, "increment")
         return await self._writes.increment(request_id, key, by, ttl_ms)
+
+    def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]":
+        """Grant a lease, and account it to the caller. The outcome is CONFLICT if it exists."""
+        granting = self._writes.grant_lease(request_id, lease, ttl_ms)
+        self.accounts.track_lease(lease, holder_of(self._permissions), granting)
+        return granting
 
     async def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> Outcome:
         """Raise or clear a member's NOSPACE alarm. Raises ``Conflict`` during a rolling upgrade."""
@@ -331,6 +341,11 @@ class KvService:
         return self.options.node_id
 
     @property
+    def user(self) -> str:
+        """The caller's user name, or "" if it is unauthenticated."""
+        return self._permissions.user
+
+    @property
     def term(self) -> int:
         """This node's current Raft term."""
         return self._core.state.term
@@ -372,6 +387,11 @@ class KvService:
     def store_info(self) -> StoreInfo:
         """Return the size and the limits of the store."""
         return store_info(self.options, self._machine, watchers=self._hub.watchers)
+
+    async def cluster_load(self, limit: int) -> ClusterLoad:
+        """Return the heaviest clients, prefixes and keys, naming only what the caller may read."""
+        self.check_age()
+        return await self._components.reports.load.collect(limit, self._permissions.may_read)
 
     def cluster_log(self, first_index: int, limit: int) -> LogPage:
         """Return at most ``limit`` log entries from ``first_index`` on.

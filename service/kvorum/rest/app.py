@@ -16,6 +16,7 @@ from kvorum.rest.middleware import (
     BrowserMiddleware,
     ClusterMiddleware,
     HttpApp,
+    LoadMiddleware,
     MetricsMiddleware,
     RequestContext,
     RestObserver,
@@ -57,6 +58,7 @@ class RestApp:
         api = create_api()
         self._find_route = route_finder(api)
         stack: HttpApp = ClusterMiddleware(BrowserMiddleware(AuthMiddleware(api)))
+        stack = LoadMiddleware(stack)
         if observer is not None:
             stack = MetricsMiddleware(stack, observer)
         self._stack = stack if spans is None else TracingMiddleware(stack, spans)

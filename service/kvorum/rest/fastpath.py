@@ -37,12 +37,14 @@ from kvorum.asgi import (
 from kvorum.compiling import mypyc_attr
 from kvorum.errors import OutcomeUnknown
 from kvorum.mvcc.commands import CompareAndSet, Delete, Put
-from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status, single_key
 from kvorum.node.auth.login import Caller
 from kvorum.node.authenticator import Authenticator
+from kvorum.node.load.types import Operation, Served
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
+from kvorum.node.timeline import Path
 from kvorum.node.txn_results import Transaction, is_cheap_branch
 from kvorum.node.types import ATTEMPT, KeyQuery, ReadResult, Staleness
 from kvorum.rest.errors import ErrorContext, problem_response
@@ -68,6 +70,7 @@ from kvorum.rest.keys import (
     with_lifetime,
     write_response,
 )
+from kvorum.rest.load import error_of, txn_operation
 from kvorum.rest.middleware import RestObserver
 from kvorum.rest.ranges import (
     PREVIEW_MAX,
@@ -152,6 +155,8 @@ class Connection(Protocol):
     def respond(self, response: bytes, *, last: bool) -> None:
         """Send a whole response, and close the connection if it is the ``last``. Never raises."""
         ...
+
+    def unsent_bytes(self) -> int: ...
 
 
 # --- Parsing ---------------------------------------------------------------------------
@@ -377,6 +382,7 @@ class FastRequest(ABC):
         "kv",
         "method",
         "raw_key",
+        "received_bytes",
         "request_id",
         "result",
         "route",
@@ -385,6 +391,7 @@ class FastRequest(ABC):
 
     def __init__(self, parsed: ParsedRequest) -> None:
         self.method, self.route, self.raw_key = parsed.method, parsed.route, parsed.key
+        self.received_bytes: int = parsed.head.length
         key = parsed.head.idempotency_key
         self.request_id = parse_idempotency_key(key) if key else ""
         after_index = parsed.head.after_index
@@ -460,6 +467,10 @@ class FastRequest(ABC):
     def response(self) -> EncodedResponse:
         """Build the response from the result, or raise if the request failed."""
 
+    @abstractmethod
+    def operation(self) -> Operation:
+        """Describe this request for load accounting."""
+
     def problem(self, error: Exception) -> EncodedResponse:
         path = b"/key/" + self.raw_key if self.raw_key else self.route.encode("ascii")
         context = ErrorContext(self.method, self.route, path, self.kv.leadership(), self.request_id)
@@ -486,6 +497,10 @@ class _Read(FastRequest):
     def response(self) -> EncodedResponse:
         head = self._head
         return read_response(self.kv, self._key, self.result, head.accept, head.if_none_match)
+
+    def operation(self) -> Operation:
+        path = Path.LOCAL if self._is_stale else Path.READ
+        return Operation(f"GET {self.route}", path, single_key(self._key), 1)
 
 
 class _Write(FastRequest):
@@ -519,6 +534,9 @@ class _Write(FastRequest):
     def response(self) -> EncodedResponse:
         return write_response(self.kv, self._write, self.result)
 
+    def operation(self) -> Operation:
+        return Operation(f"{self.method} {self.route}", Path.WRITE, single_key(self._write.key), 1)
+
 
 class _Page(FastRequest):
     __slots__ = ("_listing", "_query")
@@ -534,6 +552,11 @@ class _Page(FastRequest):
         items = page_items(self.result.page.items, self._query)
         body = page_response(self.kv, self.result, self._listing, items)
         return EncodedResponse(200, encode_json(body))
+
+    def operation(self) -> Operation:
+        path = Path.LOCAL if self._query.stale else Path.READ
+        count = None if self.result is None else len(self.result.page.items)
+        return Operation("GET /keys", path, self._listing.whole, count)
 
 
 class _Txn(FastRequest):
@@ -563,6 +586,9 @@ class _Txn(FastRequest):
         if result is outcome:
             result = kv.txn_result(outcome, txn.then, txn.orelse)
         return txn_response(kv, outcome, result.results)
+
+    def operation(self) -> Operation:
+        return txn_operation(self.route, self._txn)
 
 
 def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
@@ -688,6 +714,8 @@ class FastPath:
         self._cluster_tag = auth.internal.cluster_uid.tag
         self._options = options
         self._observer = observer
+        self._accounts = auth.internal.accounts
+        self._sampler = self._accounts.sampler
         self._call_soon = call_soon
         self._spans = spans
         self._parser = RequestParser(options.browsers.serves, is_tracing=spans is not None)
@@ -727,6 +755,8 @@ class FastPath:
         if request.method != "GET" and request.cancel():
             seconds = perf_counter() - request.start_s
             self._observer.request(request.route, request.method, CLIENT_CLOSED_REQUEST, seconds)
+            if weight := self._sampler.request(request.received_bytes, seconds, perf_counter()):
+                self._account(request, CLIENT_CLOSED_REQUEST, 0, seconds, weight)
 
     def lacks_only_body(self) -> bool:
         """Return whether the last request was declined only because its small body is missing."""
@@ -751,7 +781,27 @@ class FastPath:
                 status, last = response.status, last or CLOSE in response.headers
                 raw = templates.format(response, last=last)
             connection.respond(raw, last=last)
-            observe(request.route, request.method, status, perf_counter() - request.start_s)
+            now_s = perf_counter()
+            seconds = now_s - request.start_s
+            observe(request.route, request.method, status, seconds)
+            if weight := self._sampler.request(request.received_bytes + len(raw), seconds, now_s):
+                sent_bytes = len(raw) - raw.index(b"\r\n\r\n") - 4
+                self._account(request, status, sent_bytes, seconds, weight)
+
+    def _account(
+        self, request: FastRequest, status: int, sent_bytes: int, seconds: float, weight: float
+    ) -> None:
+        served = Served(
+            request.kv.user,
+            request.connection.caller.address,
+            request.operation(),
+            request.received_bytes,
+            sent_bytes,
+            seconds,
+            error_of(status),
+            unsent_bytes=request.connection.unsent_bytes,
+        )
+        self._accounts.record(served, weight)
 
 
 def _response(request: FastRequest) -> EncodedResponse:

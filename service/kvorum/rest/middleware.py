@@ -8,7 +8,7 @@ for unknown routes must be counted too.
 from asyncio import CancelledError
 from collections.abc import Callable
 from time import perf_counter
-from typing import Final, Protocol, cast
+from typing import Any, Final, Protocol, cast
 from urllib.parse import urlsplit
 
 from msgspec import Struct
@@ -25,22 +25,27 @@ from kvorum.asgi import (
     Send,
 )
 from kvorum.errors import InvalidRequest, Rejected, Unauthenticated
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.auth.login import Caller
 from kvorum.node.authenticator import Authenticator
+from kvorum.node.load.types import Operation, Served
 from kvorum.node.service import KvService
 from kvorum.node.status import Leadership
 from kvorum.node.watches.feed import FrameCache, ProgressNotifier
+from kvorum.rest import load
 from kvorum.rest.browser import cookie_token
 from kvorum.rest.errors import WRONG_CLUSTER, ErrorContext, RequestFailed, problem_response
 from kvorum.rest.headers import CLUSTER, EXPECTED_CLUSTER
 from kvorum.rest.probes import PROBE_PATHS, Probes
-from kvorum.rest.types import RestOptions
+from kvorum.rest.types import RestOptions, TxnRequest
 from kvorum.telemetry.spans import Admission, Attributes, RequestSpans
 
 CALLER: Final = "kvorum.caller"
 """The key in ``scope["state"]`` of the caller as the connection knows it, without credentials."""
 ADMISSION: Final = "kvorum.admission"
 """The key in ``scope["extensions"]`` of a sampling decision that the fast path has made."""
+UNSENT: Final = "kvorum.unsent"
+"""The key in ``scope["state"]`` of a function that returns the connection's unsent bytes."""
 CONTEXT: Final = "kvorum.context"
 """The key of the :class:`RequestContext` in ``scope["state"]``."""
 OTHER: Final = "other"
@@ -74,6 +79,10 @@ class RequestContext(Struct, gc=False):
     kv: KvService
     """The service with the caller's permissions. Handlers get no other."""
     request_id: str = ""
+    keys: tuple[KeyRange, int] | None = None
+    """The range and the number of keys that were listed or deleted, for load accounting."""
+    txn: TxnRequest | None = None
+    """The transaction or batch in the body, for load accounting."""
 
 
 def context_of(scope: Scope) -> RequestContext:
@@ -304,6 +313,73 @@ class MetricsMiddleware(Struct):
         finally:
             if not is_recorded:
                 record(500)
+
+
+class LoadMiddleware(Struct):
+    """Account each request to its client and keys."""
+
+    app: HttpApp
+
+    async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        exchange = _Exchange(scope, receive, send)
+        try:
+            await self.app(scope, exchange.receive, exchange.send)
+        except CancelledError:
+            exchange.account(CLIENT_CLOSED_REQUEST, 0)
+            raise
+
+
+class _Exchange:
+    """Measures one request. It is accounted with the first chunk of its response."""
+
+    __slots__ = ("_is_counted", "_receive", "_received", "_scope", "_send", "_start_s", "_status")
+
+    def __init__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        self._scope, self._receive, self._send = scope, receive, send
+        self._received = self._status = 0
+        self._is_counted = False
+        self._start_s = perf_counter()
+
+    async def receive(self) -> Any:
+        message: Any = await self._receive()
+        self._received += len(message.get("body", b""))
+        return message
+
+    async def send(self, message: Any) -> None:
+        await self._send(message)
+        if message["type"] == "http.response.start":
+            self._status = message["status"]
+        else:
+            self.account(self._status, len(message.get("body", b"")))
+
+    def account(self, status: int, sent: int) -> None:
+        context, now_s = context_of(self._scope), perf_counter()
+        accounts, route = context.kv.accounts, context.route
+        is_first, self._is_counted = not self._is_counted, True
+        received, seconds = self._received if is_first else 0, 0.0
+        if is_first and route not in load.STREAMS:
+            seconds = 0.0 if route.startswith(load.WAITING) else now_s - self._start_s
+            weight = accounts.sampler.request(received + sent, seconds, now_s)
+        else:
+            weight = accounts.sampler.message(sent, now_s)
+        if weight:
+            served = Served(
+                *(context.kv.user, caller_of(self._scope).address, self._operation(context)),
+                *(received, sent, seconds, load.error_of(status), int(is_first)),
+                unsent_bytes=self._scope["state"].get(UNSENT, int),
+            )
+            accounts.record(served, weight)
+
+    def _operation(self, context: RequestContext) -> Operation:
+        method, route = method_label(context.method), context.route
+        if context.txn is not None:
+            return load.txn_operation(route, context.txn)
+        query = self._scope["query_string"]
+        keys, count = context.keys or (
+            load.keys_in_url(route, self._scope["raw_path"], query),
+            1 if route.endswith("/{key}") else None,
+        )
+        return Operation(f"{method} {route}", load.path_of(method, route, query), keys, count)
 
 
 class TracingMiddleware(Struct):

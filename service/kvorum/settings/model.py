@@ -286,6 +286,12 @@ class Settings(BaseSettings):
     """Minimum log level: debug, info, warning or error."""
     log_format: LogFormat = "auto"
     """Log format: human, json, or auto (human on a terminal, otherwise json)."""
+    slow_request_ms: int = Field(500, ge=0, le=600_000)
+    """Log requests that take at least this long, with their client and keys. 0: none."""
+    slow_request_bytes: int = Field(MIB, ge=0, le=1 << 40)
+    """Log requests that transfer at least this many bytes. 0: none."""
+    slow_request_keys: bool = True
+    """If false, the log lines of slow and large requests omit keys and prefixes."""
 
     otel_exporter_otlp_endpoint: OtlpEndpoint = Field("", examples=["http://localhost:4317"])
     """URL of the trace collector (OTLP over gRPC). Empty: tracing is disabled. Headers,

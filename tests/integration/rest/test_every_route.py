@@ -62,6 +62,7 @@ ROWS = (
     Row("GET", "/metrics"),
     Row("GET", "/cluster/info"),
     Row("GET", "/cluster/status"),
+    Row("GET", "/cluster/load"),
     Row("GET", "/cluster/members"),
     Row("GET", "/cluster/log", ROOTS),
     Row("GET", "/snapshot", BACKUP),

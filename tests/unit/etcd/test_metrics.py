@@ -5,12 +5,19 @@ import asyncio
 import pytest
 from prometheus_client import CollectorRegistry
 
+from kvorum.etcd.load import CallLoad
 from kvorum.etcd.metrics import CallCounts
 from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, UnaryCall
 from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
+from tests.unit.rest.fake_auth import auth_disabled
+from tests.unit.rest.fake_service import FakeService
 
 UNARY, STREAM = "/p.S/Ask", "/p.S/Watch"
+
+
+def call_load() -> CallLoad:
+    return CallLoad(auth_disabled(FakeService()))
 
 
 def series(counts: CallCounts, name: str) -> dict[tuple[str, ...], float]:
@@ -33,7 +40,7 @@ async def test_unary_calls() -> None:
             call.respond(request)
 
     durations = GrpcMetrics(CollectorRegistry()).durations
-    counts = CallCounts(durations)
+    counts = CallCounts(durations, call_load())
     handle = counts.counted(Handlers({UNARY: ask}, {})).unary[UNARY]
     calls = [FakeUnaryCall(UNARY) for _ in range(4)]
     handle(calls[0], b"x")
@@ -58,13 +65,13 @@ async def test_unary_calls() -> None:
     assert durations["p.S/Ask"].buckets()[-1] == ("+Inf", 4)
 
 
-def test_methods_are_shown_before_they_are_called() -> None:
+async def test_methods_are_shown_before_they_are_called() -> None:
     """Dashboards compute open streams as started minus handled calls."""
 
     async def watch(_: StreamCall) -> None:
         raise AssertionError
 
-    counts = CallCounts(GrpcMetrics(CollectorRegistry()).durations)
+    counts = CallCounts(GrpcMetrics(CollectorRegistry()).durations, call_load())
     counts.counted(Handlers({}, {STREAM: watch}))
     assert series(counts, "grpc_server_started") == {("Watch", ""): 0}
     assert series(counts, "grpc_server_handled") == {("Watch", "OK"): 0}
@@ -77,7 +84,7 @@ async def test_streams_count_when_they_end() -> None:
             return
         await asyncio.Event().wait()
 
-    counts = CallCounts(GrpcMetrics(CollectorRegistry()).durations)
+    counts = CallCounts(GrpcMetrics(CollectorRegistry()).durations, call_load())
     handle = counts.counted(Handlers({}, {STREAM: watch})).stream[STREAM]
     ended = FakeStreamCall(STREAM)
     ended.finish()

@@ -20,6 +20,9 @@ class DisabledAuth:
     def cached_service(self, _: Caller) -> KvService:
         return self.anonymous
 
+    def user_of(self, _: Caller) -> str:
+        return ""
+
     async def service_for(self, _: Caller, *, may_wait: bool = False) -> KvService:
         return self.anonymous
 

@@ -361,6 +361,20 @@ examples:
   kvorum status -o json | jq .alarms
 """
 
+TOP = """\
+Show the clients, prefixes and keys that cause the most load, over the last 5 to 10 seconds and on
+all members. On a terminal, the tables refresh until Ctrl-C. Keys that you may not read are hidden.
+
+SHARE is a row's largest share of the cluster's requests, writes, bytes, time, watches or leases.
+TIME/S is the server time of its requests per second. ~ marks a row that is estimated from a sample.
+
+examples:
+  kvorum top
+  kvorum top --by client --sort watches
+  kvorum top --once
+  kvorum top -o json | jq '.clients[0]'
+"""
+
 CHECK = """\
 Benchmark a cluster and rate its disks, network and CPUs as FIT, SLOW or UNFIT. The check measures
 sequential and concurrent puts, reads and watch latency. It writes temporary keys under `_check/`.
@@ -384,6 +398,14 @@ def _add_health_commands(commands: Commands) -> None:
     )
     status.flag("--once", "print the status once and exit")
     status.duration("--interval TIME", "refresh interval (default: 1s)", default=1.0)
+    top = commands.client("top", "show who causes the load", TOP, ".top:run_top")
+    top.add("--by TABLE", "show only client, prefix or key", choices=("client", "prefix", "key"))
+    orders = ("share", "requests", "writes", "bytes", "time", "errors", "watches", "leases")
+    summary = f"{', '.join(orders)} (default: share)"
+    top.add("--sort COLUMN", summary, choices=orders, default="share")
+    top.add("--limit N", "rows in each table, up to 100 (default: 10)", type=_rows, default=10)
+    top.flag("--once", "print the tables once and exit")
+    top.duration("--interval TIME", "refresh interval (default: 2s)", default=2.0)
     check = commands.client(
         "check", "benchmark a cluster or a disk", CHECK, ".check:run_check", epilog=""
     )
@@ -393,6 +415,12 @@ def _add_health_commands(commands: Commands) -> None:
     check.add("--writers N,…", summary, default="1,16,64")
     summary = "size of each value, such as 4KiB (default: 100)"
     check.add("--value-bytes SIZE", summary, type=_size, default=100)
+
+
+def _rows(text: str) -> int:
+    if not (text.isdecimal() and 1 <= int(text) <= 100):
+        raise ArgumentTypeError(f"{text!r} is not a number from 1 to 100")
+    return int(text)
 
 
 def _size(text: str) -> int:

@@ -114,6 +114,10 @@ class UserPermissions(Permissions):
         if not self._is_unrestricted and not self._grants.to(access).covers(keys):
             self._deny_keys(access, keys)
 
+    def may_read(self, keys: KeyRange) -> bool:
+        self.refresh()
+        return self._is_unrestricted or self._grants.read.covers(keys)
+
     def check_lease(self, access: Access, lease: Lease | None) -> None:
         self.refresh()
         if self._is_unrestricted or lease is None or not lease.key_count:
@@ -359,6 +363,9 @@ class CheckedPermissions(Permissions):
     def check_keys(self, _access: Access, _keys: KeyRange) -> None:
         self._check()
 
+    def may_read(self, keys: KeyRange) -> bool:
+        return self._permissions.may_read(keys)
+
     def check_lease(self, access: Access, lease: Lease | None) -> None:
         self._permissions.check_lease(access, lease)
 
@@ -408,6 +415,9 @@ class AnonymousPermissions(Permissions):
 
     def check_keys(self, _access: Access, _keys: KeyRange) -> None:
         self.check_key(b"")
+
+    def may_read(self, _keys: KeyRange) -> bool:
+        return self._machine.users.counters.mode is not _ON
 
     def check_lease(self, _access: Access, _lease: Lease | None) -> None:
         self.check_key(b"")

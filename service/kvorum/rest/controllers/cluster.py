@@ -14,6 +14,7 @@ from msgspec import UNSET, UnsetType, convert
 from kvorum import member_status
 from kvorum.addresses import canonical_address, peer_address
 from kvorum.errors import Conflict, InvalidRequest, OutcomeUnknown
+from kvorum.load_report import ROWS_MAX, ClusterLoad
 from kvorum.node.service import KvService
 from kvorum.node.status import MembersView, MemberView
 from kvorum.raft.membership import AddLearner, Promote, Remove
@@ -21,11 +22,12 @@ from kvorum.raft.types import NodeId
 from kvorum.rest.errors import (
     CHANGE_UNCONFIRMED,
     CONFLICT,
+    INVALID,
     NO_LEADER,
     UNKNOWN_MEMBER,
     RequestFailed,
 )
-from kvorum.rest.framework import Kv, in_path
+from kvorum.rest.framework import Kv, in_path, in_query
 from kvorum.rest.openapi import BODY_ERRORS, Json, errors
 from kvorum.rest.schemas import Model, NodeResponse, RequestBody, Revision, doc, leader_fields
 
@@ -136,6 +138,9 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
     findings: Annotated[list[FindingItem], doc("Health issues, most severe first.")]
 
 
+LoadLimit = Annotated[int, in_query("Maximum number of rows in each list.", ge=1, le=ROWS_MAX)]
+
+
 class ClusterController(Controller):
     path = "/cluster"
     tags = ("cluster",)
@@ -159,6 +164,15 @@ class ClusterController(Controller):
             members=list(overview.members),
             findings=convert(overview.findings, list[FindingItem], from_attributes=True),
         )
+
+    @get("/load", operation_id="clusterLoad", responses=errors(INVALID, NO_LEADER))
+    async def load(self, kv: Kv, limit: LoadLimit = 20) -> ClusterLoad:
+        """Get the clients, prefixes and keys that cause the most load.
+
+        Covers REST and the etcd port of all members. Keys and prefixes are named only if the caller
+        may read them. Works without a leader, except for users once STALE_RIGHTS_S_MAX has passed.
+        """
+        return await kv.cluster_load(limit)
 
     @get("/info", operation_id="clusterInfo", responses=errors())
     async def info(self, kv: Kv) -> ClusterInfoResponse:

@@ -103,6 +103,7 @@ from kvorum.rest.types import (
     ListQuery,
     NewValue,
     Selection,
+    TxnRequest,
 )
 from kvorum.rest.urls import SELECTORS, check_length
 
@@ -582,6 +583,7 @@ class RangeController(Controller):
         reading: Future[KeyRead] = asyncio.get_running_loop().create_future()
         ranges.read_page(kv, reading, request_id, query, listing)
         read = await reading
+        request.context.keys = listing.whole, len(read.page.items)
         return ranges.page_response(kv, read, listing, await _items(read.page.items, query))
 
     @delete("/keys", operation_id="deleteKeys", **write_route(CONFLICT, TOO_LARGE))
@@ -619,6 +621,7 @@ class RangeController(Controller):
             )
         if outcome.status is not Status.SUCCESS:
             raise command_error(outcome, expected=(Status.EXPIRED,))
+        request.context.keys = selection.range, outcome.changed
         is_at_limit = limit is not None and outcome.changed >= limit
         more = is_at_limit and await _has_keys(kv, request_id, selection.range)
         body = schemas.KeysDeletedResponse(
@@ -746,7 +749,7 @@ class TxnController(Controller):
         revision. Reads see the store as it was before the writes. Both branches return 200; check
         `succeeded`.
         """
-        txn = parse_txn(data, request.options)
+        txn = request.context.txn = parse_txn(data, request.options)
         result = await kv.txn(request_id, txn.compares, txn.then, txn.orelse)
         return Response(txn_response(kv, result.outcome, result.results))
 
@@ -758,7 +761,9 @@ class TxnController(Controller):
 
         Applies all operations at one revision, or none of them.
         """
-        outcome = await kv.write(request_id, (), parse_batch(data, request.options))
+        ops = parse_batch(data, request.options)
+        request.context.txn = TxnRequest((), ops, ())
+        outcome = await kv.write(request_id, (), ops)
         return Response(batch_response(kv, outcome))
 
 

@@ -182,7 +182,19 @@ class ClientMetrics(Topic):
         return [((port,), value_of(source())) for port, source in self._sources.items()]
 
 
-# --- Per-user limits -------------------------------------------------------------------------
+# --- Users -----------------------------------------------------------------------------------
+
+_USER = Label("user", "one of up to 32 users with the most recent load, or `(anonymous)`")
+
+
+class UserSample(NamedTuple):
+    """The load of a user since it last became one of the heaviest."""
+
+    user: str
+    requests: float
+    seconds: float
+    received_bytes: float
+    sent_bytes: float
 
 
 class UserMetrics(Topic):
@@ -196,3 +208,37 @@ class UserMetrics(Topic):
             "limit",
             ("requests", "watches"),
         )
+        self._source: Callable[[], list[UserSample]] = list
+        self.add(
+            "counter",
+            "kvorum_user_requests_total",
+            "Requests of the heaviest users, on REST and the etcd port. Above about 100 requests "
+            "per second, this and the next two are estimated from a sample.",
+            lambda: [((user,), one.requests) for user, one in self._samples()],
+            _USER,
+        )
+        self.add(
+            "counter",
+            "kvorum_user_request_seconds_total",
+            "Time from request to response for the heaviest users, without waits for locks.",
+            lambda: [((user,), one.seconds) for user, one in self._samples()],
+            _USER,
+        )
+        self.add(
+            "counter",
+            "kvorum_user_bytes_total",
+            "Size of the requests, responses and watch events of the heaviest users.",
+            lambda: [
+                ((user, direction), size)
+                for user, one in self._samples()
+                for direction, size in (("received", one.received_bytes), ("sent", one.sent_bytes))
+            ],
+            _USER,
+            Label("direction", "`received`, `sent`"),
+        )
+
+    def sample_from(self, source: Callable[[], list[UserSample]]) -> None:
+        self._source = source
+
+    def _samples(self) -> list[tuple[str, UserSample]]:
+        return [(one.user or "(anonymous)", one) for one in self._source()]

@@ -1,0 +1,190 @@
+"""The `kvorum top` command, which shows the clients, prefixes and keys that cause the load."""
+
+from argparse import Namespace
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import NoReturn
+
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import failed
+from kvorum.cli.output import (
+    InterruptibleEvent,
+    columns,
+    json_block,
+    printable,
+    shortened,
+    width_of,
+)
+from kvorum.cli.session import with_client
+from kvorum.client import Client
+from kvorum.client.errors import ClientError
+from kvorum.client.request import Call, decoded
+from kvorum.client.sync.shell import shell_of
+from kvorum.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
+from kvorum.sizes import size_text
+
+_ORDERS: Mapping[str, Callable[[LoadRates], float]] = {
+    "share": lambda row: row.share,
+    "requests": lambda row: row.requests_per_second,
+    "writes": lambda row: row.writes_per_second,
+    "bytes": lambda row: row.received_bytes_per_second + row.sent_bytes_per_second,
+    "time": lambda row: row.seconds_per_second,
+    "errors": lambda row: row.errors_per_second,
+    "watches": lambda row: row.watches,
+    "leases": lambda row: row.leases,
+}
+_FIGURES = ("SHARE", "REQ/S", "WRITE/S", "IN/S", "OUT/S", "TIME/S", "ERR/S", "WATCHES", "LEASES")
+_LESS = ("LEASES", "WATCHES", "ERR/S", "WRITE/S", "TIME/S", "IN/S")
+"""The columns to drop on a narrow terminal, in order. Those without any load go first."""
+_NAME_WIDTH_MIN = 18
+_LINES_PER_TABLE = 2
+_OTHER_LINES = 5
+
+
+def _fetch(client: Client, arguments: Namespace) -> ClusterLoad:
+    def on_error(error: ClientError) -> NoReturn:
+        if error.status == 404:
+            raise failed("this node's release does not report load; upgrade it, or use another")
+        raise error
+
+    read = partial(decoded, shape=ClusterLoad)
+    query = (("limit", str(ROWS_MAX)),)
+    call = Call(
+        "load", "GET", "/cluster/load", read, query, prefers_leader=False, on_error=on_error
+    )
+    load = shell_of(client).run(call)
+    lists = (
+        sorted(rows, key=_ORDERS[arguments.sort], reverse=True)[: arguments.limit]
+        for rows in (load.clients, load.prefixes, load.keys)
+    )
+    return ClusterLoad(load.members, load.total, *lists)
+
+
+def _rate(value: float) -> str:
+    return "-" if not value else f"{value:.1f}" if value < 9.95 else f"{value:.0f}"
+
+
+def _size(value: float) -> str:
+    return size_text(value) if value >= 1 else "-"
+
+
+def _figures(row: LoadRates) -> tuple[str, ...]:
+    seconds = row.seconds_per_second
+    return (
+        f"{'~' if row.is_estimate else ''}{row.share:.0%}",
+        _rate(row.requests_per_second),
+        _rate(row.writes_per_second),
+        _size(row.received_bytes_per_second),
+        _size(row.sent_bytes_per_second),
+        "-" if not seconds else f"{seconds:.1f} s" if seconds >= 1 else f"{seconds * 1000:.0f} ms",
+        _rate(row.errors_per_second),
+        str(row.watches or "-"),
+        str(row.leases or "-"),
+    )
+
+
+def _client(row: LoadItem) -> str:
+    address = row.address or "(local)"
+    return printable(f"{row.user}@{address}" if row.user else address)
+
+
+def _name(name: str | None) -> str:
+    return "(hidden)" if name is None else printable(name) or "(none)"
+
+
+def _tables(load: ClusterLoad, by: str | None) -> list[list[tuple[str, ...]]]:
+    """Return the rows of each table, starting with its headings."""
+    tables = {
+        "client": [
+            ("CLIENT", "TOP PREFIX", *_FIGURES),
+            *((_client(row), _name(row.prefix), *_figures(row)) for row in load.clients),
+        ],
+        "prefix": [
+            ("PREFIX", "TOP CLIENT", *_FIGURES),
+            *((_name(row.prefix), _client(row), *_figures(row)) for row in load.prefixes),
+        ],
+        "key": [
+            ("KEY", "TOP CLIENT", *_FIGURES),
+            *((_name(row.key), _client(row), *_figures(row)) for row in load.keys),
+        ],
+    }
+    return [tables[by]] if by else [table for table in tables.values() if len(table) > 1]
+
+
+def _aligned(rows: Sequence[tuple[str, ...]], width: int | None) -> list[str]:
+    """Align rows whose first has the headings, dropping columns and cutting names to fit."""
+    named = {name: column for name, *column in zip(*rows, strict=True)}
+    figures = {name: [name, *named[name]] for name in _FIGURES}
+    wide = {name: max(map(len, column)) for name, column in figures.items()}
+    names = [[row[at] for row in rows] for at in (0, 1)]
+    if width is not None:
+        needed = [max(map(width_of, column)) for column in names]
+        least = sum(min(one, _NAME_WIDTH_MIN) for one in needed) + 2
+        for name in sorted(_LESS, key=lambda name: bool(set(named[name]) - {"-", name})):
+            if least + sum(wide.values()) + 2 * len(wide) > width:
+                del wide[name]
+        left = width - sum(wide.values()) - 2 * len(wide) - 2
+        each = max(left // 2, left - min(needed), 2)
+        names = [[shortened(cell, each) for cell in column] for column in names]
+    right = ([cell.rjust(size) for cell in figures[name]] for name, size in wide.items())
+    return columns(zip(*names, *right, strict=True))
+
+
+def render(load: ClusterLoad, by: str | None, size: tuple[int, int] | None = None) -> list[str]:
+    """Format the load as lines, which fit a terminal if its width and height are given."""
+    total, tables = load.total, _tables(load, by)
+    if size is not None and tables:
+        rows_max = max(1, (size[1] - _OTHER_LINES) // len(tables) - _LINES_PER_TABLE)
+        tables = [table[: 1 + rows_max] for table in tables]
+    window_s = max(member.window_seconds for member in load.members)
+    headline = (
+        f"last {window_s:.0f} s: {total.requests_per_second:.0f} requests/s, "
+        f"{size_text(total.received_bytes_per_second)}/s in, "
+        f"{size_text(total.sent_bytes_per_second)}/s out; "
+        f"watches: {total.watches}, leases: {total.leases}"
+    )
+    lines = [headline]
+    if tables:
+        rows = [row for table in tables for row in table]
+        aligned = iter(_aligned(rows, None if size is None else size[0]))
+        for table in tables:
+            lines += ["", *(next(aligned) for _ in table)]
+    notes = ["~ estimated from a sample"] if total.is_estimate else []
+    if missing := [printable(member.name) for member in load.members if not member.reports]:
+        notes.append(f"not included: {', '.join(missing)} (down, stalled or an older release)")
+    return [*lines, "", *notes] if notes else lines
+
+
+@with_client
+def run_top(client: Client, arguments: Namespace, console: Console) -> int:
+    load = _fetch(client, arguments)
+    if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
+        _follow(client, load, arguments, console)
+    elif arguments.output == "json":
+        console.say(json_block(load))
+    else:
+        console.say("\n".join(render(load, arguments.by)))
+    return Exit.DONE
+
+
+def _follow(client: Client, load: ClusterLoad, arguments: Namespace, console: Console) -> None:
+    """Refresh the tables until Ctrl-C. An overloaded cluster may miss some refreshes."""
+    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
+    from rich.live import Live  # noqa: PLC0415
+    from rich.text import Text  # noqa: PLC0415
+
+    terminal, pause, problem = RichConsole(file=console.stdout), InterruptibleEvent(), ""
+    try:
+        with Live(console=terminal, auto_refresh=False) as live:
+            while True:
+                lines = render(load, arguments.by, terminal.size)
+                text = Text("\n".join(lines), no_wrap=True, overflow="ellipsis")
+                text.highlight_regex(r"(?m)\A.*|(?<=\n\n)(CLIENT|PREFIX|KEY) .*", "bold")
+                live.update(text.append(problem, "bold red"), refresh=True)
+                pause.wait(arguments.interval)
+                try:
+                    load, problem = _fetch(client, arguments), ""
+                except ClientError as error:
+                    problem = f"\nnot up to date: {printable(error.detail)}"
+    except KeyboardInterrupt:
+        return
