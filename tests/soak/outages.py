@@ -137,7 +137,10 @@ async def abandon_writes(cluster: SoakCluster, number: int, unique: str, *, tls:
             applied += [path] if (await http.send("GET", path)).status != status else []
         roles = (await http.call("GET", "/auth/roles"))["roles"]
         applied += [role for role in roles if role["name"] == "left"]
+        metrics = (await http.send("GET", "/metrics")).body.decode().splitlines()
     assert not applied, f"writes were applied after their clients had disconnected: {applied}"
+    counted = [line for line in metrics if 'status="499"' in line]
+    assert sum(float(line.split()[-1]) for line in counted) >= len(_rest_writes("")), counted
 
 
 async def stop_during_requests(cluster: SoakCluster) -> None:
