@@ -158,7 +158,14 @@ async def _cluster(rest: Rest, unique: str) -> None:
         "/snapshot",
     ):
         await rest(f"GET {path}")
-    for path in ("/", "/swagger/index.html", "/console/", "/metrics", "/cluster/members"):
+    for path in (
+        "/cluster/load",
+        "/",
+        "/swagger/index.html",
+        "/console/",
+        "/metrics",
+        "/cluster/members",
+    ):
         await rest(f"GET {path}")
     info = await rest("GET /cluster/info")
     await rest(f"POST /cluster/members/{info['info']['nodeId']}/drain", {"seconds": 0})
