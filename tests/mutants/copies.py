@@ -73,7 +73,7 @@ COPIES = (
     _mutant(
         "forbidden-repair-made",
         "a node asks for a repair that its limits forbid",
-        Edit(LocalNodeState, "wants_repair", " and not self.member.quarantine.obstacle", ""),
+        Edit(LocalNodeState, "wants_repair", "quarantine.wants_repair", 'quarantine.reason != ""'),
     ),
     _mutant(
         "repairs-overlap",

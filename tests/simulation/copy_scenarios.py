@@ -11,7 +11,7 @@ from unittest.mock import patch
 from msgspec.structs import replace
 
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
-from kvorum.raft.membership import address_of
+from kvorum.raft.membership import AddLearner, Remove, address_of
 from kvorum.testing.checks import require
 from kvorum.testing.sim_boot import DATA, WAL
 from kvorum.testing.sim_clock import LoopClock
@@ -160,6 +160,24 @@ async def image_under_the_same_leader(scene):
         await scene.until(lambda: is_quarantined(image.machine), "the image is exposed")
     scene.cluster.network.heal()
     await scene.await_repair(image.machine, image.member)
+
+
+async def image_from_a_smaller_cluster(scene):
+    """The image shows two voters, which could not repair it. By now there are three."""
+    kept, third = scene.followers
+    service = scene.leader.node.service
+    await service.change_members(Remove(third.member))
+    third.crash(power=False)
+    third.wipe(scene.cluster.new_uid())
+    await scene.rest(1)
+    image = take_image(kept)
+    await service.change_members(AddLearner(third.name, promote=True))
+    scene.cluster.start(third)
+    await scene.until(lambda: len(scene.cluster.decided_membership.voters) == 3, "a third voter")
+    await scene.write()
+    await scene.rest(3)
+    scene.roll_back(image)
+    await _image_is_repaired(scene, image)
 
 
 async def image_under_a_new_leader(scene):
@@ -331,6 +349,7 @@ SCENARIOS = (
     image_of_the_leader,
     image_after_a_full_restart,
     image_from_before_a_repair,
+    image_from_a_smaller_cluster,
     late_call_of_a_dead_process,
     idle_cluster,
     damage_without_a_majority,

@@ -58,7 +58,8 @@ class Quarantine:
         self.is_outdated = False  # whether this process found that it runs on a copy
         self.reason = ""
         self.obstacle = ""
-        """Why this node does not ask for a repair, or "" if it does."""
+        """Why this node does not expect to be repaired, or "" if it does."""
+        self.wants_repair = False  # whether its handshake replies ask for one
 
     def recall(self) -> None:
         """Begin the quarantine at start-up, if the data directory is known to be unusable."""
@@ -121,6 +122,9 @@ class Quarantine:
 
     def _update_obstacle(self, *, is_first: bool) -> None:
         obstacle = "it has no data directory" if self._store is None else self._store.obstacle()
+        self.wants_repair = not obstacle
+        # This node's membership may be as outdated as its data, so it asks even if it sees no
+        # majority. The leader makes the change only if there is one.
         voters = self._core.membership.voters
         if self._options.member in voters and len(voters) - 1 < majority(len(voters)):
             obstacle = "there is no majority of voters without it"

@@ -421,7 +421,7 @@ class LocalNodeState:
         return self.member.quarantine.describe()
 
     def wants_repair(self) -> bool:
-        return bool(self.member.quarantine.reason) and not self.member.quarantine.obstacle
+        return self.member.quarantine.wants_repair
 
     def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
         """Record the process of ``member`` whose messages the transport is about to deliver."""
