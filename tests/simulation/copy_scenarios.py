@@ -163,7 +163,7 @@ async def image_under_the_same_leader(scene):
 
 
 async def image_from_a_smaller_cluster(scene):
-    """The image shows two voters, which could not repair it. By now there are three."""
+    """Take the image with two voters, which could not repair it, and restore it with three."""
     kept, third = scene.followers
     service = scene.leader.node.service
     await service.change_members(Remove(third.member))
