@@ -18,6 +18,7 @@ from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
 from kvorum.errors import InvalidRequest, Overloaded, TooLarge
+from kvorum.shared_limits import Holder, SharedLimit, current_holder
 
 if TYPE_CHECKING:
     from litestar.types import ASGIApp, HTTPScope, Message, Receive, ReceiveMessage, Scope, Send
@@ -166,6 +167,10 @@ class BodyReader:
     def __init__(self, incomplete_bytes_max: int) -> None:
         self._incomplete_bytes_max = incomplete_bytes_max
         self._incomplete_bytes = 0
+        self.limit = SharedLimit("request_bodies", "bytes of incomplete requests", self._usage)
+
+    def _usage(self) -> tuple[int, int]:
+        return self._incomplete_bytes, self._incomplete_bytes_max
 
     async def read(self, receive: Receive, declared: int | None, bytes_max: int) -> bytes:
         """Return the whole body. ``declared`` is its Content-Length.
@@ -184,7 +189,8 @@ class BodyReader:
 
     async def _read_rest(self, receive: Receive, first: bytes, bytes_max: int) -> bytes:
         collected, more = bytearray(first), True
-        self._incomplete_bytes += len(first)
+        holder = current_holder()
+        self._count(holder, len(first))
         try:
             while more:
                 _check_body_size(len(collected), bytes_max)
@@ -193,12 +199,21 @@ class BodyReader:
                         f"incomplete requests use {self._incomplete_bytes} bytes on this node; "
                         "nothing was applied, retry shortly"
                     )
+                if holder is not None and len(collected) > LARGE_BYTES:
+                    self.limit.check(holder, 0)
                 chunk, more = _chunk(await receive())
                 collected += chunk
-                self._incomplete_bytes += len(chunk)
+                self._count(holder, len(chunk))
         finally:
             self._incomplete_bytes -= len(collected)
+            if holder is not None:
+                self.limit.remove(holder, len(collected))
         return bytes(collected)
+
+    def _count(self, holder: Holder | None, size: int) -> None:
+        self._incomplete_bytes += size
+        if holder is not None:
+            self.limit.add(holder, size)
 
 
 def _chunk(message: ReceiveMessage) -> tuple[bytes, bool]:
@@ -231,6 +246,8 @@ class UnreadResponses:
         self, bytes_max: int = _UNREAD_BYTES_MAX, clock_s: Callable[[], float] = time.monotonic
     ) -> None:
         self.bytes = 0
+        self.check_memory: Callable[[int], None] = lambda _size: None
+        """Raises ``Overloaded`` if the process lacks the memory for a read response."""
         self._bytes_max = bytes_max
         self._clock_s = clock_s
         self._behind: dict[Transport, tuple[int, float]] = {}  # Size and time, oldest first.
@@ -255,6 +272,7 @@ class UnreadResponses:
 
     def make_room(self, size: int) -> None:
         """Raise ``Overloaded`` if a read response of ``size`` bytes exceeds the memory left."""
+        self.check_memory(size)
         if not self._has_room(size, self._bytes_max * 3 // 4):
             raise Overloaded(
                 "too many large responses are waiting for clients to read them; use another "

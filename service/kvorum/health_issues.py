@@ -44,6 +44,9 @@ class Kind(StrEnum):
     VERSIONS = "versions-differ", "warning", "version-skew"
     OPEN_PEERS = "open-peers", "warning", "open-peers"
     ANONYMOUS_ACCESS = "anonymous-access", "warning", "anonymous-access"
+    NEAR_LIMIT = "near-limit", "warning", "shared-limit"
+    MEMORY_FULL = "memory-full", "critical", "memory"
+    MEMORY_NEARLY_FULL = "memory-nearly-full", "warning", "memory"
 
     severity: Severity
     runbook: str
@@ -67,6 +70,29 @@ class HealthIssue(Struct, frozen=True):
     @property
     def runbook(self) -> str:
         return f"docs/runbooks/{self.kind.runbook}.md"
+
+
+LIMIT_KINDS: Final = (Kind.NEAR_LIMIT, Kind.MEMORY_FULL, Kind.MEMORY_NEARLY_FULL)
+_SHOWN_KEY_BYTES: Final = 200
+
+
+class LimitIssue(Struct, frozen=True):
+    """A limit that one member has nearly reached, and the key or prefix that uses most of it.
+
+    Members exchange it as JSON. The key is separate, because not every caller may see it.
+    """
+
+    kind: str
+    text: str
+    key: bytes | None = None
+    prefix: bytes | None = None
+
+    def describe(self) -> str:
+        name = self.prefix if self.key is None else self.key
+        if name is None:
+            return self.text
+        shown = name[:_SHOWN_KEY_BYTES].decode("utf-8", "backslashreplace")
+        return f"{self.text}, mostly for the {'prefix' if self.key is None else 'key'} {shown!r}"
 
 
 class Health(StrEnum):
@@ -149,6 +175,13 @@ def check_anonymous_access(members: Collection[str]) -> Iterator[HealthIssue]:
     if members:
         text = f"{', '.join(sorted(members))}: {ANONYMOUS_ACCESS}"
         yield HealthIssue(Kind.ANONYMOUS_ACCESS, text)
+
+
+def check_limits(member: str, issues: Iterable[LimitIssue]) -> Iterator[HealthIssue]:
+    """Report a member's limits. A kind from a newer release counts as ``NEAR_LIMIT``."""
+    for issue in issues:
+        kind = Kind(issue.kind) if issue.kind in LIMIT_KINDS else Kind.NEAR_LIMIT
+        yield HealthIssue(kind, f"{member}: {issue.describe()}")
 
 
 def check_stores(stores: Collection[StoreUsage]) -> Iterator[HealthIssue]:

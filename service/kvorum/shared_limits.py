@@ -16,6 +16,7 @@ A leak thus stops at the reserve, and a second one gets at most half of what is 
 holds nothing is always admitted. The owner of a limit still enforces the limit itself.
 """
 
+from asyncio import BaseTransport
 from collections import Counter
 from collections.abc import Callable
 from contextvars import ContextVar
@@ -129,3 +130,33 @@ class SharedLimit:
                 elif group.prefix is not None:
                     found = found._replace(prefix=group.prefix)
         return found, amount
+
+
+class ConnectionShares:
+    """The connections of one port by client address, which is all that is known of a new one."""
+
+    def __init__(self, port: str, connections_max: int) -> None:
+        self._holders: dict[object, Holder] = {}
+        self.limit = SharedLimit(
+            f"{port}_connections",
+            f"connections to the {port} port",
+            lambda: (len(self._holders), connections_max),
+        )
+
+    def enter(self, transport: BaseTransport) -> bool:
+        """Count a new connection, or return False if the rest is reserved for other addresses."""
+        peer = transport.get_extra_info("peername")
+        if not isinstance(peer, tuple):  # a Unix socket, or already closed
+            return True
+        holder = Holder("", peer[0])
+        try:
+            self.limit.check(holder)
+        except Overloaded:
+            return False
+        self._holders[transport] = holder
+        self.limit.add(holder)
+        return True
+
+    def leave(self, transport: BaseTransport) -> None:
+        if (holder := self._holders.pop(transport, None)) is not None:
+            self.limit.remove(holder)

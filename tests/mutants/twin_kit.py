@@ -23,6 +23,7 @@ from kvorum.mvcc.commands import (
     encode_batch,
     encode_command,
 )
+from kvorum.mvcc.format_level import NEWEST_LEVEL, encode_level
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
@@ -43,9 +44,15 @@ def compare(seed: int) -> None:
     quota_bytes, revisions_max = random.choice((0, 700, 1200)), random.choice((1000, 5, 12))
     machine, log = StateMachine(), list[Entry]()
     oracle, time_ms = Oracle(log), 0
+    upgrade_at = ENTRIES // 4 if seed % 3 == 0 else 0
     for number in range(1, ENTRIES + 1):
         time_ms += random.choice((-30, 0, 10, 400, 700))
-        stamp = Stamp(max(0, time_ms), 1000, 1000, revisions_max, 3, 4000, quota_bytes)
+        if number == upgrade_at:
+            machine.apply_level(number, NEWEST_LEVEL)
+            log.append(Entry(Term(1), Index(number), EntryKind.LEVEL, encode_level(NEWEST_LEVEL)))
+            continue
+        recent = (2, 5000) if machine.level == NEWEST_LEVEL else (0, 0)
+        stamp = Stamp(max(0, time_ms), 1000, 1000, revisions_max, 3, 4000, quota_bytes, *recent)
         commands = [command(random, f"{number}-{n}") for n in range(random.randint(0, 4))]
         data = encode_batch([encode_command(each) for each in commands], stamp)
         log.append(Entry(Term(1), Index(number), EntryKind.COMMANDS, data))

@@ -27,6 +27,7 @@ from kvorum.node.status import Assignment, LocalNodeState
 from kvorum.node.tracing import NodeTracing
 from kvorum.node.types import wait_until_caught_up
 from kvorum.node.watches.watch import Watch
+from kvorum.storage.cgroup import cgroup_memory
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.spans import Spans
 from kvorum.transport.connections import PeerConnector
@@ -105,6 +106,7 @@ class Node:
                 name_of=self._name_of,
                 tracing=tracing,
                 host=host,
+                memory=cgroup_memory,
                 audit=audit,
             ),
             metrics.member,

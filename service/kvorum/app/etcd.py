@@ -98,7 +98,9 @@ class EtcdServer:
             connections_max=connections_max,
             is_draining=self._is_draining,
             websocket_bytes_max=body_bytes_max,
+            port="etcd",
         )
+        self.shares = self._web.limiter.shares
         streams = {**handlers.stream, **node.transport.for_clients}
         streams_max = max(_STREAMS_MAX, 2 * settings.watchers_max)
         self._server = Server(
@@ -110,6 +112,7 @@ class EtcdServer:
             ),
             http1=self._web.protocol,
             app=http,
+            shares=self.shares,
         )
         self._connections_max = connections_max
         self._refused = 0

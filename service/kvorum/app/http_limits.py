@@ -13,6 +13,7 @@ from httptools import HttpParserInvalidMethodError, HttpParserInvalidURLError
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 from kvorum.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadResponses
+from kvorum.shared_limits import ConnectionShares
 
 # --- Connection limit -----------------------------------------------------------------------------
 
@@ -66,11 +67,12 @@ class ConnectionLimiter:
     probes and metrics are served, so that the overload is visible from outside.
     """
 
-    def __init__(self, connections_max: int) -> None:
+    def __init__(self, connections_max: int, port: str = "rest") -> None:
         self.connections_max = connections_max
         self.refused = 0
         self.unread = UnreadResponses()
         self._reserved_max = min(RESERVED_MAX, connections_max // 4)
+        self.shares = ConnectionShares(port, connections_max - self._reserved_max)
         self._over_limit: dict[Connection, None] = {}
         self._warned_s = -_WARNING_INTERVAL_S
 
@@ -79,7 +81,8 @@ class ConnectionLimiter:
 
         ``connected`` is the number of open connections, including this one.
         """
-        if connected - len(self._over_limit) <= self.connections_max - self._reserved_max:
+        has_room = connected - len(self._over_limit) <= self.connections_max - self._reserved_max
+        if has_room and self.shares.enter(connection.transport):
             return True
         if self._over_limit and len(self._over_limit) >= self._reserved_max:
             oldest = next(iter(self._over_limit))
@@ -91,6 +94,7 @@ class ConnectionLimiter:
 
     def leave(self, connection: Connection) -> None:
         self._over_limit.pop(connection, None)
+        self.shares.leave(connection.transport)
 
     def restrict(self, app: ASGIApp) -> ASGIApp:
         """Restrict ``app`` to probes and metrics. All other requests get 503."""

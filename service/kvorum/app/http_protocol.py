@@ -211,6 +211,7 @@ class HttpProtocol(DetailedErrorProtocol):
             self._end(b"")
             return
         self._cancel_timers()
+        self._limiter.leave(self)  # This protocol will not see the connection close.
         self.unread.caught_up(self.transport)
         self.app_state = {EXTRA: self._origin.certificate}
         super().handle_websocket_upgrade()

@@ -7,7 +7,6 @@ starts again within the same process.
 """
 
 import asyncio
-import ctypes
 import gc
 import logging
 import os
@@ -45,6 +44,7 @@ from kvorum.app.security import (
     warn_of_open_peers,
 )
 from kvorum.app.signals import Terminal
+from kvorum.app.trimming import keep_trimmed, resident_bytes
 from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.compiling import is_compiled
 from kvorum.errors import CorruptLog, StartError
@@ -102,28 +102,14 @@ def _space(path: Path) -> tuple[int, int] | tuple[None, None]:
 
 def host_sample(settings: Settings, directory: DataDirectory, metrics: DiskMetrics) -> HostSample:
     """Sample this machine for the node's status. Unavailable values are None."""
-    sync_s, memory_bytes = metrics.sync_s, None
-    with suppress(OSError):  # there may be no /proc
-        resident_pages = int(Path("/proc/self/statm").read_text().split()[1])
-        memory_bytes = resident_pages * os.sysconf("SC_PAGE_SIZE")
+    sync_s = metrics.sync_s
     return HostSample(
         release=_RELEASE,
         url=settings.rest_url,
         sync_ms=None if sync_s is None else round(sync_s * 1000, 3),
-        memory_bytes=memory_bytes,
+        memory_bytes=resident_bytes(),
         disk_free_bytes=_space(directory.path)[0],
     )
-
-
-def trim_memory() -> None:
-    """Return free heap pages to the operating system. Does nothing without glibc.
-
-    Recovery loads all entries after the last snapshot in a worker thread. glibc would otherwise
-    keep that memory, because it is freed between allocations that stay alive.
-    """
-    trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
-    if trim is not None:
-        trim(0)
 
 
 # --- Process --------------------------------------------------------------------------------------
@@ -144,8 +130,6 @@ _REQUESTS_END_S = 0.5
 """How long requests may keep running after a stop signal."""
 _GRACE_S = 1.0
 """The total time that a server waits for requests during shutdown."""
-_SETTLED_S = 5.0
-"""How long after becoming ready the node releases the memory that recovery used."""
 _UID_BYTES = 8
 _MIDDLE_COLLECTIONS_PER_FULL = 1000
 """The threshold for full garbage collections: about seven million net allocations."""
@@ -390,6 +374,7 @@ class _Process:
         self._metrics.clients.sample_from("rest", web.sample)
         if self._sockets.etcd:
             self._metrics.clients.sample_from("etcd", etcd.sample)
+            node.member.limits.add(etcd.shares.limit)
             self._metrics.grpc.add_call_source(etcd.ended)
         web.gate = self._tls.gate("rest", web.free)
         etcd.gate = self._tls.gate("etcd", etcd.free)
@@ -434,6 +419,8 @@ class _Process:
             is_draining=node.service.drain.is_on,
             requires_certificate=self._settings.tls_client_cert_required,
         )
+        node.member.limits.add(web.limiter.shares.limit, rest.body_limit)
+        web.limiter.unread.check_memory = node.member.limits.memory.check_read
         node.member.fence.when_raised(web.shed_clients)  # idle clients reconnect to another node
         return web
 
@@ -464,7 +451,7 @@ class _Process:
         if self._damage is not None and not settings.other_nodes:
             yield "repair", fail_if_alone(node.member.quarantine, self._damage)
         yield "etcd", etcd.run()
-        yield "trim memory", _trim_when_settled(node)
+        yield "trim memory", keep_trimmed(node)
 
 
 @contextmanager
@@ -498,13 +485,6 @@ def _causes(failures: ExceptionGroup[Exception]) -> Iterator[Exception]:
             yield from _causes(failure)
         else:
             yield failure
-
-
-async def _trim_when_settled(node: Node) -> None:
-    """Release the memory of recovery once the node has caught up and clients have reconnected."""
-    await node.has_been_ready.wait()
-    await asyncio.sleep(_SETTLED_S)
-    await asyncio.to_thread(trim_memory)
 
 
 def _send_elsewhere(web: WebServer, etcd: EtcdServer, has_leader: bool) -> None:

@@ -63,6 +63,7 @@ class WebServer(uvicorn.Server):
         requires_certificate: bool = False,
         protocol: type[HttpProtocol] = HttpProtocol,
         websocket_bytes_max: int = 0,
+        port: str = "rest",
     ) -> None:
         """Create the HTTP server for ``app``. Clients above ``connections_max`` get 503.
 
@@ -70,7 +71,7 @@ class WebServer(uvicorn.Server):
         The other arguments are passed to the :class:`HttpProtocol` of each connection.
         """
         self._exit = asyncio.Event()
-        self.limiter = ConnectionLimiter(connections_max)
+        self.limiter = ConnectionLimiter(connections_max, port)
         self._make = partial(
             protocol,
             fast_path=fast_path,

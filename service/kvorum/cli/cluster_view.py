@@ -15,7 +15,7 @@ from kvorum.client.model import Member, Members, NodeStatus
 from kvorum.client.request import Call, Response
 from kvorum.client.retry import Router
 from kvorum.client.sync.shell import shell_of
-from kvorum.health_issues import Kind
+from kvorum.health_issues import LIMIT_KINDS, HealthIssue, Kind
 from kvorum.member_status import MemberStatusItem
 
 # --- Metrics ---------------------------------------------------------------------------------
@@ -111,7 +111,7 @@ class NodeSample(NodeStatus, frozen=True):
     process: Process = Process()
     former_name: str = ""  # its name in the previous sample
     security_warnings: tuple[str, ...] = ()
-    duplicates: tuple[str, ...] = ()  # the messages about members that run twice
+    reported: tuple[HealthIssue, ...] = ()  # the issues that only the nodes can see
     lag: int | None = None
 
     @property
@@ -260,7 +260,7 @@ def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
             members=members if is_self else None,
             process=process,
             security_warnings=status.security_warnings if is_self else (),
-            duplicates=status.issues_of(Kind.DUPLICATE) if is_self else (),
+            reported=_reported(status) if is_self else (),
             lag=each.lag,
         )
         found.append(sample)
@@ -272,6 +272,11 @@ def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
         process = Process(is_serving=False, refusal=why)
         found.append(NodeSample(endpoint, info=info, process=process))
     return found
+
+
+def _reported(status: ClusterStatus) -> tuple[HealthIssue, ...]:
+    kinds = (Kind.DUPLICATE, *LIMIT_KINDS)
+    return tuple(HealthIssue(kind, text) for kind in kinds for text in status.issues_of(kind))
 
 
 def _member(reported: MemberStatusItem, leader_id: str) -> Member:

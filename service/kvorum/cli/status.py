@@ -1,5 +1,6 @@
 """The `kvorum status` command, which shows cluster health as a table or as JSON."""
 
+import re
 from argparse import Namespace
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
@@ -132,6 +133,9 @@ def _lag(member: Member | None, node: NodeSample | None, committed: int) -> int 
     return max(behind, default=None)
 
 
+_AMOUNT = re.compile(r"(?<= )\d[\d.]*(?=[ ,]|$)")
+
+
 def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
     """Return the cluster's health issues, most severe first."""
     seen = [row.seen for row in rows]
@@ -148,10 +152,15 @@ def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
         for store in (node.store for node in sample.reachable)
     ]
     releases = [node.process.release for node in sample.reachable if node.process.release]
-    duplicates = dict.fromkeys(text for node in sample.reachable for text in node.duplicates)
+    # Nodes report the same limit with slightly different numbers.
+    reported = {
+        (issue.kind, _AMOUNT.sub("", issue.text)): issue
+        for node in sample.reachable
+        for issue in node.reported
+    }
     found = [
         *_check_cluster_ids(sample),
-        *(HealthIssue(Kind.DUPLICATE, text) for text in duplicates),
+        *reported.values(),
         *health_issues.check_leadership(has_leader=bool(sample.leader_id)),
         *health_issues.check_releases(releases),
         *health_issues.check_stores(stores),

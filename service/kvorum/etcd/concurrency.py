@@ -237,7 +237,7 @@ def queues_of(own: KvService) -> WaitQueues:
 
     Every key under a lock's name counts as a waiter, since clients can choose their own keys.
     """
-    return WaitQueues(own.watch, lambda _key, _record: True)
+    return WaitQueues(own.watch, lambda _key, _record: True, admit=own.limits.lock_waiters.admit)
 
 
 def with_unknown_status(handlers: Handlers) -> Handlers:

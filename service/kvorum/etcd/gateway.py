@@ -50,6 +50,7 @@ from kvorum.etcd.maintenance import PROBES, VERSION, health, probe
 from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.etcd.txn import ALL_OPERATIONS_MAX
 from kvorum.http2.calls import CallFailed, Handlers, Status
+from kvorum.http2.server import format_peer
 from kvorum.http2.server_calls import read_timeout
 from kvorum.node.authenticator import Authenticator
 from kvorum.tls.peer_certificate import certificate_in
@@ -130,7 +131,7 @@ class JsonCall:
             for name, value in scope["headers"]
         }
         client = scope.get("client")
-        self.peer = f"{client[0]}:{client[1]}" if client else "unknown"
+        self.peer = format_peer(client)
         self.is_websocket = "subprotocols" in scope
         self.is_tls = scope.get("scheme") == "https"
         self.certificate = certificate_in(scope)

@@ -214,7 +214,8 @@ class KeyRequests:
             revision = self._state.revision  # A watch from the header's revision misses nothing.
             parts = ((keys, request.revision if request.revision > 0 else revision),)
             header = self._headers.at(revision)
-            return self._ranges.build_response(request, parts, header, Reservation())
+            reservation = Reservation(self._node.limits.memory.check_read)
+            return self._ranges.build_response(request, parts, header, reservation)
 
         if request.revision <= 0:
             return (yield from _with_retries(build))

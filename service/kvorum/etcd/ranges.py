@@ -338,7 +338,8 @@ class RangeStreams:
         parts = ((keys, revision),)
         if request.count_only or request.sort_target != _Request.KEY:
             ranges = Ranges(state, CountCache())
-            whole = await finish(ranges.build_response(request, parts, header, Reservation()))
+            reservation = Reservation(self._node.limits.memory.check_read)
+            whole = await finish(ranges.build_response(request, parts, header, reservation))
             await messages.send(pb.RangeStreamResponse(range_response=_Response.FromString(whole)))
             return
         sent, limit = 0, _limit(request)

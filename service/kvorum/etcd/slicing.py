@@ -42,18 +42,25 @@ _RETRY_S: Final = 0.005
 
 
 class Reservation:
-    """Collects the allocations for one response, and reserves them in batches."""
+    """Collects the allocations for one response, and reserves them in batches.
 
-    __slots__ = ("_pending_bytes",)
+    ``check`` gets the size so far and may reject it. A write's response must have none.
+    """
 
-    def __init__(self) -> None:
-        self._pending_bytes = 0
+    __slots__ = ("_check", "_pending_bytes", "_total_bytes")
+
+    def __init__(self, check: Callable[[int], None] | None = None) -> None:
+        self._check = check
+        self._pending_bytes = self._total_bytes = 0
 
     def add(self, size_bytes: int) -> Building[None]:
         """Reserve ``size_bytes`` more memory for a response, pausing until they are available."""
         self._pending_bytes += size_bytes
         if self._pending_bytes > UNCOUNTED_BYTES:
             size_bytes, self._pending_bytes = self._pending_bytes, 0
+            self._total_bytes += size_bytes
+            if self._check is not None:
+                self._check(self._total_bytes)
             yield size_bytes
 
 

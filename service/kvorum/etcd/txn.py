@@ -350,7 +350,7 @@ class TxnResponseBuilder:
         self._branches = iter(branches_of(outcome))
         self._state = _TxnState(node, leases, self._seen)
         self._ranges = Ranges(self._state, counts)
-        self._reservation = Reservation()
+        self._reservation = Reservation(None if self._is_write else node.limits.memory.check_read)
         self._size_bytes = self._work = 0
 
     def txn(self, request: pb.TxnRequest, out: pb.TxnResponse) -> Building[None]:

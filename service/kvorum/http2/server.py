@@ -46,6 +46,7 @@ from kvorum.http2.server_calls import (
     read_request,
 )
 from kvorum.http2.stream import Outgoing
+from kvorum.shared_limits import ConnectionShares
 from kvorum.tls.peer_certificate import PeerCertificate, certificate_of
 
 _CALL_EFFORT = 4
@@ -320,6 +321,7 @@ class Server:
         app: HttpApp | None = None,
         fallback: Callable[[], asyncio.Protocol] | None = None,
         keepalive: KeepaliveConfig | None = None,
+        shares: ConnectionShares | None = None,
     ) -> None:
         """Create a gRPC server for ``handlers``.
 
@@ -327,8 +329,10 @@ class Server:
         received so far. ``http1`` gets clients that do not send the HTTP/2 preface. ``fallback``
         gets those whose first call has no handler here; a later call without a handler is
         redirected to a new connection. Without ``keepalive``, only TCP keepalive detects dead
-        clients. ``app`` serves HTTP/2 requests that are not gRPC.
+        clients. ``app`` serves HTTP/2 requests that are not gRPC. ``shares`` may reject a
+        connection for its address.
         """
+        self.shares = shares
         self.keepalive = keepalive
         self.handlers = handlers
         self.limits = limits or Limits()
@@ -353,6 +357,8 @@ class Server:
             protocol.retry_handshake()
 
     def remove(self, protocol: "ServerProtocol") -> None:
+        if self.shares is not None and protocol in self.connections:
+            self.shares.leave(protocol.transport)
         self.connections.discard(protocol)
         if not self.connections:
             self._is_empty.set()
@@ -395,7 +401,8 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
-        if self._server.is_stopped:
+        shares = self._server.shares
+        if self._server.is_stopped or (shares is not None and not shares.enter(self.transport)):
             self.transport.abort()
             return
         self._server.connections.add(self)

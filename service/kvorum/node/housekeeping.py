@@ -23,6 +23,7 @@ from kvorum.node.cluster_uid import ClusterUid
 from kvorum.node.context import NodeContext
 from kvorum.node.health import Availability, FullStore
 from kvorum.node.latency import LatencyMonitor, StallDetector
+from kvorum.node.limit_monitor import LimitMonitor
 from kvorum.node.log_time import INTERNAL_TICKET, EmptyBatches, LeaseGrace
 from kvorum.node.membership import LeadershipTransfer, MembershipChanges
 from kvorum.node.options import NodeOptions
@@ -257,6 +258,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     quarantine: Quarantine
     progress: ProgressTracker
     log_memory: LogMemory
+    limits: LimitMonitor
 
     def tick(self, late_s: float) -> None:
         """Run all periodic tasks. ``late_s`` is how late the event loop is for this tick."""
@@ -265,6 +267,7 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
         self.stall.tick(late_s)
         self.monitor.tick(self.stall.writing_s())
         self.lease_grace.tick(latency_s=self.monitor.commit_s, waiting_s=self.monitor.commit_wait_s)
+        self.limits.tick()
         self.empty_batches.tick()
         self.changes.expire()
         self.sender.tick()

@@ -22,10 +22,12 @@ from collections.abc import Callable, Iterator
 from typing import Any, Final, Protocol
 
 from kvorum.errors import NoLeader, Overloaded, Stopped
+from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.context import NodeContext
 from kvorum.node.types import Waiter
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
+from kvorum.shared_limits import Holder, SharedLimit
 
 WAIT_S: Final = 0.001
 """The longest delay: about one round trip, and the resolution of the event loop's timers."""
@@ -115,8 +117,12 @@ class LongCounts:
     def __init__(self) -> None:
         self._lock = asyncio.Lock()
         self._waiting = 0
+        self.shared = SharedLimit("key_counts", "waiting key counts", self._usage)
 
-    async def finish(self, steps: Iterator[int | None]) -> int:
+    def _usage(self) -> tuple[int, int]:
+        return self._waiting, LONG_COUNTS_MAX
+
+    async def finish(self, steps: Iterator[int | None], holder: Holder | None = None) -> int:
         """Run an incremental key count to its end, one step per loop iteration, and return it.
 
         Raises ``Overloaded`` if too many counts are waiting.
@@ -126,6 +132,9 @@ class LongCounts:
                 f"{LONG_COUNTS_MAX} key counts at past revisions are waiting on this node; "
                 "try again shortly, or count at a newer revision"
             )
+        if holder is not None:
+            self.shared.check(holder)
+            self.shared.add(holder)
         self._waiting += 1
         try:
             async with self._lock:
@@ -136,6 +145,8 @@ class LongCounts:
                 return count
         finally:
             self._waiting -= 1
+            if holder is not None:
+                self.shared.remove(holder)
 
 
 SERVED_WEIGHT_MAX = 2048
@@ -197,8 +208,23 @@ class LinearizableReads:
         self.pending = 0
         self._pending_weight = 0
         self.long_counts = LongCounts()
+        self._holders: dict[Read, Holder] = {}  # of the reads that arrived above half of a limit
+        self._reads_half = context.options.pending_reads_max // 2
+        self._shared_reads = SharedLimit(
+            "pending_reads", "pending reads (PENDING_READS_MAX)", self._reads_usage
+        )
+        self._shared_weight = SharedLimit(
+            "pending_ranges", "units of pending ranges (PENDING_READS_MAX)", self._weight_usage
+        )
+        self.limits = (self._shared_reads, self._shared_weight, self.long_counts.shared)
 
-    def submit(self, read: Read) -> None:
+    def _reads_usage(self) -> tuple[int, int]:
+        return self.pending, self._options.pending_reads_max
+
+    def _weight_usage(self) -> tuple[int, int]:
+        return self._pending_weight, PENDING_WEIGHT_FACTOR * self._options.pending_reads_max
+
+    def submit(self, read: Read, permissions: Permissions = UNRESTRICTED) -> None:
         """Queue a linearizable read for the next ReadIndex round.
 
         Raises ``Rejected`` if the node is stopping, leaderless or overloaded.
@@ -221,6 +247,8 @@ class LinearizableReads:
                 f"{self.pending} reads are waiting on this node, including large ranges "
                 "(PENDING_READS_MAX); try again shortly, or request shorter pages"
             )
+        if self.pending >= self._reads_half or weight >= PENDING_WEIGHT_FACTOR * self._reads_half:
+            self._count(read, holder_of(permissions))
         self._pending_weight = weight
         if self._next is None:
             deadline_s = self._clock.monotonic_s() + self._options.request_timeout_s
@@ -231,6 +259,24 @@ class LinearizableReads:
             self._wake()
         if self._traces is not None:
             self._traces.submitted(read.waiter)
+
+    def _count(self, read: Read, holder: Holder | None) -> None:
+        """Count a read for its client. Raise ``Overloaded`` if the rest is reserved for others."""
+        if holder is None:
+            return
+        self._shared_reads.check(holder)
+        if read.weight > 1:
+            self._shared_weight.check(holder, read.weight)
+        self._holders[read] = holder
+        self._shared_reads.add(holder)
+        self._shared_weight.add(holder, read.weight)
+
+    def _release(self, read: Read) -> None:
+        self.pending -= 1
+        self._pending_weight -= read.weight
+        if self._holders and (holder := self._holders.pop(read, None)) is not None:
+            self._shared_reads.remove(holder)
+            self._shared_weight.remove(holder, read.weight)
 
     def _is_next_ready(self) -> bool:
         """Return whether the next batch of reads should request its read index now."""
@@ -303,8 +349,7 @@ class LinearizableReads:
                 if weight >= SERVED_WEIGHT_MAX:
                     return False
                 read = reads.popleft()
-                self.pending -= 1
-                self._pending_weight -= read.weight
+                self._release(read)
                 if not read.waiter.done():
                     weight += read.weight
                     read.serve()
@@ -336,8 +381,7 @@ class LinearizableReads:
 
     def _fail(self, batch: _Batch | None) -> None:
         for read in batch.reads if batch else ():
-            self.pending -= 1
-            self._pending_weight -= read.weight
+            self._release(read)
             if not read.waiter.done():
                 self._metrics.reads_failed("no_leader")
                 read.waiter.set_exception(NoLeader(self._leadership.no_leader_message()))

@@ -231,7 +231,14 @@ class WaitQueues:
     Each caller passes its own ``store``, and needs read permission even if the result is shared.
     """
 
-    def __init__(self, watch: Callable[..., Watch], is_entry: EntryFilter = is_lease_entry) -> None:
+    def __init__(
+        self,
+        watch: Callable[..., Watch],
+        is_entry: EntryFilter = is_lease_entry,
+        *,
+        admit: Callable[[KeyRange, bytes], None] = lambda _queue, _key: None,
+    ) -> None:
+        self._admit = admit  # raises Overloaded to keep a reserve in a long queue
         self.watch = watch  # keeps shared queues current, with the node's own permissions
         self._is_entry = is_entry  # selects the keys under a name that count as entries
         # The most recently read queue that was longer than one page.
@@ -242,13 +249,16 @@ class WaitQueues:
     async def has_room(self, store: LockStore, keys: KeyRange, key: bytes) -> bool:
         """Return whether ``key`` may join a lock's queue: it is not full, or already has ``key``.
 
-        This uses a stale read.
+        This uses a stale read. Raises ``Overloaded`` if the rest is reserved for other clients.
         """
         queue = await store.count(store.new_request_id(), keys, stale=True)
-        if queue.count < QUEUE_LENGTH_MAX:
+        if 2 * queue.count < QUEUE_LENGTH_MAX:
             return True
         own = await store.count(store.new_request_id(), single_key(key), stale=True)
-        return own.count > 0
+        if own.count:
+            return True
+        self._admit(keys, key)
+        return queue.count < QUEUE_LENGTH_MAX
 
     async def read_linearizable(self, store: LockStore, keys: KeyRange) -> WaitQueue:
         """Read a lock's waiter queue linearizably. The result is valid until the next await."""

@@ -40,12 +40,14 @@ from kvorum.node.housekeeping import (
 )
 from kvorum.node.latency import LatencyMonitor, StallDetector
 from kvorum.node.leader import Eligibility, Fence, KnownLeader
+from kvorum.node.limit_monitor import LimitMonitor
 from kvorum.node.linearizable import LinearizableReads, ReadBatchDelay
 from kvorum.node.load.accounts import Accounts
 from kvorum.node.load.exchange import LoadExchange
 from kvorum.node.locks import WaitQueues
 from kvorum.node.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
 from kvorum.node.membership import LeadershipTransfer, MembershipChanges
+from kvorum.node.memory import MemoryGuard
 from kvorum.node.monitoring import (
     NodeObserver,
     WaitTimes,
@@ -60,6 +62,7 @@ from kvorum.node.ports import (
     DataFiles,
     HostSample,
     LogStore,
+    MemoryUse,
     Origin,
     Peers,
     RepairStore,
@@ -106,6 +109,7 @@ class Ports(Struct, frozen=True):
     name_of: Callable[[str], str]  # returns a member's SELF_ID, or its id if that is unknown
     tracing: NodeTracing | None = None
     host: Callable[[], HostSample] = HostSample
+    memory: Callable[[], MemoryUse | None] = lambda: None  # None if there is no limit
     audit: Audit | None = None
     state_mark: StateMark | None = None  # without it, a restart forgets a divergence
     files: DataFiles | None = None  # without it, only memory is scrubbed
@@ -179,15 +183,17 @@ class Member:
         self.log_time = LogTime(clock, self._owns_log_time)
         self.log_time.observe(machine.time_ms)
         self.stamps = Stamps(context, self.log_time)
-        per_user = options.user_watches_max
         self.hub = WatchHub(
             machine,
             watchers_max=options.watchers_max,
             buffer_events_max=options.watch_buffer_events_max,
             slice_events=options.watch_slice_events,
             metrics=metrics.watches,
-            user_limit=UserWatchLimit(per_user, machine, metrics.users) if per_user else None,
+            user_limit=UserWatchLimit(options.user_watches_max, machine, metrics.users)
+            if options.user_watches_max
+            else None,
         )
+        self.limits = self._limit_monitor()
         self._revocations = Revocations(context, self.proposals, self.hub)
         self.membership_changes = MembershipChanges(context)
         self.handover = LeadershipTransfer(context)
@@ -321,6 +327,13 @@ class Member:
     def _offer(self, snapshot: Snapshot) -> None:
         self.driver.offer(snapshot, self._log_memory.keep_from(snapshot))
 
+    def _limit_monitor(self) -> LimitMonitor:
+        memory = MemoryGuard(self.machine, self._ports.clock, self._ports.memory)
+        monitor = LimitMonitor(self._context, memory, self.stamps)
+        monitor.add(*self.hub.limits, *self.proposals.writes.limits, *self.reads.limits)
+        self.proposals.writes.admission = monitor.writes
+        return monitor
+
     def _periodic_work(self) -> PeriodicWork:
         context = self._context
         roles = RoleHistory(context.core.state, context.clock)
@@ -332,6 +345,7 @@ class Member:
             self._ports.host,
             self.quarantine,
             self.suspects,
+            self.limits.issues,
         )
         uid_writes = InternalWrites("cluster-uid", self.options, self.proposals)
         return PeriodicWork(
@@ -352,6 +366,7 @@ class Member:
             sender=SnapshotSender(context, request_snapshot=self._taker.request_snapshot),
             roles=roles,
             log_memory=self._log_memory,
+            limits=self.limits,
             reports=Reports(
                 context, own_report, LoadExchange(context, Accounts(context, self.hub.watches))
             ),
@@ -388,7 +403,7 @@ class Member:
             awaited_reads=RecentReads(),
             log_time=self.log_time,
             hub=self.hub,
-            lock_queues=WaitQueues(self.hub.open),
+            lock_queues=WaitQueues(self.hub.open, admit=self.limits.lock_waiters.admit),
             users=users,
             first_users=first_users,
             first_revision=first_revision,
@@ -399,6 +414,7 @@ class Member:
             drain=drain,
             readiness=readiness,
             reports=self.periodic.reports,
+            limits=self.limits,
             accounts=self.periodic.reports.load.accounts,
             new_request_id=self._new_request_id,
             audit=self._ports.audit,
@@ -450,6 +466,7 @@ def register_member_metrics(
 ) -> None:
     """Register ``member`` as the source of the node, store and replication metrics."""
     metrics.node.sample_from(lambda: _node_sample(member, name_of))
+    metrics.limits.sample_from(member.limits.sample)
     metrics.repairs.sample_from(member.repair_sample)
     metrics.store.sample_from(lambda: _store_sample(member))
     metrics.replication.sample_from(lambda: replication_sample(member.core.state, name_of))

@@ -18,9 +18,18 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum import health_issues
-from kvorum.health_issues import LAG_MAX, Health, HealthIssue, MemberHealth, StoreUsage, worst_first
+from kvorum.health_issues import (
+    LAG_MAX,
+    Health,
+    HealthIssue,
+    LimitIssue,
+    MemberHealth,
+    StoreUsage,
+    worst_first,
+)
 from kvorum.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.context import NodeContext
 from kvorum.node.health import StateComparison
 from kvorum.node.latency import StallDetector
@@ -84,6 +93,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     * ``is_disk_stalled``: a log write is taking longer than an election timeout.
     * ``allows_anonymous``: a client CA is set, but clients without a certificate have full access.
     * ``duplicates``: the members of which two processes call it.
+    * ``limits``: the shared limits that it has nearly reached.
     """
 
     state: str
@@ -107,6 +117,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     is_disk_stalled: bool = False
     allows_anonymous: bool = False
     duplicates: tuple[str, ...] = ()
+    limits: tuple[LimitIssue, ...] = ()
 
 
 @dataclass
@@ -120,6 +131,7 @@ class OwnReport:
     _host: Callable[[], HostSample]
     _quarantine: Quarantine
     suspects: SuspectPeers
+    _limits: Callable[[], tuple[LimitIssue, ...]]
 
     def __post_init__(self) -> None:
         self._started_s = self._context.clock.monotonic_s()
@@ -154,6 +166,7 @@ class OwnReport:
             allows_anonymous=options.has_client_ca and not is_secured,
             is_disk_stalled=self._stall.is_disk_stalled,
             duplicates=self.suspects.duplicates(),
+            limits=self._limits(),
         )
 
     def _followers(self) -> tuple[FollowerReport, ...]:
@@ -288,7 +301,13 @@ class Overview(Struct, frozen=True):
 class Overviews:
     """Builds the cluster status from the membership and the members' reports."""
 
-    def __init__(self, reports: Reports, membership: Callable[[], MembersView]) -> None:
+    def __init__(
+        self,
+        reports: Reports,
+        membership: Callable[[], MembersView],
+        may_read: Callable[[KeyRange], bool],
+    ) -> None:
+        self._may_read_keys = may_read
         self._reports = reports
         self._membership = membership
 
@@ -371,8 +390,17 @@ class Overviews:
         )
         yield from health_issues.check_peers(open_peers)
         yield from health_issues.check_anonymous_access(anonymous)
+        for each, report in reports:
+            yield from health_issues.check_limits(
+                each.name or each.id, map(self._visible, report.limits)
+            )
         releases = (self._release(each) for each in members if each.answers)
         yield from health_issues.check_releases([each for each in releases if each])
+
+    def _visible(self, issue: LimitIssue) -> LimitIssue:
+        """Remove an issue's key or prefix unless the caller may read it."""
+        keys = prefix_range(issue.prefix or b"") if issue.key is None else single_key(issue.key)
+        return issue if self._may_read_keys(keys) else LimitIssue(issue.kind, issue.text)
 
     def _release(self, status: MemberStatusItem) -> str | None:
         member = NodeId(status.id)

@@ -217,6 +217,21 @@ class Clock(Protocol):
     def monotonic_s(self) -> Callable[[], float]: ...
 
 
+class MemoryUse(Struct, frozen=True):
+    """The memory that a cgroup uses and cannot reclaim, and its limit."""
+
+    used_bytes: int
+    limit_bytes: int
+
+    @property
+    def free_bytes(self) -> int:
+        return self.limit_bytes - self.used_bytes
+
+    @property
+    def share(self) -> float:
+        return self.used_bytes / self.limit_bytes
+
+
 class HostSample(Struct, frozen=True, kw_only=True):
     """Facts about the host and the process for status reports. None means unknown.
 

@@ -27,13 +27,15 @@ from msgspec.structs import replace
 from kvorum.errors import KvorumError, NoLeader, OutcomeUnknown, Overloaded, Rejected, Stopped
 from kvorum.mvcc.commands import Stamp, decode_command, encode_batch
 from kvorum.mvcc.types import Outcome, Status
-from kvorum.node.access import UNRESTRICTED, Permissions
+from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
+from kvorum.node.admission import WriteAdmission
 from kvorum.node.context import NodeContext
 from kvorum.node.costly_writes import CostlyWrites
 from kvorum.node.options import NodeOptions
 from kvorum.node.types import Waiter
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryId, Index, Term, Ticket
+from kvorum.shared_limits import Holder, SharedLimit
 
 _EXPIRED = Status.EXPIRED  # A global is faster to load than an enum member.
 
@@ -59,6 +61,7 @@ class Write:
         "_waiter",
         "command",
         "deadline_s",
+        "holder",
         "in_doubt",
         "is_held",
         "permissions",
@@ -82,6 +85,7 @@ class Write:
         self.deadline_s = deadline_s
         self.weight = weight
         self.permissions = permissions
+        self.holder: Holder | None = None  # set if it is counted for a client
         self.queued = True
         self.in_doubt = False
         self.is_held = False
@@ -150,6 +154,22 @@ class PendingWrites:
         self.is_closed = False
         self.size_bytes = 0  # of the commands in by_id
         self.rejected_s = NEVER_S  # when the current leader last rejected a batch
+        self.admission: WriteAdmission | None = None
+        self._writes_half = context.options.pending_writes_max // 2
+        self._bytes_half = context.options.pending_bytes_max // 2
+        self._shared_writes = SharedLimit(
+            "pending_writes", "pending writes (PENDING_WRITES_MAX)", self._writes_usage
+        )
+        self._shared_bytes = SharedLimit(
+            "pending_bytes", "bytes of pending writes (PENDING_BYTES_MAX)", self._bytes_usage
+        )
+        self.limits = (self._shared_writes, self._shared_bytes)
+
+    def _writes_usage(self) -> tuple[int, int]:
+        return len(self.by_id), self._options.pending_writes_max
+
+    def _bytes_usage(self) -> tuple[int, int]:
+        return self.size_bytes, self._options.pending_bytes_max
 
     def admit(
         self,
@@ -168,6 +188,7 @@ class PendingWrites:
         write.in_doubt = request_id in self._in_doubt
         try:
             self._check_capacity(len(command))
+            self._check_client(write)
         except Rejected as rejection:
             if write.in_doubt:
                 raise write.unknown_outcome() from rejection
@@ -193,6 +214,33 @@ class PendingWrites:
             self._metrics.proposals_failed("overloaded")
             raise Overloaded(f"{full}; nothing was applied, try again shortly")
 
+    def _check_client(self, write: Write) -> None:
+        """Apply the reserves and the memory limit to a client's write, if they are in reach."""
+        size_bytes, admission = len(write.command), self.admission
+        is_crowded = (
+            len(self.by_id) >= self._writes_half or self.size_bytes + size_bytes > self._bytes_half
+        )
+        if not is_crowded and (admission is None or size_bytes <= admission.unchecked_bytes):
+            return
+        holder = holder_of(write.permissions)
+        if holder is None:
+            return
+        self._shared_writes.check(holder)
+        if size_bytes > SMALL_COMMAND_BYTES:
+            self._shared_bytes.check(holder, size_bytes)
+        if admission is not None and size_bytes > admission.unchecked_bytes:
+            admission.check(write.command, holder, self.size_bytes)
+        write.holder = holder
+        self._shared_writes.add(holder)
+        self._shared_bytes.add(holder, size_bytes)
+
+    def _release(self, write: Write) -> None:
+        self.size_bytes -= len(write.command)
+        if write.holder is not None:
+            self._shared_writes.remove(write.holder)
+            self._shared_bytes.remove(write.holder, len(write.command))
+        write.command = b""
+
     def resolve(self, outcomes: Iterable[Outcome]) -> int:
         """Complete the pending writes that ``outcomes`` belong to, and return their number."""
         by_id, in_doubt, resolved = self.by_id, self._in_doubt, 0
@@ -204,8 +252,7 @@ class PendingWrites:
             write = by_id.pop(outcome.request_id, None)
             if write is None:
                 continue
-            self.size_bytes -= len(write.command)
-            write.command = b""
+            self._release(write)
             write.resolve(outcome)
             if outcome.status is _EXPIRED:
                 self._metrics.proposals_failed("unknown")
@@ -224,8 +271,7 @@ class PendingWrites:
         """Drop a write that no client waits for, and remember its id if it may still be applied."""
         if self.by_id.get(write.request_id) is write:
             del self.by_id[write.request_id]
-            self.size_bytes -= len(write.command)
-            write.command = b""
+            self._release(write)
             if write.in_doubt or not write.queued:
                 self._mark_in_doubt(write.request_id)
 

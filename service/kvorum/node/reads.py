@@ -21,7 +21,7 @@ from kvorum.mvcc.types import (
     prefix_range,
     single_key,
 )
-from kvorum.node.access import Futures, Permissions, weight_of_page
+from kvorum.node.access import Futures, Permissions, holder_of, weight_of_page
 from kvorum.node.audit import Auditor
 from kvorum.node.context import NodeContext
 from kvorum.node.linearizable import LinearizableReads
@@ -171,10 +171,10 @@ class ReadService:
             waiter = self._auditor.follow_read(operation, keys, waiter)
 
         if not query.stale:
-            self._reads.submit(_PendingQuery(execute, query, weight, waiter))
+            self._reads.submit(_PendingQuery(execute, query, weight, waiter), self._permissions)
         elif query.revision > self._machine.revision:
             execute = partial(self._execute_stale, execute)
-            self._reads.submit(_PendingQuery(execute, query, weight, waiter))
+            self._reads.submit(_PendingQuery(execute, query, weight, waiter), self._permissions)
         else:
             staleness = self.staleness()
             self._permissions.check_age(staleness.behind_ms)
@@ -371,7 +371,7 @@ class ReadService:
         steps, result = await started
         count = next(steps)
         if count is None:
-            count = await self._reads.long_counts.finish(steps)
+            count = await self._reads.long_counts.finish(steps, holder_of(self._permissions))
         return replace(result, count=count)
 
     # --- Leases ------------------------------------------------------------------------
@@ -444,7 +444,7 @@ class ReadService:
         """Wait until this node has applied every write acknowledged before the call (§6.4)."""
         self._fence.check()
         future = self._futures.new()
-        self._reads.submit(_Barrier(future))
+        self._reads.submit(_Barrier(future), self._permissions)
         return future
 
     def find_command(self, request_id: str) -> Outcome | ReadResult | None:

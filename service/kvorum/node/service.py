@@ -20,6 +20,7 @@ from kvorum.node.context import NodeContext
 from kvorum.node.format_wait import FormatWait
 from kvorum.node.health import Drain, FirstUsers, Readiness
 from kvorum.node.housekeeping import FirstRevision
+from kvorum.node.limit_monitor import LimitMonitor
 from kvorum.node.linearizable import LinearizableReads
 from kvorum.node.load.accounts import Accounts
 from kvorum.node.locks import LockService, WaitQueues
@@ -69,6 +70,7 @@ class Components:
     drain: Drain
     readiness: Readiness
     reports: Reports
+    limits: LimitMonitor
     accounts: Accounts
     new_request_id: Callable[[], str]
     audit: Audit | None
@@ -122,7 +124,8 @@ class KvService:
         self.drain = components.drain
         self.first_revision = components.first_revision
         self.cluster_uid = components.cluster_uid
-        self.overviews = Overviews(components.reports, self.members)
+        self.overviews = Overviews(components.reports, self.members, permissions.may_read)
+        self.limits = components.limits
         self.readiness = components.readiness
         self.accounts = components.accounts
         self._offer(writes, reads, components.lock_queues)

@@ -55,6 +55,7 @@ class RestApp:
         self, backend: Backend, observer: RestObserver | None, spans: RequestSpans | None
     ) -> None:
         self._backend = backend
+        self.body_limit = backend.bodies.limit
         api = create_api()
         self._find_route = route_finder(api)
         stack: HttpApp = ClusterMiddleware(BrowserMiddleware(AuthMiddleware(api)))

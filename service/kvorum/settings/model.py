@@ -291,7 +291,7 @@ class Settings(BaseSettings):
     slow_request_bytes: int = Field(MIB, ge=0, le=1 << 40)
     """Log requests that transfer at least this many bytes. 0: none."""
     slow_request_keys: bool = True
-    """If false, the log lines of slow and large requests omit keys and prefixes."""
+    """If false, the log lines about slow requests and shared limits omit keys and prefixes."""
 
     otel_exporter_otlp_endpoint: OtlpEndpoint = Field("", examples=["http://localhost:4317"])
     """URL of the trace collector (OTLP over gRPC). Empty: tracing is disabled. Headers,

@@ -7,45 +7,10 @@ growing while the machine or the container is short of memory.
 import errno
 from bisect import bisect_right
 from collections.abc import Callable
-from contextlib import suppress
-from pathlib import Path
 
 CHECK_EVERY_BYTES = 16 << 20
 RESERVE_BYTES = 64 << 20
 """The memory that must stay available."""
-
-_CGROUPS = (
-    ("sys/fs/cgroup", "memory.max", "memory.current", "inactive_file"),
-    (
-        "sys/fs/cgroup/memory",
-        "memory.limit_in_bytes",
-        "memory.usage_in_bytes",
-        "total_inactive_file",
-    ),
-)
-"""For cgroup v2 and v1: the mount point, the limit, the usage, and its reclaimable part."""
-
-
-def available_bytes(root: Path = Path("/")) -> int | None:
-    """Return how much more memory this process can use, or None if the system does not say."""
-    found: list[int] = []
-    groups = {Path()}
-    with suppress(OSError, ValueError, KeyError):
-        found.append(_numbers(root / "proc/meminfo")["MemAvailable:"] << 10)
-    with suppress(OSError):
-        for line in (root / "proc/self/cgroup").read_text().splitlines():
-            own = Path(line.split(":", 2)[-1].lstrip("/"))
-            groups |= {own, *own.parents}
-    for mount, limit, usage, reclaimable in _CGROUPS:
-        for group in (root / mount / group for group in groups):
-            with suppress(OSError, ValueError, KeyError):  # "max" stands for no limit.
-                free = int((group / limit).read_text()) - int((group / usage).read_text())
-                found.append(free + _numbers(group / "memory.stat")[reclaimable])
-    return min(found, default=None)
-
-
-def _numbers(file: Path) -> dict[str, int]:
-    return {name: int(number) for name, number, *_ in map(str.split, file.read_text().splitlines())}
 
 
 class MemoryFile:

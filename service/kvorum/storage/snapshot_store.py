@@ -21,6 +21,7 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId
+from kvorum.storage.cgroup import available_bytes
 from kvorum.storage.fs import (
     TEMPORARY_SUFFIX,
     FileSystem,
@@ -28,7 +29,7 @@ from kvorum.storage.fs import (
     SequentialFile,
     make_directory_synced,
 )
-from kvorum.storage.memory_snapshot import MemoryFile, available_bytes
+from kvorum.storage.memory_snapshot import MemoryFile
 from kvorum.storage.snapshot_file import (
     ForeignFile,
     Head,

@@ -233,7 +233,7 @@ async def test_missing_files_have_no_metrics(
 
 PROGRAM = """
 import threading
-from kvorum.app.process import trim_memory
+from kvorum.app.trimming import trim_memory
 
 def resident_kib():
     with open("/proc/self/status") as file:

@@ -241,9 +241,9 @@ class FakeService(KvService):
                 queue(request_id, command, relay, *more)
                 self._step()
 
-        def read(request: Read) -> None:
+        def read(request: Read, *more: Any) -> None:
             def serve() -> None:
-                submit(request)
+                submit(request, *more)
                 self._step()
 
             self._check()

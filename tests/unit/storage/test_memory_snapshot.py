@@ -7,11 +7,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from kvorum.storage.cgroup import available_bytes
 from kvorum.storage.memory_snapshot import (
     CHECK_EVERY_BYTES,
     RESERVE_BYTES,
     MemoryFile,
-    available_bytes,
 )
 from tests.unit.storage.snaps import MEMBERSHIP, at, fails_with, new_fs, opened, written
 

@@ -10,6 +10,7 @@ Counters are updated on the event loop, without locks.
 
 from prometheus_client import CollectorRegistry
 
+from kvorum.telemetry.metrics.limits import LimitMetrics
 from kvorum.telemetry.metrics.meters import Topic
 from kvorum.telemetry.metrics.process import (
     AuditMetrics,
@@ -40,6 +41,7 @@ class MemberMetrics:
         self.replication = ReplicationMetrics(registry)
         self.store = StoreMetrics(registry)
         self.watches = WatchMetrics(registry)
+        self.limits = LimitMetrics(registry)
         self.users = UserMetrics(registry)
         self.state = StateMetrics(registry)
         self.scrub = ScrubMetrics(registry)
@@ -48,7 +50,7 @@ class MemberMetrics:
     @property
     def topics(self) -> tuple[Topic, ...]:
         store = self.store, self.watches, self.users, self.state, self.scrub, self.repairs
-        return self.node, self.raft, self.replication, *store
+        return self.node, self.raft, self.replication, *store, self.limits
 
 
 class ServiceMetrics:
