@@ -34,7 +34,7 @@ _ORDERS: Mapping[str, Callable[[LoadRates], float]] = {
     "leases": lambda row: row.leases,
 }
 _FIGURES = ("SHARE", "REQ/S", "WRITE/S", "IN/S", "OUT/S", "TIME/S", "ERR/S", "WATCHES", "LEASES")
-_LESS = ("LEASES", "WATCHES", "ERR/S", "WRITE/S", "TIME/S", "IN/S")
+_LESS = ("WRITE/S", "TIME/S", "ERR/S", "LEASES", "IN/S", "WATCHES")
 """The columns to drop on a narrow terminal, in order. Those without any load go first."""
 _NAME_WIDTH_MIN = 18
 _LINES_PER_TABLE = 2

@@ -316,11 +316,14 @@ class MetricsMiddleware(Struct):
 
 
 class LoadMiddleware(Struct):
-    """Account each request to its client and keys."""
+    """Account each request to its client and keys. Probes are left out."""
 
     app: HttpApp
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
+        if context_of(scope).route in PROBE_PATHS:
+            await self.app(scope, receive, send)
+            return
         exchange = _Exchange(scope, receive, send)
         try:
             await self.app(scope, exchange.receive, exchange.send)

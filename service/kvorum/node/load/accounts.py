@@ -64,7 +64,7 @@ class Accounts:
             weight * served.sent_bytes,
             weight * served.seconds,
             requests if served.error else 0,
-            sampled=weight != 1,
+            sampled=float(weight != 1),
         )
         cost = weight + (usage.received_bytes + usage.sent_bytes) / _BYTES_PER_REQUEST
         source = source_of(served.user, served.address, served.operation.keys)
@@ -115,12 +115,12 @@ class Accounts:
 
     def _held(self) -> Iterator[Row]:
         watches, weight = self._sample(self._watches)
-        usage = Usage(watches=weight, sampled=weight != 1)
+        usage = Usage(watches=weight, sampled=float(weight != 1))
         for watch in watches:
             address = "" if watch.holder is None else watch.holder.address
             yield source_of(watch.permissions.user, address, watch.selector.keys), usage
         leases, weight = self._sample(self._lease_owners)
-        usage = Usage(leases=weight, sampled=weight != 1)
+        usage = Usage(leases=weight, sampled=float(weight != 1))
         for lease_id in leases:
             if (lease := self._machine.lease(lease_id)) is not None:
                 keys = next(map(single_key, lease), None)

@@ -62,8 +62,9 @@ class Sampler:
 
     def _adapt(self, now_s: float) -> None:
         """Start a new period, with the stride that would have suited the last one."""
-        factor = self._samples / max(SAMPLES_PER_S * (now_s - self._start_s), SAMPLES_PER_S / 4)
-        self._stride = max(1.0, self._stride * factor)
+        factor = self._samples / SAMPLES_PER_S / max(now_s - self._start_s, 0.25)
+        has_paused = now_s > self._end_s + 1
+        self._stride = 1.0 if has_paused else max(1.0, self._stride * factor)
         self._start_s, self._end_s, self._samples = now_s, now_s + 1, 0
         self._draw_gap()
 

@@ -1,0 +1,38 @@
+"""The watchdog names the code that blocks the event loop."""
+
+import pytest
+
+from kvorum.telemetry.stalls import HUNG_S, StallWatchdog
+from tests.unit.node.fakes import FakeClock
+from tests.unit.node.test_latency import TIMEOUT_S, StallBench
+
+
+def test_a_stall_is_logged_with_the_stack_that_took_longest(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    bench = StallBench()
+    watchdog = StallWatchdog(0.1, bench.clock.monotonic_s)
+    bench.watch.stack_since_tick = watchdog.tick
+
+    def culprit() -> None:
+        bench.clock.advance(2)
+        watchdog.check()
+
+    culprit()
+    bench.clock.advance(0.1)
+    watchdog.check()
+    bench.watch.tick(2 * TIMEOUT_S)
+    [record] = caplog.records
+    assert ".culprit (telemetry/test_stalls.py:" in vars(record)["stack"]
+    bench.clock.advance(0.1)
+    watchdog.check()
+    assert watchdog.tick() == ""
+
+
+def test_a_stall_that_does_not_end_is_logged_once(caplog: pytest.LogCaptureFixture) -> None:
+    clock = FakeClock()
+    watchdog = StallWatchdog(0.1, clock.monotonic_s)
+    for _ in range(4):
+        clock.advance(HUNG_S)
+        watchdog.check()
+    assert caplog.messages == ["the event loop is still stalled"]
