@@ -5,6 +5,8 @@ Each client has its own loopback address.
 
 import asyncio
 import json
+import signal
+import time
 from base64 import b64encode
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -136,7 +138,7 @@ async def test_top_names_the_offender_while_other_clients_succeed(
         offending.cancel()
 
 
-def test_large_requests_are_logged_on_every_path(node: NodeProcess) -> None:
+def test_large_requests_are_logged_on_every_path_and_a_stall_with_its_stack(node: NodeProcess) -> None:
     """It has its own node, because the other tests use up the log's rate limit."""
     size, node.environ["ETCD_ADDRESS"] = 1_100_000, f"127.0.0.1:{free_port()}"
     node.environ["REST_ADDRESS"] = f"127.0.0.1:{free_port()}"
@@ -164,3 +166,8 @@ def test_large_requests_are_logged_on_every_path(node: NodeProcess) -> None:
         assert line["received_bytes"] + line["sent_bytes"] > size
         phases_ms = line["queued_ms"] + line["replicating_ms"] + line["applying_ms"]
         assert phases_ms == pytest.approx(line["server_ms"], abs=0.3)
+
+    node.process.send_signal(signal.SIGSTOP)
+    time.sleep(0.5)  # the stall, which must exceed the election timeout
+    node.process.send_signal(signal.SIGCONT)
+    eventually("the stall is logged", lambda: "run (app/process.py:" in node.log or None)

@@ -95,14 +95,16 @@ class Accounts:
         self._rotate()
         window_s = max(1.0, self._clock.monotonic_s() - self._previous_since_s)
         windows = self._previous, self._current
-        rows = [
-            (source, Usage(*[amount / window_s for amount in usage]))
-            for window in windows
-            for source, usage in window.usages.items()
-        ]
-        rows += self._held()
-        evicted = (Usage(*[amount / window_s for amount in one.evicted]) for one in windows)
-        return window_s, rows, total_of((*evicted, *(usage for _, usage in rows)))
+        recent = [row for window in windows for row in window.usages.items()]
+        total = total_of((*(one.evicted for one in windows), *(usage for _, usage in recent)))
+
+        def rate(usage: Usage) -> Usage:
+            # Once any request was skipped or evicted, every row may lack some.
+            return Usage._make([*(amount / window_s for amount in usage[:-1]), total.sampled])
+
+        held = list(self._held())
+        rows = [(source, rate(usage)) for source, usage in recent]
+        return window_s, rows + held, total_of((rate(total), *(usage for _, usage in held)))
 
     def _rotate(self) -> None:
         windows = int((self._clock.monotonic_s() - self._current_since_s) / WINDOW_S)

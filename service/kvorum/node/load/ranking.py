@@ -13,7 +13,7 @@ from msgspec import Struct
 from kvorum.load_report import ROWS_MAX
 from kvorum.node.load.types import Row, Source, Usage, folder_of, total_of
 
-_LIGHT: Final = Usage(requests=100, writes=100, sent_bytes=1 << 20, seconds=1, watches=1000)
+_LIGHT: Final = Usage(100, 100, 1 << 20, 1 << 20, seconds=1, watches=1000, leases=1000)
 """Shares refer to at least this load, so that the only watch of a cluster does not rank first."""
 _DOMINANT: Final = 0.9
 """A folder is omitted if one of its subfolders has this much of its share."""
@@ -35,17 +35,19 @@ class Shares:
     def __init__(self, total: Usage) -> None:
         self._requests = max(total.requests, _LIGHT.requests)
         self._writes = max(total.writes, _LIGHT.writes)
-        self._bytes = max(total.received_bytes + total.sent_bytes, _LIGHT.sent_bytes)
+        self._received_bytes = max(total.received_bytes, _LIGHT.received_bytes)
+        self._sent_bytes = max(total.sent_bytes, _LIGHT.sent_bytes)
         self._seconds = max(total.seconds, _LIGHT.seconds)
         self._watches = max(total.watches, _LIGHT.watches)
-        self._leases = max(total.leases, _LIGHT.watches)
+        self._leases = max(total.leases, _LIGHT.leases)
 
     def of(self, usage: Usage) -> float:
         """Return the largest share that ``usage`` has of any resource."""
         return max(
             usage.requests / self._requests,
             usage.writes / self._writes,
-            (usage.received_bytes + usage.sent_bytes) / self._bytes,
+            usage.received_bytes / self._received_bytes,
+            usage.sent_bytes / self._sent_bytes,
             usage.seconds / self._seconds,
             usage.watches / self._watches,
             usage.leases / self._leases,
