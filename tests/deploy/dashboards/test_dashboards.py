@@ -110,6 +110,8 @@ def test_the_service_shows_nothing_that_no_panel_asks_for() -> None:
 
 
 UNUSED = {
+    "kvorum_memory_limit_bytes",  # These two exist only under a cgroup limit, and have an alert.
+    "kvorum_memory_used_bytes",
     "kvorum_last_repair_timestamp_seconds",  # An alert watches it.
     "kvorum_certificate_lifetime_seconds",  # Used by the certificate expiry alert.
     "kvorum_first_index",  # The log's size in memory is more useful.

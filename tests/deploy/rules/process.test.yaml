@@ -99,3 +99,44 @@ tests:
               summary: "n1 of kv is at 81% of its connection limit"
               description: "At the limit, new clients on the rest port are rejected. Existing connections are not affected."
               runbook_url: "docs/runbooks/file-descriptors.md"
+
+  - name: "KvorumMemoryLow: 85 % of the limit, then 95 %"
+    interval: 1m
+    input_series:
+      - series: 'kvorum_memory_used_bytes{job="kv", instance="n1"}'
+        values: 85x9 95x10
+      - series: 'kvorum_memory_limit_bytes{job="kv", instance="n1"}'
+        values: 100x20
+    alert_rule_test:
+      - alertname: KvorumMemoryLow
+        eval_time: 4m30s
+        exp_alerts: []
+      - alertname: KvorumMemoryLow
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {instance: n1, job: kv, severity: warning}
+            exp_annotations:
+              summary: "n1 of kv uses 85% of its memory limit"
+              description: "From 90% of its limit, n1 rejects large reads and writes that grow the store."
+              runbook_url: "docs/runbooks/memory.md"
+      - alertname: KvorumMemoryLow
+        eval_time: 10m30s
+        exp_alerts:
+          - exp_labels: {instance: n1, job: kv, severity: warning}
+            exp_annotations:
+              summary: "n1 of kv uses 95% of its memory limit"
+              description: "From 90% of its limit, n1 rejects large reads and writes that grow the store."
+              runbook_url: "docs/runbooks/memory.md"
+      - alertname: KvorumMemoryLow
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {instance: n1, job: kv, severity: warning}
+            exp_annotations:
+              summary: "n1 of kv uses 95% of its memory limit"
+              description: "From 90% of its limit, n1 rejects large reads and writes that grow the store."
+              runbook_url: "docs/runbooks/memory.md"
+          - exp_labels: {instance: n1, job: kv, severity: critical}
+            exp_annotations:
+              summary: "n1 of kv uses 95% of its memory limit"
+              description: "n1 rejects large reads and writes that grow the store, and may be killed."
+              runbook_url: "docs/runbooks/memory.md"

@@ -209,3 +209,25 @@ tests:
               summary: "n1 of kv is cancelling watches (lagging)"
               description: "n1 has cancelled 12 watches in the last 15 minutes. The reason is `lagging` if the client reads too slowly, and `compacted` if the requested revisions are no longer in the history."
               runbook_url: "docs/runbooks/watches-cut-off.md"
+
+  - name: "KvorumNearLimit: 90 % of the watches; connections have their own alert"
+    interval: 1m
+    input_series:
+      - series: 'kvorum_limit_usage_ratio{job="kv", instance="n1", limit="watches"}'
+        values: 0.9x30
+      - series: 'kvorum_limit_usage_ratio{job="kv", instance="n1", limit="leases"}'
+        values: 0.8x30
+      - series: 'kvorum_limit_usage_ratio{job="kv", instance="n1", limit="rest_connections"}'
+        values: 0.9x30
+    alert_rule_test:
+      - alertname: KvorumNearLimit
+        eval_time: 4m30s
+        exp_alerts: []
+      - alertname: KvorumNearLimit
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {instance: n1, job: kv, limit: watches, severity: warning}
+            exp_annotations:
+              summary: "n1 of kv is at 90% of its limit on watches"
+              description: "Clients of n1 have nearly used up a limit that they share. kvorum status names the largest holder."
+              runbook_url: "docs/runbooks/shared-limit.md"

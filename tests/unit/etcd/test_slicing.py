@@ -26,12 +26,9 @@ async def test_a_short_response_is_sent_immediately() -> None:
     assert call.result.result() == b"a"
 
 
-async def test_large_responses_interleave_with_other_work(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 0)
+async def test_large_responses_interleave_with_other_work() -> None:
     done: list[str] = []
-    turns, calls = Scheduler(), [FakeUnaryCall() for _ in range(2)]
+    turns, calls = Scheduler(slice_s=0), [FakeUnaryCall() for _ in range(2)]
     for call, name in zip(calls, "ab", strict=True):
         turns.start(call, slices(done, name, 3))
     assert done == ["a0", "b0"]

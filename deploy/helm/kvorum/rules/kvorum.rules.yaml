@@ -486,6 +486,20 @@ groups:
             because it has reached a limit on pending writes, pending reads or watches.
           runbook_url: docs/runbooks/overloaded.md
 
+      # Connections have KvorumTooManyClients.
+      - alert: KvorumNearLimit
+        expr: |
+          kvorum_limit_usage_ratio{limit!~".+_connections"} > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} is at {{ $value | humanizePercentage }} of its limit on {{ $labels.limit }}"
+          description: >-
+            Clients of {{ $labels.instance }} have nearly used up a limit that they share. kvorum status names the
+            largest holder.
+          runbook_url: docs/runbooks/shared-limit.md
+
       - alert: KvorumRequestsSlow
         expr: |
           histogram_quantile(0.99,
@@ -757,6 +771,30 @@ groups:
             Python's garbage collector has paused {{ $labels.instance }} for more than 250 ms
             {{ $value | printf `%.0f` }} times in the last 15 minutes.
           runbook_url: docs/runbooks/event-loop.md
+
+      - alert: KvorumMemoryLow
+        expr: |
+          kvorum_memory_used_bytes / kvorum_memory_limit_bytes > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its memory limit"
+          description: >-
+            From 90% of its limit, {{ $labels.instance }} rejects large reads and writes that grow the store.
+          runbook_url: docs/runbooks/memory.md
+
+      - alert: KvorumMemoryLow
+        expr: |
+          kvorum_memory_used_bytes / kvorum_memory_limit_bytes > 0.9
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its memory limit"
+          description: >-
+            {{ $labels.instance }} rejects large reads and writes that grow the store, and may be killed.
+          runbook_url: docs/runbooks/memory.md
 
       - alert: KvorumFileDescriptors
         expr: |

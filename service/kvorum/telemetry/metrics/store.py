@@ -46,7 +46,8 @@ class StoreSample(Struct, frozen=True, kw_only=True):
 
 _STORE_GAUGES: dict[str, str] = {
     "keys": "Number of keys in the store.",
-    "store_bytes": "Store size as counted for the quota: keys, values, and 256 bytes per key.",
+    "store_bytes": "Store size as counted for the quota: keys, values, 256 bytes per key, and "
+    "320 per lease.",
     "store_quota_bytes": "Value of kvorum_store_bytes at which writes are rejected. 0: no limit.",
     "store_is_full": "1 while writes are rejected because of the quota, else 0. Deletes still "
     "work. It returns to 0 at 90 % of the quota.",
