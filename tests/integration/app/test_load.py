@@ -138,7 +138,9 @@ async def test_top_names_the_offender_while_other_clients_succeed(
         offending.cancel()
 
 
-def test_large_requests_are_logged_on_every_path_and_a_stall_with_its_stack(node: NodeProcess) -> None:
+def test_large_requests_are_logged_on_every_path_and_a_stall_with_its_stack(
+    node: NodeProcess,
+) -> None:
     """It has its own node, because the other tests use up the log's rate limit."""
     size, node.environ["ETCD_ADDRESS"] = 1_100_000, f"127.0.0.1:{free_port()}"
     node.environ["REST_ADDRESS"] = f"127.0.0.1:{free_port()}"
