@@ -1,5 +1,6 @@
 """The catalogue of all mutants."""
 
+from tests.mutants.backups import BACKUPS
 from tests.mutants.connections import CONNECTIONS
 from tests.mutants.consensus import CONSENSUS
 from tests.mutants.coordination import COORDINATION
@@ -12,6 +13,7 @@ from tests.mutants.timing import TIMING
 from tests.mutants.workloads import WORKLOADS
 
 _ALL = (
+    *BACKUPS,
     *CONSENSUS,
     *RECONFIGURATION,
     *REQUESTS,

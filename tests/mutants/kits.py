@@ -12,6 +12,7 @@ from kvorum.testing.workloads.late_attempts import LateAttempts
 from tests.exploration.bounds import Bounds
 from tests.exploration.search import Search
 from tests.exploration.world import World
+from tests.mutants.backup_kit import drill
 from tests.mutants.corruption import corrupt
 from tests.mutants.disk_kit import cut_power
 from tests.mutants.disruption_kit import disturb
@@ -89,6 +90,7 @@ KITS: Mapping[str, Kit] = {
     "explorer": explorer,
     "figure": lambda _seed: search(FIGURE_BOUNDS),
     "corruption": corrupt,
+    "backups": drill,
     "disk": cut_power,
     "disruption": disturb,
     "divergence": diverge,

@@ -9,6 +9,8 @@ from tests.mutants.hunt import SEEDS_MAX, Endless, Verdict, fails, hunt, limited
 from tests.mutants.mutant import Edit, Mutant, planted
 
 SAMPLE = (
+    "newest-by-clock",
+    "status-ignores-the-newest",
     "two-votes-in-a-term",
     "own-vote-not-synced",
     "commits-the-unchecked",

@@ -6,6 +6,7 @@ never reported as lost.
 """
 
 import hashlib
+import re
 from collections import deque
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -44,7 +45,13 @@ from kvorum.backup.targets import Target
 from kvorum.backup.timelines import Run, Timeline, route, timelines_of, tips_of
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.auth import UsersTable
-from kvorum.mvcc.changes import UNKNOWN_TTL_MS, BatchHead, Replay, frames_of, lasting_users
+from kvorum.mvcc.changes import (
+    BatchHead,
+    Replay,
+    are_same_users,
+    frames_of,
+    lasting_users,
+)
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.snapshot import UsersBlock, decode_block
 from kvorum.mvcc.state_machine import StateMachine
@@ -53,6 +60,7 @@ from kvorum.raft.types import EntryId, Index
 _UNLIMITED = 1 << 64
 _READ_AHEAD = 4
 """The segments that are downloaded at once. Most are small, so latency limits the speed."""
+_RECORDED_NAME = re.compile(rb'"name": ?"([\w.-]+\.snapshot(?:\.age)?)"')
 _RETRY = "This does not mean that the file is damaged. Fix the cause, and run the command again."
 
 
@@ -71,6 +79,7 @@ class Point(Struct, frozen=True):
     full: File
     earliest_ms: int
     time_ms: int
+    guessed_leases: Sequence[str]  # those whose TTL the backup does not have
 
 
 class _Contents(Struct, frozen=True):
@@ -88,6 +97,7 @@ class Archive:
         names = target.names("")
         self.files = files_of(names)
         self._damaged_origins: list[str] = []
+        self._intact: set[File] = set()  # the segments that were read without errors
         origins: dict[str, Origin] = {}
         for name in {origin_name(one.prefix, one.timeline) for one in self.files} & {*names}:
             try:
@@ -125,20 +135,10 @@ class Archive:
         if users is not Users.NONE:
             self._settle_users(plan.timeline, replay, use_latest=users is Users.LATEST)
         machine = replay.finish()
-        self._warn_of_leases(replay.guessed_leases)
         last = EntryId(base.head.last.term, Index(machine.applied_index))
         digest = hashlib.sha256(f"{base.digest} {machine.state_hash}".encode()).hexdigest()
         backup = replace(base, head=replace(base.head, last=last), machine=machine, digest=digest)
-        return Point(backup, full, replay.earliest_ms, replay.time_ms)
-
-    def _warn_of_leases(self, ids: Sequence[str]) -> None:
-        if ids:
-            self._reporter.warn(
-                f"the backup does not have the TTL of {len(ids)} of the leases or keys with a TTL, "
-                f"such as the lease {ids[0]}, because they ended before it could record them. "
-                f"After a restore, their keys expire in {UNKNOWN_TTL_MS // 60_000} minutes unless "
-                "you write them again"
-            )
+        return Point(backup, full, replay.earliest_ms, replay.time_ms, replay.guessed_leases)
 
     # --- Files -------------------------------------------------------------------------------
 
@@ -192,6 +192,8 @@ class Archive:
             found.errors.append(FileDamaged(f"{shown}: {error}"))
         except BackupError as error:
             found.errors.append(error)
+        if not found.errors:
+            self._intact.add(file)
         return found
 
     def _read_ahead(self, files: Sequence[File]) -> Generator[tuple[File, _Contents]]:
@@ -264,7 +266,7 @@ class Archive:
             return
         if doubt and latest.users:
             self._reporter.warn(f"cannot check whether credentials were revoked later: {doubt}")
-        if latest == replay.users:
+        if are_same_users(latest, replay.users):
             return
         is_secured_later = latest.counters.mode is Mode.ON
         when = (
@@ -367,20 +369,42 @@ class Archive:
     def _unreadable(self, timeline: Timeline, chain: str) -> Iterator[str]:
         """Replay each chain as far as the next full backup, and read the files that it skips."""
         for run in timeline.runs:
+            if not run.fulls:
+                yield from self._lost_fulls(run)
+                continue
             fulls = [one for one in run.fulls if one.name.startswith(chain)] or run.fulls
-            unread = {one for one in run.segments if fulls and one.index >= fulls[0].index}
-            for full, following in zip(fulls, [*fulls[1:], run.end], strict=False):
+            reported = set()
+            for full, following in zip(fulls, [*fulls[1:], run.end], strict=True):
                 try:
-                    replay = Replay(self._load(full).machine, full.time_ms, _UNLIMITED, _UNLIMITED)
-                    plan = Plan(timeline, [full], run.segments, following.index)
-                    index, errors = self._replay(replay, full, plan)
-                    if index < plan.goal:
-                        raise _incomplete(errors, replay.revision)
-                    self._verify(replay, full)
+                    self._check_chain(Plan(timeline, [full], run.segments, following.index))
                 except BackupError as error:
+                    reported.add(str(error))
                     yield f"{error}. {error.hint}".removesuffix(". ")
-            for _, contents in self._read_ahead([one for one in run.segments if one in unread]):
-                yield from map(str, contents.errors)
+            skipped = [one for one in run.segments if one not in self._intact]
+            for _, found in self._read_ahead(
+                [one for one in skipped if one.index > fulls[0].index]
+            ):
+                yield from (text for text in map(str, found.errors) if text not in reported)
+
+    def _check_chain(self, plan: Plan) -> None:
+        [full] = plan.fulls
+        replay = Replay(self._load(full).machine, full.time_ms, _UNLIMITED, _UNLIMITED)
+        index, errors = self._replay(replay, full, plan)
+        if index < plan.goal:
+            raise _incomplete(errors, replay.revision)
+        self._verify(replay, full)
+
+    def _lost_fulls(self, run: Run) -> Iterator[str]:
+        """Find out whether a run without a full backup had one, or only lies between two gaps.
+
+        The process records each full backup's name in a key, which later segments then contain.
+        """
+        for _, found in self._read_ahead(run.segments):
+            for segment, batches in found.segments:
+                names = (name.decode() for name in _RECORDED_NAME.findall(batches))
+                for full in files_of(names):
+                    if full.timeline == segment.timeline and full.index >= run.first.from_index:
+                        yield f"the full backup {full.name} is missing"
 
 
 def _incomplete(errors: Sequence[BackupError], revision: int) -> BackupError:

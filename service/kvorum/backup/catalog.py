@@ -70,7 +70,7 @@ class Catalog:
                 try:
                     self._origins[name] = read_origin(self._target, name)
                 except BackupError as error:  # Without an origin, nothing more is deleted.
-                    self._reporter.warn(f"cannot tell what a restored cluster continues: {error}")
+                    self._reporter.warn(f"cannot read what a restored cluster continues: {error}")
                     if isinstance(error, FileDamaged):
                         stored.remove(name)
             with self._lock:

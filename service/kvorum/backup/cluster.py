@@ -111,7 +111,7 @@ class RemoteCluster:
 
     @contextmanager
     def _reconnecting(self) -> Iterator[None]:
-        """Prepare a new client for the next call if this one fails for good. For one thread."""
+        """Prepare a new client for the next call if this one fails permanently. Not thread-safe."""
         try:
             yield
         except ClientError as error:

@@ -18,11 +18,18 @@ from kvorum.backup.errors import BackupError
 from kvorum.backup.files import File, Start, series_name, time_text
 from kvorum.backup.ports import Clock, Reporter
 from kvorum.backup.timelines import Timeline, identify, origin_of
-from kvorum.client.errors import Compacted, FutureRevision, Refused
+from kvorum.client.errors import ClientError, Compacted, FutureRevision
 from kvorum.mvcc.changes import BatchHead, Frame, Received, decode_frame, encode_frame
 
 _UNINTERRUPTED_MS = 1000
 """No cluster is replaced by another one between two polls that are this close."""
+_DISTINCT_LOG_MS = 600_000
+"""Two clusters that are younger may reach a revision at the same log time by chance."""
+
+
+def touches_mark(file: File, batch: bytes) -> bool:
+    """Return whether a batch may write or delete the mark of a file's timeline."""
+    return (MARKS + file.timeline).encode() in batch
 
 
 class Position(Struct, frozen=True):
@@ -120,9 +127,11 @@ class Feed:
         is_uninterrupted = offset_ms is not None and (
             self._clock.monotonic_ms() + offset_ms - last.time_ms <= _UNINTERRUPTED_MS
         )
-        if is_comparable or is_uninterrupted or not last.log_ms or last.start is Start.UNKNOWN:
+        is_proven = is_comparable and last.log_ms >= _DISTINCT_LOG_MS
+        if is_uninterrupted or is_proven or last.start is Start.UNKNOWN:
             return fetched
-        if not read_marks(self._cluster).has({last.timeline}):
+        is_unmarked = not read_marks(self._cluster).has({last.timeline})
+        if is_unmarked and not touches_mark(last, bytes(fetched.frames)):
             raise _Broken(has_diverged=False)
         return fetched
 
@@ -147,7 +156,7 @@ class Feed:
         return None
 
     def _start_over(self, diverged: set[str]) -> tuple[File, bytes]:
-        """Continue from the whole listing, where another process may be further, or anew."""
+        """Continue from the whole listing, where another process may be further, or start a series."""
         self._catalog.refresh()
         if batch := self._resume(self._catalog.timelines(), diverged):
             return batch
@@ -188,7 +197,7 @@ class Feed:
         new = f"{head.cluster_id}.{self._new_token()}"
         try:
             self._cluster.put(MARKS + new, {"revision": head.revision})
-        except Refused as error:  # A full store needs its backup all the more.
+        except ClientError as error:  # A store that is full needs its backup all the more.
             self._reporter.warn(f"writing {MARKS}{new} failed, and will be retried: {error}")
         return identify(timelines, read_marks(self._cluster), head, diverged) or new
 

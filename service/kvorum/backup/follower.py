@@ -20,7 +20,7 @@ from kvorum.backup.catalog import Catalog
 from kvorum.backup.choice import described
 from kvorum.backup.cluster import RESTORABLE_KEY, Cluster
 from kvorum.backup.errors import BackupError
-from kvorum.backup.feed import Feed, Position
+from kvorum.backup.feed import Feed, Position, touches_mark
 from kvorum.backup.files import File
 from kvorum.backup.location import PREFIX, Names
 from kvorum.backup.ports import Clock, Reporter
@@ -83,6 +83,8 @@ class Follower:
         self.writer = Writer(target, self._catalog, clock, options.recipients, options.max_lag_ms)
         self._coverage: _Coverage | None = None
         self._record_due_ms = 0
+        self._marked_series = ""
+        self._mark_due_ms: int | None = None  # when to check that the cluster has its mark
         self._warned_ms: dict[str, int] = {}  # the steps that are failing
 
     @property
@@ -99,13 +101,19 @@ class Follower:
     # --- Changes -----------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Fetch the first batch. Raises ClientError or BackupError."""
-        self.writer.add(*self._feed.poll())
+        """Fetch and queue a batch, such as the first. Raises ClientError or BackupError."""
+        file, batch = self._feed.poll()
+        self.writer.add(file, batch)
+        if file.series != self._marked_series or touches_mark(file, batch):
+            self._marked_series, self._mark_due_ms = file.series, 0
 
     def poll(self) -> bool:
         if self.writer.is_full or not self._attempt("reading changes", self.start):
             return False
         now_ms = self._clock.monotonic_ms()
+        if self._mark_due_ms is not None and now_ms >= self._mark_due_ms:
+            is_marked = self._attempt("writing the timeline's mark", self._feed.renew_mark)
+            self._mark_due_ms = None if is_marked else now_ms + IDLE_MS
         if self.is_restorable and now_ms >= self._record_due_ms and self.writer.stored:
             self._record_due_ms = now_ms + IDLE_MS
             self._attempt(f"writing {RESTORABLE_KEY}", self._record)
@@ -114,7 +122,6 @@ class Follower:
     def _record(self) -> None:
         """Record the newest restorable time, which stays behind while a history is abandoned."""
         stored, coverage = self.writer.stored, self._coverage
-        self._feed.renew_mark()
         if stored is not None and coverage is not None and stored.timeline == coverage.timeline:
             time_ms = min(stored.time_ms, coverage.abandoned_ms or stored.time_ms)
             record: dict[str, object] = {"time": time_ms // 1000, "revision": stored.revision}
@@ -129,8 +136,8 @@ class Follower:
     # --- Full backups ------------------------------------------------------------------------
 
     def maintain(self) -> bool:
-        """Return False if a full backup is needed and failed."""
-        if not self._attempt("the full backup", self._ensure_chain):
+        """Return False if a full backup is still needed."""
+        if not (self._attempt("the full backup", self._ensure_chain) and self.is_restorable):
             return False
         if self._options.keep is not None:
             self._attempt("deleting old chains", self._remove_expired)

@@ -5,7 +5,7 @@ log index, never by time. It may have gaps, so it consists of *runs* of connecte
 is a full backup and the segments of its run after it.
 
 The backup process leaves a *mark*, a key named after the timeline, in the cluster. Marks are
-restored with the other keys and vanish with them, so they tell what a cluster continues when the
+restored with the other keys and vanish with them, so they show what a cluster continues when the
 stream of changes breaks:
 
 - a mark with the cluster's own ID: the same timeline, after a gap;
@@ -83,7 +83,9 @@ class Timeline:
     def is_lost_before(self, run: Run) -> bool:
         """Return whether the hole before a run is due to lost files, and not to a gap."""
         first = run.first
-        if first.is_full or first.follows_gap or run is self.runs[0]:
+        if first.is_full or run is self.runs[0]:
+            return False
+        if any(one.follows_gap and one.from_index == first.from_index for one in run.segments):
             return False
         return first.start is not Start.UNKNOWN or any(
             file.series == first.series and file.index < first.from_index for file in self.files

@@ -25,10 +25,11 @@ from kvorum.backup.source import is_target, open_target, source_of
 from kvorum.cli.backup_output import ConsoleReporter, translating_errors
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import failed, usage_error
-from kvorum.cli.output import columns, json_block
+from kvorum.cli.output import columns, counted, json_block
 from kvorum.cli.session import reports_errors
 from kvorum.cli.snapshot import show_status
 from kvorum.client.model import JSON_TYPE, KeyValue
+from kvorum.mvcc.changes import UNKNOWN_TTL_MS
 
 
 class Loaded(Struct, frozen=True):
@@ -105,6 +106,13 @@ def _load_point(arguments: Namespace, console: Console, request: Request, users:
         when = f"at {time}" if is_exact else f"between {time_text(point.earliest_ms)} and {time}"
         say = console.say if arguments.command == "snapshot" else console.warn
         say(f"Chose revision {revision}, written {when}.")
+    if point.guessed_leases and arguments.command == "snapshot":  # An export omits their keys.
+        console.warn(
+            f"kvorum: the backup lacks the TTL of {counted(len(point.guessed_leases), 'lease')}, "
+            f"such as {point.guessed_leases[0]}, which ended before it could be recorded. Their "
+            f"keys expire {UNKNOWN_TTL_MS // 60_000} minutes after the cluster starts, unless you "
+            "write them again"
+        )
     fields = {"chain": point.full.name, "time": time, "earliestTime": time_text(point.earliest_ms)}
     return Loaded(point.backup, fields, options, (revision, archive.highest_revision))
 

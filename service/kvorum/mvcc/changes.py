@@ -131,6 +131,11 @@ def lasting_users(table: UsersTable) -> UsersBlock:
     )
 
 
+def are_same_users(one: UsersBlock, other: UsersBlock) -> bool:
+    """Compare two auth tables. ``==`` cannot, as a decoded one has lists instead of tuples."""
+    return _encode(one) == _encode(other)
+
+
 def _frames(
     first: bytes, events: Iterator[tuple[Event, int]], machine: StateMachine
 ) -> Iterator[bytes]:
@@ -226,7 +231,7 @@ class Replay:
                 if self._includes(head.revision, received.time_ms):
                     self.use_users(head.index, frame)
                 else:
-                    has_other_users = frame != self.users
+                    has_other_users = not are_same_users(frame, self.users)
         if has_other_users and self.revision > before:
             self.users_may_differ = True
         if head.index > self._index:

@@ -62,3 +62,26 @@ def test_swapped_keys_are_rejected_without_printing_the_secret(tmp_path: Path) -
     (tmp_path / "key").write_text(str(KEY.to_public()))
     with pytest.raises(BackupError, match="is not a private key for age: it is a public key"):
         identities_of([tmp_path / "key"])
+
+
+@pytest.mark.parametrize(
+    ("key", "cause"),
+    [
+        ("ecdsa-sha2-nistp256 AAAAE2VjZHNh me@host", "type ecdsa-sha2-nistp256"),
+        ("sk-ssh-ed25519@openssh.com AAAAGnNr", "type sk-ssh-ed25519@openssh.com"),
+        ("ssh-dss AAAAB3NzaC1k", "type ssh-dss"),
+        ("age1yubikey1qwerty0qwerty0", "type age1yubikey"),
+        ("age1pq1qwerty0qwerty0", "type age1pq"),
+        (str(KEY.to_public())[:-1], "incomplete or mistyped"),
+        ("ssh-ed25519 AAAAC3", "incomplete or mistyped"),
+    ],
+)
+def test_an_unusable_public_key_is_rejected_with_its_cause(key: str, cause: str) -> None:
+    with pytest.raises(BackupError, match=cause):
+        recipients_of([key])
+
+
+def test_a_private_key_of_a_plugin_is_rejected_with_its_type(tmp_path: Path) -> None:
+    (tmp_path / "key").write_text("# a hardware key\nAGE-PLUGIN-YUBIKEY-1QWERTY\n")
+    with pytest.raises(BackupError, match="type AGE-PLUGIN-YUBIKEY, which is not supported"):
+        identities_of([tmp_path / "key"])

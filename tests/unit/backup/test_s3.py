@@ -2,14 +2,18 @@
 
 import ssl
 import sys
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
 
 import pytest
+from msgspec import field
 from urllib3.util.ssl_ import create_urllib3_context
 
 from kvorum.backup import s3
 from kvorum.backup.errors import BackupError, InvalidOption
 from kvorum.backup.location import Keys, S3Location, access_of, parse_location
 from kvorum.backup.source import open_bucket
+from tests.unit.cli.backup.fake_node import FakeNode, serving
 
 # --- Settings from the environment -----------------------------------------------------------
 
@@ -119,3 +123,55 @@ def test_ordinary_certificates_are_taken_under_python_3_13_too(
     assert not context.verify_flags & ssl.VERIFY_X509_STRICT
     assert context.verify_flags & ssl.VERIFY_X509_PARTIAL_CHAIN
     assert context.verify_mode == ssl.CERT_REQUIRED
+
+
+# --- Rotating keys and broken downloads ------------------------------------------------------
+
+
+class Flaky(FakeNode):
+    """An object store with the object ``backup``, whose first responses are ``faults``."""
+
+    faults: list[str] = field(default_factory=list)
+    honours_range: bool = True
+    signers: list[str] = field(default_factory=list)
+
+    def answer(self, request: BaseHTTPRequestHandler) -> None:
+        self.signers.append(request.headers["authorization"].split("=")[1].split("/")[0])
+        fault = self.faults.pop(0) if self.faults else ""
+        start = int(request.headers.get("range", "bytes=0-")[6:-1]) * self.honours_range
+        content = b"" if fault == "429" else self.backup[start:]
+        request.send_response(429 if fault == "429" else 206 if start else 200)
+        request.send_header("content-length", str(len(content)))
+        request.end_headers()
+        request.wfile.write(content[: len(content) * 2 // 3] if fault else content)
+        request.close_connection = True
+
+
+@pytest.mark.parametrize("honours_range", [True, False])
+def test_a_download_continues_after_faults(
+    monkeypatch: pytest.MonkeyPatch, *, honours_range: bool
+) -> None:
+    monkeypatch.setattr(s3, "CHUNK_BYTES", 100)
+    monkeypatch.setattr(s3, "_RETRIES", s3._RETRIES.new(backoff_factor=0))
+    store = Flaky(bytes(range(251)) * 9, faults=["cut", "429", "cut"], honours_range=honours_range)
+    with serving(store):
+        bucket = open_bucket(S3Location("bucket"), {**KEYS, "S3_ENDPOINT": store.url})
+        assert b"".join(bucket.read("name")) == store.backup
+        store.faults = ["cut"] * 9
+        with pytest.raises(s3.ObjectStoreError, match="the connection was lost"):
+            list(bucket.read("name"))
+
+
+def test_keys_in_files_are_read_for_each_request(tmp_path: Path) -> None:
+    file = tmp_path / "id"
+    file.write_text("first\n")
+    with serving(Flaky(b"x")) as store:
+        environ = {**KEYS, "S3_ENDPOINT": store.url, "AWS_ACCESS_KEY_ID_FILE": str(file)}
+        bucket = open_bucket(S3Location("bucket"), environ)
+        list(bucket.read("name"))
+        file.write_text("\ufeffsecond\r\n")
+        list(bucket.read("name"))
+        assert store.signers == ["first", "second"]
+        file.write_text("")
+        with pytest.raises(s3.ObjectStoreError, match="must contain one S3 key"):
+            list(bucket.read("name"))

@@ -240,6 +240,21 @@ class TestRestore:
         assert clusters[0][1] == clusters[1][1]
         assert f"Each must print the same cluster, {clusters[0][1]}." in second.out
 
+    @pytest.mark.parametrize("other", ["file", "--without-users", "--bump-revision 7"])
+    def test_an_id_pins_the_backup_and_the_options(
+        self, backup: Path, tmp_path: Path, other: str
+    ) -> None:
+        first = json.loads(kvorum(f"snapshot restore {backup} --data-dir {tmp_path}/1 -o json").out)
+        same = f"{backup} {other}"
+        if other == "file":
+            (machine := a_machine()).apply_noop(machine.applied_index + 1)
+            same = str(write_backup(tmp_path / "later.snapshot", machine))
+        run = kvorum(
+            f"snapshot restore {same} --data-dir {tmp_path}/2 --restore-id {first['restoreId']}"
+        )
+        assert (run.code, "is for another backup" in run.err) == (1, True)
+        assert not (tmp_path / "2").exists()
+
     def test_an_id_that_is_none(self, backup: Path, capsys: pytest.CaptureFixture[str]) -> None:
         with pytest.raises(SystemExit):
             kvorum(f"snapshot restore {backup} --restore-id 00f6d36cc4e07076")

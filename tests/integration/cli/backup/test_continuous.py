@@ -13,6 +13,7 @@ from contextlib import ExitStack, closing, contextmanager
 from itertools import count
 from pathlib import Path
 
+import httpx
 import pyrage
 import pytest
 from msgspec import Struct
@@ -25,6 +26,7 @@ from kvorum.client import Client
 from tests.integration.cli.backup.conftest import PATIENT
 from tests.support.command_line import CommandLine, Ran
 from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.ports import free_port
 from tests.support.s3_server import Fault, TestBucket
 from tests.support.wait import eventually
 from tests.unit.storage.logs import flipped
@@ -254,6 +256,33 @@ def test_two_processes_on_one_target_survive_its_outage(
     assert "kvorum_backup_restorable_timestamp_seconds 1" in fresh.request("GET", "/metrics").text
 
 
+def test_a_changed_password_is_read_again_and_the_probes_report_the_target(
+    fresh: NodeProcess, tmp_path: Path, place: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    root, password, port = "a long enough password", tmp_path / "password", free_port()
+    password.write_text("the first password")
+    with Client(fresh.url) as client:
+        client.users.add("root", root, roles=["root"])
+        client.users.add("job", password.read_text(), roles=["kvorum:backup"])
+        client.users.set_mode("on", root_password=root)
+    monkeypatch.setenv("KVORUM_PASSWORD_FILE", str(password))
+
+    def probe(path: str) -> int:
+        return httpx.get(f"http://127.0.0.1:{port}{path}", trust_env=False).status_code
+
+    options = "--user", "job", "--probe-port", str(port)
+    with (
+        following(tmp_path / "log", fresh.url, place, *options) as follower,
+        Client(fresh.url, user="root", password=root) as client,
+    ):
+        follower.await_line(FULL_BACKUP)
+        eventually("the process is ready", lambda: probe("/readyz") == 200)
+        assert (probe("/livez"), probe("/other")) == (200, 404)
+        password.write_text("the second password")
+        client.users.set_password("job", password.read_text())
+        await_revision(place, client.put("k", 1).revision)
+
+
 def test_options_that_need_follow_and_a_missing_directory(kvorum: CommandLine, place: Path) -> None:
     assert "require --follow" in kvorum("backup", str(place), "--max-lag", "5", code=2).err
     assert "is not a directory" in kvorum("backup", str(place / "no"), "--follow", code=1).err
@@ -359,6 +388,24 @@ def test_the_printed_command_restores_the_same_cluster(recorded: Recording, tmp_
     second = offline(*shlex.split(line)[1:-2], "--data-dir", str(tmp_path / "2"), *member(2))
     assert first.lines[0] == second.lines[0]
     assert first.lines[1].split()[-1] == second.lines[1].split()[-1], "the cluster ID"
+
+
+def test_a_restore_id_pins_the_point(recorded: Recording, tmp_path: Path) -> None:
+    options = "--without-users", "-o", "json"
+    wanted, mistake = (f"--until-revision={revision}" for revision in recorded.revisions[:2])
+    first = restore(recorded.place, tmp_path / "1", wanted, *options).json
+    options += "--restore-id", first["restoreId"]
+    assert restore(recorded.place, tmp_path / "2", *options).json["clusterId"] == first["clusterId"]
+    assert "another point" in restore(recorded.place, tmp_path / "3", mistake, *options, code=1).err
+
+
+def test_credentials_for_one_path_of_a_bucket_can_restore(
+    recorded: Recording, bucket: TestBucket
+) -> None:
+    for path in recorded.place.iterdir():
+        bucket.put(f"prod/{path.name}", path.read_bytes())
+    bucket.server.faults = [Fault("HEAD", "/prod?", status=403, code="AccessDenied")]
+    assert exported(f"{bucket.url}/prod") == exported(recorded.place)
 
 
 def flip(path: Path) -> None:

@@ -1,0 +1,216 @@
+"""What a continuous backup writes, records and deletes, in virtual time."""
+
+import json
+
+import pyrage
+import pytest
+from msgspec.structs import replace
+
+from kvorum.backup.archive import Users
+from kvorum.backup.catalog import LIST_MS
+from kvorum.backup.choice import Request
+from kvorum.backup.cluster import MARKS, RESTORABLE_KEY
+from kvorum.backup.errors import BackupError, InvalidOption
+from kvorum.backup.files import File
+from kvorum.backup.retention import mergeable
+from kvorum.backup.timelines import Timeline, timelines_of, tips_of
+from kvorum.backup.writer import IDLE_MS
+from tests.support.backup_world import World
+
+HOUR_MS = 3_600_000
+
+
+def started(**options: object) -> World:
+    world = World(**options)
+    world.start()
+    world.run()
+    return world
+
+
+def recorded_lag_s(world: World) -> float:
+    world.run(3, pause_ms=IDLE_MS)
+    record = json.loads(world.cluster.machine.get(RESTORABLE_KEY.encode()).value)
+    return world.clock.unix_ms() / 1000 - record["time"]
+
+
+def make_gap(world: World) -> None:
+    for value in range(2):
+        world.cluster.write("other", value)
+    world.cluster.compact()
+    world.run()
+
+
+# --- Timelines -------------------------------------------------------------------------------
+
+
+def test_an_emptied_cluster_keeps_the_alert_firing_until_the_data_is_restored() -> None:
+    world = started(keep=1, full_every_ms=60_000)
+    world.write("precious")
+    [lost] = world.archive().timelines
+    world.empty()
+    world.run(10, pause_ms=60_000)
+    assert recorded_lag_s(world) > 600
+    assert f"does not continue {lost.label}" in world.log[-1]
+    with pytest.raises(InvalidOption, match="choose one with --chain"):
+        world.read()
+    world.restore(Request(chain=lost.label))
+    assert recorded_lag_s(world) < 70
+    assert (world.read(), world.archive().problems("", reads_files=True)) == ("precious", [])
+    assert lost.label not in {one.label for one in world.archive().timelines}, "it is continued"
+
+
+def test_a_copy_that_runs_beside_its_original_makes_the_newest_state_ambiguous() -> None:
+    world = started()
+    world.write("original")
+    world.restore(Request(), address=1)
+    world.start(1, address=1)
+    world.write("later")
+    with pytest.raises(InvalidOption, match="several clusters"):
+        world.read()
+
+
+def test_a_gap_stays_on_the_timeline_and_its_old_chain_expires() -> None:
+    world = started(keep=1)
+    make_gap(world)
+    world.write("new")
+    [timeline] = world.archive().timelines
+    assert (len(timeline.fulls), len(timeline.runs), world.read()) == (1, 1, "new")
+
+
+def test_deleting_every_key_does_not_end_the_timeline() -> None:
+    world = started()
+    good = world.write("good")
+    for key in list(world.cluster.states[-1].records):
+        world.cluster.delete(key.decode())
+    world.start()
+    world.run()
+    make_gap(world)
+    assert (len(world.archive().timelines), world.read(revision=good)) == (1, "good")
+
+
+def test_a_mark_that_reached_an_emptied_cluster_is_ignored() -> None:
+    world = started()
+    revision = world.write("old")
+    timeline = world.target.files[0].timeline
+    world.empty()
+    world.cluster.write(MARKS + timeline, {"revision": revision})
+    for value in range(20):
+        world.cluster.write("other", value)
+    world.cluster.compact()
+    world.run()
+    assert len(tips_of(world.archive().timelines)) == 2
+
+
+def format_1(series: str, second: int, revision: int) -> list[File]:
+    full = File("kv", second * 1000, series, revision, revision % 1000)
+    return [
+        full,
+        replace(full, time_ms=full.time_ms + 500, index=full.index + 1, after_index=full.index),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("series", "revision", "timelines", "tips"),
+    [("a.2", 300, 1, 1), ("a.2", 1, 2, 2), ("b.2", 300, 2, 2), ("b.2", 10**12, 2, 1)],
+    ids=["gap", "emptied", "another cluster", "restored"],
+)
+def test_the_relations_of_format_1_are_inferred(
+    series: str, revision: int, timelines: int, tips: int
+) -> None:
+    found = timelines_of(format_1("a.1", 1, 200) + format_1(series, 9, revision), {})
+    assert (len(found), len(tips_of(found))) == (timelines, tips)
+
+
+# --- Retention -------------------------------------------------------------------------------
+
+
+def test_unscheduled_full_backups_do_not_displace_the_history() -> None:
+    world = started(keep=2, full_every_ms=HOUR_MS)
+    first = world.write("first")
+    for _ in range(3):
+        make_gap(world)
+    assert world.read(revision=first) == "first"
+    world.run(2, pause_ms=HOUR_MS)
+    assert sum(file.is_full for file in world.target.files) == 2
+
+
+def test_retention_lists_the_target_before_it_relies_on_a_full_backup() -> None:
+    world = started(keep=2, full_every_ms=10_000)
+    world.write("kept")
+    world.run(1, pause_ms=10_000)
+    oldest, lost = (file for file in world.target.files if file.is_full)
+    world.target.remove(lost.name)
+    world.run(1, pause_ms=10_000)
+    assert oldest in world.target.files
+
+
+def test_a_lost_full_backup_is_replaced() -> None:
+    world = started()
+    world.write("kept")
+    world.target.remove(next(file.name for file in world.target.files if file.is_full))
+    world.run(2, pause_ms=LIST_MS)
+    assert world.read() == "kept"
+
+
+# --- Work that follows what is new -----------------------------------------------------------
+
+
+def test_segments_are_merged_without_a_private_key_or_a_read() -> None:
+    key = pyrage.x25519.Identity.generate()
+    world = started(recipients=[key.to_public()], merged_segments=10)
+    revisions = [world.write(value) for value in range(30)]
+    assert (len(world.target.files) <= 15, world.target.reads) == (True, 0)
+    world.identities = [key]
+    assert [world.read(revision=one) for one in revisions[::7]] == list(range(30))[::7]
+
+
+def test_the_segments_of_an_earlier_process_are_merged() -> None:
+    world = started(merged_segments=0)
+    revisions = [world.write(value) for value in range(20)]
+    world.options = replace(world.options, merged_segments=5)
+    world.start()
+    world.run()
+    assert sum(bool(file.merge_token) for file in world.target.files) >= 3
+    assert [world.read(revision=one) for one in revisions] == list(range(20))
+
+
+def test_fourteen_days_are_about_a_thousand_files() -> None:
+    day = [File("kv", 5000 * n, "c.1_g0_1", n, n + 1, n) for n in range(17_280)]
+    groups = list(mergeable(Timeline(day)))
+    assert 14 * len(groups) + len(day) - sum(map(len, groups)) < 1500
+
+
+def test_a_start_lists_only_the_newest_files_before_it_stores() -> None:
+    world = started(merged_segments=0)
+    world.run(200, pause_ms=60_000, maintains=False)
+    world.target.listed = 0
+    world.start()
+    world.run(maintains=False)
+    assert 0 < world.target.listed <= 10
+
+
+def test_a_restore_finds_segments_that_were_merged_after_its_listing() -> None:
+    world = started(merged_segments=6)
+    revision = [world.write(value) for value in range(3)][-1]
+    archive, listed = world.archive(), set(world.target.files)
+    for value in range(6):
+        world.write(value)
+    assert listed - set(world.target.files)
+    world.log.clear()
+    assert archive.restore(Request(revision), Users.NONE).backup.machine.revision == revision
+    assert world.log == []
+
+
+def test_segments_stay_if_their_merged_file_cannot_be_stored() -> None:
+    world = started(merged_segments=3)
+    keep = world.target.keep
+
+    def reject_merged(stream: object, name: str, progress: object) -> None:
+        if name.endswith(".merged"):
+            raise BackupError("the store is full")
+        keep(stream, name, progress)
+
+    world.target.keep = reject_merged
+    revisions = [world.write(value) for value in range(6)]
+    assert "merging segments failed" in world.log[-1]
+    assert [world.read(revision=one) for one in revisions] == list(range(6))
