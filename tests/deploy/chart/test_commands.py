@@ -141,6 +141,22 @@ def test_a_continuous_backup_replaces_the_cron_job(renders: dict[str, list[Manif
     assert to_bucket["matchLabels"].items() <= labels
 
 
+def test_a_continuous_backup_has_probes_and_reads_its_keys_from_files(
+    renders: dict[str, list[Manifest]],
+) -> None:
+    pod = one(renders["continuous-backup"], "Deployment")["spec"]["template"]
+    [container], variables = pod["spec"]["containers"], environment(pod["spec"]["containers"][0])
+    [volume] = (each for each in pod["spec"]["volumes"] if each["name"] == "s3-keys")
+    [mount] = (each for each in container["volumeMounts"] if each["name"] == "s3-keys")
+
+    assert container["ports"] == [{"name": "probes", "containerPort": understood(pod).probe_port}]
+    assert container["livenessProbe"]["httpGet"] == {"path": "/livez", "port": "probes"}
+    assert container["readinessProbe"]["httpGet"] == {"path": "/readyz", "port": "probes"}
+    for item in volume["secret"]["items"]:
+        assert variables[f"{item['key']}_FILE"] == f"{mount['mountPath']}/{item['path']}"
+        assert item["key"] not in variables
+
+
 def test_backups_are_never_two_at_once_and_outlive_the_release(
     renders: dict[str, list[Manifest]],
 ) -> None:

@@ -136,6 +136,24 @@ containers:
     resources:
       {{- toYaml . | nindent 6 }}
     {{- end }}
+    {{- with .probePort }}
+    ports:
+      - name: probes
+        containerPort: {{ . }}
+    startupProbe:
+      httpGet: {path: /livez, port: probes}
+      periodSeconds: 2
+      failureThreshold: 150
+    livenessProbe:
+      httpGet: {path: /livez, port: probes}
+      periodSeconds: 30
+      timeoutSeconds: 10
+      failureThreshold: 10
+    readinessProbe:
+      httpGet: {path: /readyz, port: probes}
+      periodSeconds: 5
+      timeoutSeconds: 5
+    {{- end }}
     volumeMounts:
       - name: tmp
         mountPath: /tmp

@@ -1,6 +1,7 @@
 {{- with .Values.backup }}
 {{- if .enabled }}
 {{- $fullname := include "kvorum.fullname" $ }}
+{{- $follow := .follow | default dict }}
 {{- $toClaim := .persistence.enabled }}
 {{- $destination := "/backups" }}
 {{- $pod := dict "root" $ "name" "backup" "resources" .resources }}
@@ -12,19 +13,30 @@
 {{- $_ := set $pod "env" .extraEnv }}
 {{- else }}
 {{- $destination = printf "s3://%s" (trimSuffix "/" (printf "%s/%s" .s3.bucket (trimPrefix "/" .s3.prefix))) }}
-{{- $_ := set $pod "volumes" .extraVolumes }}
-{{- $_ := set $pod "volumeMounts" .extraVolumeMounts }}
-{{- $_ := set $pod "env" (concat (include "kvorum.s3Env" . | fromYamlArray) (.extraEnv | default list)) }}
+{{- $volumes := .extraVolumes | default list }}
+{{- $mounts := .extraVolumeMounts | default list }}
+{{- $env := include "kvorum.s3Env" . | fromYamlArray }}
+{{- if and $follow.enabled .s3.existingSecret }}
+{{- /* The kubelet updates files when the Secret changes, but not variables. */}}
+{{- $items := list (dict "key" .s3.accessKeyIdKey "path" "id") (dict "key" .s3.secretAccessKeyKey "path" "secret") }}
+{{- $volumes = append $volumes (dict "name" "s3-keys" "secret" (dict "secretName" .s3.existingSecret "defaultMode" 0440 "items" $items)) }}
+{{- $mounts = append $mounts (dict "name" "s3-keys" "mountPath" "/etc/kvorum/s3" "readOnly" true) }}
+{{- $env = append $env (dict "name" "AWS_ACCESS_KEY_ID_FILE" "value" "/etc/kvorum/s3/id") }}
+{{- $env = append $env (dict "name" "AWS_SECRET_ACCESS_KEY_FILE" "value" "/etc/kvorum/s3/secret") }}
+{{- end }}
+{{- $_ := set $pod "volumes" $volumes }}
+{{- $_ := set $pod "volumeMounts" $mounts }}
+{{- $_ := set $pod "env" (concat $env (.extraEnv | default list)) }}
 {{- end }}
 {{- $args := list "backup" $destination "--keep" (.keep | int | toString) "--prefix" (.prefix | default $fullname) }}
 {{- range .encryptTo }}
 {{- $args = concat $args (list "--encrypt-to" .) }}
 {{- end }}
-{{- $follow := .follow | default dict }}
 {{- if $follow.enabled }}
 {{- $lag := printf "%ds" ($follow.maxLagSeconds | default 10 | int) }}
 {{- $every := printf "%dh" ($follow.fullEveryHours | default 24 | int) }}
-{{- $args = concat $args (list "--follow" "--max-lag" $lag "--full-every" $every) }}
+{{- $args = concat $args (list "--follow" "--max-lag" $lag "--full-every" $every "--probe-port" "8082") }}
+{{- $_ := set $pod "probePort" 8082 }}
 {{- $_ := set $pod "restartPolicy" "Always" }}
 {{- end }}
 {{- $_ := set $pod "args" (concat $args (.extraArgs | default list)) }}
@@ -36,7 +48,7 @@ metadata:
   {{- include "kvorum.metadata" (list $ "backup") | nindent 2 }}
 spec:
   replicas: {{ ternary 0 1 .suspend }}
-  # Only one pod can mount the volume. With a bucket, the old pod follows until the new one runs.
+  # Only one pod can mount the volume. With a bucket, the old pod follows until the new one is ready.
   strategy:
     type: {{ ternary "Recreate" "RollingUpdate" $toClaim }}
   minReadySeconds: 10
@@ -125,7 +137,7 @@ The environment variables for the object store's address and credentials. Takes 
 - name: S3_ENDPOINT
   value: {{ . | quote }}
 {{- end }}
-{{- if .s3.existingSecret }}
+{{- if and .s3.existingSecret (not (.follow | default dict).enabled) }}
 - name: AWS_ACCESS_KEY_ID
   valueFrom:
     secretKeyRef:
