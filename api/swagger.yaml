@@ -1209,6 +1209,110 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/NoLeader'
+  /usage:
+    get:
+      tags:
+      - keys
+      summary: Measure storage use by folder
+      description: Returns the largest folders and keys directly below `prefix`. With `key` or `start`/`end`,
+        they are those of the top level. The node scans the range while it serves other requests, which
+        takes seconds for a million keys. Writes during the scan may or may not be counted.
+      operationId: keyUsage
+      parameters:
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: start
+        in: query
+        required: false
+        description: First key of the range, inclusive.
+        schema:
+          type: string
+      - name: end
+        in: query
+        required: false
+        description: End of the range, exclusive.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The space that a range uses, in total and by folder.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/UsageAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                total:
+                  name: config/app/
+                  keys: 1204
+                  sizeBytes: 431032
+                  historyBytes: 18720
+                items:
+                - name: config/app/
+                  keys: 1204
+                  sizeBytes: 431032
+                  historyBytes: 18720
+                more: true
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /batch:
     post:
       tags:
@@ -8661,6 +8765,75 @@ components:
       - requestId
       - succeeded
       - revision
+    UsageItem:
+      title: UsageItem
+      description: The space that a folder or key uses.
+      type: object
+      properties:
+        name:
+          description: A folder, including its final `/`, or a key.
+          examples:
+          - config/app/
+          type: string
+        keys:
+          description: Number of keys. It is 0 if only history remains.
+          examples:
+          - 1204
+          type: integer
+          format: int64
+        sizeBytes:
+          description: Their cost toward QUOTA_BYTES, with overhead.
+          examples:
+          - 431032
+          type: integer
+          format: int64
+        historyBytes:
+          description: The size of their changes in the history.
+          examples:
+          - 18720
+          type: integer
+          format: int64
+      required:
+      - name
+      - keys
+      - sizeBytes
+      - historyBytes
+    UsageAnswer:
+      title: UsageAnswer
+      description: The space that a range uses, in total and by folder.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        total:
+          $ref: '#/components/schemas/UsageItem'
+        items:
+          description: Sorted by `sizeBytes` + `historyBytes`, descending.
+          type: array
+          items:
+            $ref: '#/components/schemas/UsageItem'
+        more:
+          description: Whether smaller items are left out. `total` includes them.
+          type: boolean
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - total
+      - items
+      - more
     UserBody:
       title: UserBody
       description: A new user. Without a password, the user needs a token or a certificate.

@@ -7,6 +7,7 @@ import { AccessPage } from "./access/page.tsx";
 import { ClusterPage } from "./cluster/page.tsx";
 import { KeysPage } from "./keys/page.tsx";
 import { LivePage } from "./live/page.tsx";
+import { LoadPage } from "./load/page.tsx";
 import { LocksPage } from "./locks/page.tsx";
 import { RaftPage } from "./raft/page.tsx";
 import { claimKeys } from "./locks/claims.ts";
@@ -19,6 +20,7 @@ const PAGES: (Page & { view: () => preact.JSX.Element })[] = [
   { name: "cluster", title: "Cluster", icon: "cluster", view: ClusterPage },
   { name: "keys", title: "Keys", icon: "folder", view: KeysPage },
   { name: "live", title: "Live", icon: "live", view: LivePage },
+  { name: "load", title: "Load", icon: "load", view: LoadPage },
   { name: "locks", title: "Locks", icon: "lock", view: LocksPage },
   { name: "access", title: "Access", icon: "user", view: AccessPage },
   { name: "raft", title: "Raft", icon: "raft", view: RaftPage },

@@ -19,6 +19,7 @@ import { FolderDialog } from "./folder_dialog.tsx";
 import { Opened } from "./opened.ts";
 import { Rows } from "./rows.tsx";
 import { Search, SearchField } from "./search.tsx";
+import { AUTOMATIC_KEYS_MAX, Sizes, usageText } from "./sizes.ts";
 
 const PREVIEW = 160;
 /** Delay before retrying a failed read. */
@@ -41,9 +42,9 @@ function Crumbs({ prefix }: { prefix: string }) {
   );
 }
 
-function Contents({ folder, chosen }: { folder: Folder; chosen: string | undefined }) {
+function Contents({ folder, sizes, chosen }: { folder: Folder; sizes: Sizes; chosen: string | undefined }) {
   const isEmpty = folder.keys.value === 0 && !folder.folders.value.length;
-  if (!isEmpty) return <Rows folder={folder} chosen={chosen} />;
+  if (!isEmpty) return <Rows folder={folder} sizes={sizes} chosen={chosen} />;
   return (
     <p class="empty">
       {folder.prefix
@@ -84,14 +85,23 @@ function Toolbar({ prefix }: { prefix: string }) {
   );
 }
 
-function Foot({ folder }: { folder: Folder }) {
+function Foot({ folder, sizes }: { folder: Folder; sizes: Sizes }) {
   const folders = folder.folders.value.length;
+  const keys = folder.folders.value.reduce((sum, one) => sum + one.keys, folder.keys.value ?? Infinity);
+  const isSmall = keys <= AUTOMATIC_KEYS_MAX;
+  useEffect(() => {
+    if (isSmall) void sizes.measure();
+  }, [sizes, isSmall]);
+  const total = sizes.found.value?.total;
   return (
     <footer>
       <span>
         {folder.keys.value === null ? "…" : plural(folder.keys.value, "key", "keys")}
         {folders > 0 && `, ${plural(folders, "folder", "folders")}`}
       </span>
+      <button type="button" class="link" title="Measure this folder's sizes now" onClick={() => void sizes.measure()}>
+        {sizes.isMeasuring.value ? "measuring…" : total ? usageText(total) : "Measure sizes"}
+      </button>
       <span>as of revision {count(folder.revision.value)}</span>
     </footer>
   );
@@ -102,6 +112,7 @@ export function KeysPage() {
   const { key, search } = route.value.query;
   const isOpen = may("read", below(prefix));
   const folder = useMemo(() => (isOpen ? new Folder(prefix) : null), [prefix, isOpen]);
+  const sizes = useMemo(() => new Sizes(prefix), [prefix]);
   const opened = useMemo(() => (key === undefined ? null : new Opened(key)), [key]);
   useEffect(() => void opened?.refresh(), [opened, isLeaderless.value]);
   useEffect(() => void folder?.refresh(), [folder, isLeaderless.value]);
@@ -135,9 +146,9 @@ export function KeysPage() {
         {folder && search && <Search key={`${prefix} ${search}`} prefix={prefix} text={search} />}
         {folder && !search && (
           <>
-            <Problem text={folder.problem.value} />
-            <Contents folder={folder} chosen={key} />
-            <Foot folder={folder} />
+            <Problem text={folder.problem.value || sizes.problem.value} />
+            <Contents folder={folder} sizes={sizes} chosen={key} />
+            <Foot folder={folder} sizes={sizes} />
           </>
         )}
       </section>

@@ -3,10 +3,11 @@
 import { useComputed, useSignal, useSignalEffect } from "@preact/signals";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 
-import { count, oneLine, visible } from "../format.ts";
+import { bytes, count, oneLine, visible } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { go, to } from "../route.ts";
 import type { Folder } from "./folder.ts";
+import { type Sizes, usageText } from "./sizes.ts";
 
 const MARGIN = 6;
 /**
@@ -21,11 +22,12 @@ function parent(prefix: string): string {
 
 interface Properties {
   folder: Folder;
+  sizes: Sizes;
   /** The key that is open in the detail pane. */
   chosen: string | undefined;
 }
 
-export function Rows({ folder, chosen }: Properties) {
+export function Rows({ folder, sizes, chosen }: Properties) {
   const box = useRef<HTMLDivElement>(null);
   const top = useSignal(0);
   const size = useSignal({ height: 600, row: 32 });
@@ -119,6 +121,7 @@ export function Rows({ folder, chosen }: Properties) {
           <Entry
             key={index}
             folder={folder}
+            sizes={sizes}
             index={index}
             total={total}
             top={position(index)}
@@ -149,6 +152,7 @@ function useChosen(folder: Folder, chosen: string | undefined, show: (index: num
 
 interface EntryProperties {
   folder: Folder;
+  sizes: Sizes;
   index: number;
   total: number;
   top: number;
@@ -157,12 +161,13 @@ interface EntryProperties {
   onOpen: (index: number) => void;
 }
 
-function Entry({ folder, index, total, top, isActive, chosen, onOpen }: EntryProperties) {
+function Entry({ folder, sizes, index, total, top, isActive, chosen, onOpen }: EntryProperties) {
   const folders = folder.folders.value;
   const sub = folders[index];
   const row = sub ? undefined : folder.row(index - folders.length);
   const isChosen = row !== undefined && row.key === chosen && !row.keyBase64;
   const name = (sub?.prefix ?? row?.key ?? "").slice(folder.prefix.length);
+  const usage = sub && sizes.found.value?.byName.get(sub.prefix);
   const classes = ["row", isActive && "active", isChosen && "chosen", row?.isChanged && "changed"];
   return (
     <div
@@ -182,6 +187,9 @@ function Entry({ folder, index, total, top, isActive, chosen, onOpen }: EntryPro
         <span class="key muted">…</span>
       )}
       {row && <bdi class="preview">{row.preview === undefined ? row.contentType : oneLine(row.preview, !row.contentType)}</bdi>}
+      <span class="note-right size" title={usage ? usageText(usage) : row && "Size of the value"}>
+        {usage ? bytes(usage.sizeBytes) : row && bytes(row.sizeBytes)}
+      </span>
       <span class="note-right">{sub ? count(sub.keys) : row && (row.keyBase64 ? "not UTF-8" : `v${row.version}`)}</span>
     </div>
   );

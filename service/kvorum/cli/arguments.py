@@ -24,7 +24,7 @@ from kvorum.client.environment import DEFAULT_ENDPOINT, Environment
 from kvorum.client.errors import InvalidRequest
 
 TOPICS = {
-    "Keys": ("get", "put", "del", "cas", "increment", "ls", "txn", "watch", "compact"),
+    "Keys": ("get", "put", "del", "cas", "increment", "ls", "du", "txn", "watch", "compact"),
     "Leases and locks": ("lease", "lock", "elect"),
     "Import and export": ("import", "export"),
     "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),

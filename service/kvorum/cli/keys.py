@@ -425,9 +425,9 @@ def own_ranges(
     spans = []
     for one in client.users.me().permissions:
         start = one.key or one.prefix or one.start or ""
-        end = start + "\0" if one.key else one.end or _end_of(one.prefix or "")
+        end = start + "\0" if one.key else one.end or end_of_prefix(one.prefix or "")
         if one.access != "write":
-            spans.append((start, min(end, _end_of(prefix))))
+            spans.append((start, min(end, end_of_prefix(prefix))))
     found: list[KeySpan] = []
     reached = prefix
     for start, end in sorted(spans):
@@ -441,7 +441,7 @@ def own_ranges(
     return found
 
 
-def _end_of(prefix: str) -> str:
+def end_of_prefix(prefix: str) -> str:
     return prefix[:-1] + chr(ord(prefix[-1]) + 1) if prefix else _AFTER_ALL
 
 

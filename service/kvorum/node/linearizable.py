@@ -25,6 +25,7 @@ from kvorum.errors import NoLeader, Overloaded, Stopped
 from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.context import NodeContext
 from kvorum.node.types import Waiter
+from kvorum.node.usage import UsageScans
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
 from kvorum.shared_limits import Holder, SharedLimit
@@ -208,6 +209,7 @@ class LinearizableReads:
         self.pending = 0
         self._pending_weight = 0
         self.long_counts = LongCounts()
+        self.usage_scans = UsageScans()
         self._holders: dict[Read, Holder] = {}  # of the reads that arrived above half of a limit
         self._reads_half = context.options.pending_reads_max // 2
         self._shared_reads = SharedLimit(

@@ -43,6 +43,7 @@ from kvorum.node.types import (
     Staleness,
     Waiter,
 )
+from kvorum.node.usage import UsageReport, UsageScan
 
 RANGE_BYTES_MAX = 4 << 20
 """A page ends early at this size, but always contains at least one key."""
@@ -373,6 +374,16 @@ class ReadService:
         if count is None:
             count = await self._reads.long_counts.finish(steps, holder_of(self._permissions))
         return replace(result, count=count)
+
+    async def usage(
+        self, request_id: str, keys: KeyRange, prefix: bytes, *, limit: int, stale: bool = False
+    ) -> UsageReport:
+        """Measure a range by the folders below ``prefix``. See :mod:`kvorum.node.usage`."""
+        await self.count(request_id, keys, stale=stale)  # Authorizes, audits and catches up.
+        report = await self._reads.usage_scans.run(UsageScan(self._machine, keys, prefix, limit))
+        self._permissions.check_keys(_READ, keys)  # It may have been revoked during the scan.
+        self._fence.check()
+        return report
 
     # --- Leases ------------------------------------------------------------------------
 

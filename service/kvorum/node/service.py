@@ -154,6 +154,7 @@ class KvService:
         self.range = reads.range
         self.count = reads.count
         self.level = reads.level
+        self.usage = reads.usage
         self.history = reads.history
         self.lease = reads.lease
         self.leases = reads.leases

@@ -18,7 +18,17 @@ from msgspec.structs import replace
 
 from kvorum.asgi import CLOSE, EncodedResponse
 from kvorum.errors import InvalidRequest
-from kvorum.rest.controllers import auth, cluster, keys, leases, locks, maintenance, site, watch
+from kvorum.rest.controllers import (
+    auth,
+    cluster,
+    keys,
+    leases,
+    locks,
+    maintenance,
+    site,
+    usage,
+    watch,
+)
 from kvorum.rest.errors import METHOD_NOT_ALLOWED, UNKNOWN_ROUTE, RequestFailed
 from kvorum.rest.framework import (
     Request,
@@ -62,6 +72,7 @@ def create_api() -> Litestar:
             keys.KeyController,
             keys.IncrementController,
             keys.RangeController,
+            usage.UsageController,
             keys.TxnController,
             watch.WatchController,
             leases.LeaseController,

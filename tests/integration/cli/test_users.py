@@ -95,6 +95,14 @@ def test_from_the_first_user_to_the_owners_door(
     anybody("get", "jobs/1")
 
 
+def check_du_shows_only_readable_keys(shop: CommandLine) -> None:
+    used = shop("du", "-o", "json").json
+    assert [row["name"] for row in used["items"] if row["keys"]] == ["the motd", "shop/"]
+    assert used["total"]["keys"] == 2
+    assert "only what you may read" in shop("du", "sh").err
+    shop("du", "secret", code=1)
+
+
 def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
@@ -129,6 +137,7 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
     assert shop("ls", "--folders").lines == ["shop/", "the motd"]
     assert shop("ls", "--folders", "sh", "-o", "json").json == {"prefix": "shop/", "keys": 1}
     shop("ls", "--folders", "x/", code=1)
+    check_du_shows_only_readable_keys(shop)
     exported = shop("export", "--format", "json")
     assert exported.json == {"shop/a": 1, "the motd": 1}
     assert "only what you may read" in exported.err

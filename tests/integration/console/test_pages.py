@@ -15,11 +15,12 @@ HOSTILE = "look/<img src=x onerror=alert(1)>"
 PAGES = {
     "cluster": (("cluster",), {}, ("All 3 members are healthy", "kv-0", "kv-2")),
     "runbook": (("cluster",), {"runbook": "member-down"}, ("A voter is down", "Never")),
-    "folders": (("keys",), {}, ("look/",)),
+    "folders": (("keys",), {}, ("look/", ", history ")),
     "key": (("keys", "look/"), {"key": HOSTILE}, ("<b>bold</b>", "version 1")),
     "history": (("keys", "look/"), {"key": HOSTILE, "tab": "history"}, ("created",)),
     "search": (("keys",), {"search": "OnError"}, ('1 match for "OnError"',)),
     "live": (("live",), {"prefix": "look/"}, ("onerror",)),
+    "load": (("load",), {}, ("Requests/s", "127.", "top prefix")),
     "locks": (("locks",), {}, ("look/lock", "holder", "worker 7")),
     "roles": (("access",), {"tab": "roles"}, ("built-in role", "Authentication is disabled")),
     "replication": (("raft",), {}, ("committed",)),
@@ -50,6 +51,16 @@ def test_a_page_is_accessible(page: ConsolePage, name: str, width: int, is_dark:
     page.sees("live", *texts)
     assert page.violations() == []
     assert not page.is_too_wide()
+    assert page.all("main img") == []
+
+
+def test_the_load_page_shows_a_hot_key_as_text(page: ConsolePage, store: httpx.Client) -> None:
+    def is_listed() -> bool:
+        store.put("/key/hot/<img src=x>%1B", json={"value": 1}).raise_for_status()
+        return "hot/<img src=x>\\x1b" in page.text
+
+    page.open("load", tab="keys")
+    page.wait("the key", is_listed)
     assert page.all("main img") == []
 
 

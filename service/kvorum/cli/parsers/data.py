@@ -88,6 +88,16 @@ examples:
   kvorum increment stock/nuts --by -5
   kvorum increment requests/ann --ttl 1m
 """
+DU = """\
+Show the largest folders and keys directly below a prefix. SIZE is their cost toward the storage
+quota, and HISTORY is the memory that their past changes use. Rows are sorted by the sum of both.
+
+examples:
+  kvorum du
+  kvorum du config/ --limit 5
+  kvorum du -o json | jq -r '.items[0].name'
+"""
+
 LS = """\
 List keys with their values and revisions. The whole listing is read at one revision. On a
 terminal, long lines are truncated. -o json prints one JSON object per line.
@@ -224,6 +234,12 @@ def _add_reads(commands: Commands) -> None:
     form.flag("--folders", "print only the next level of names, up to a slash")
     _add_reading(listing)
 
+    du = commands.client("du", "show storage use by folder", DU, ".usage:run_du")
+    du.add("[PREFIX]", "key prefix (default: all keys that you may read)", default="")
+    rows = number("limit", high=1000)
+    du.add("--limit N", "show the N largest (default: 20)", type=rows, default=20)
+    _add_stale(du)
+
     watch = commands.client("watch", "print changes as they happen", WATCH, ".keys:run_watch")
     watch.add("[KEY]")
     _add_range(watch)
@@ -254,6 +270,10 @@ def _add_range(parser: Arguments, bound: Callable[[str], str] = str) -> None:
 
 def _add_reading(parser: Arguments) -> None:
     parser.add("--revision N", "read at revision N", type=REVISION)
+    _add_stale(parser)
+
+
+def _add_stale(parser: Arguments) -> None:
     parser.flag(
         "--stale",
         "read the node's local state: faster and works without a leader, but may be out of date",

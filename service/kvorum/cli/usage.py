@@ -1,0 +1,94 @@
+"""The `du` command."""
+
+import json
+from argparse import Namespace
+from dataclasses import replace
+from functools import partial
+from typing import NoReturn
+
+from msgspec import Struct, to_builtins
+
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import failed
+from kvorum.cli.keys import end_of_prefix, own_ranges
+from kvorum.cli.output import columns
+from kvorum.cli.session import with_client
+from kvorum.client import Client
+from kvorum.client.calls import read_call
+from kvorum.client.errors import ClientError, PermissionDenied
+from kvorum.client.request import decoded
+from kvorum.client.sync.shell import shell_of
+from kvorum.sizes import size_text
+
+SCAN_S = 300.0
+"""How long a node may take to scan, unless --timeout is given."""
+
+
+class _Item(Struct, rename="camel"):
+    name: str
+    keys: int
+    size_bytes: int
+    history_bytes: int
+
+
+class _Usage(Struct):
+    total: _Item
+    items: list[_Item]
+    more: bool
+
+
+@with_client
+def run_du(client: Client, arguments: Namespace, console: Console) -> int:
+    try:
+        usage = _measure(client, arguments, prefix=arguments.prefix)
+    except PermissionDenied as denied:
+        ranges = own_ranges(client, denied, arguments, console, prefix=arguments.prefix)
+        rows = [_measure_range(client, arguments, start or "", end) for _, start, end in ranges]
+        usage = _combine(rows, arguments.prefix, arguments.limit)
+    if arguments.output == "json":
+        console.say(json.dumps(to_builtins(usage)))  # Unlike msgspec, it escapes C1 controls.
+        return Exit.DONE
+    table = [("SIZE", "HISTORY", "KEYS", "NAME"), *(_cells(row, row.name) for row in usage.items)]
+    if usage.more:
+        table.append(("", "", "", "(smaller ones are not shown; see --limit)"))
+    for line in columns([*table, _cells(usage.total, "(total)")]):
+        console.say(line)
+    return Exit.DONE
+
+
+def _measure(client: Client, arguments: Namespace, **selection: str | None) -> _Usage:
+    given = ((name, value) for name, value in selection.items() if value is not None)
+    query = (*given, ("limit", str(arguments.limit)))
+    call = read_call("du", "/usage", partial(decoded, shape=_Usage), query, stale=arguments.stale)
+    scan_s = SCAN_S if arguments.timeout is None else float(arguments.timeout)
+    call = replace(call, first_byte_s=scan_s, prefers_leader=False, on_error=_explain)
+    return shell_of(client).run(call)
+
+
+def _explain(error: ClientError) -> NoReturn:
+    if error.status == 404:
+        raise failed("this node's release does not report storage use; upgrade it, or use another")
+    raise error
+
+
+def _measure_range(client: Client, arguments: Namespace, start: str, end: str | None) -> _Item:
+    """Return one row for a range that the caller may read, named like its permission."""
+    row = _measure(client, arguments, start=start, end=end).total
+    is_key_or_prefix = end in (start + "\0", end_of_prefix(start))
+    row.name = start if is_key_or_prefix else f"{start}..{end or ''}"
+    return row
+
+
+def _combine(rows: list[_Item], prefix: str, limit: int) -> _Usage:
+    total = _Item(
+        prefix,
+        sum(row.keys for row in rows),
+        sum(row.size_bytes for row in rows),
+        sum(row.history_bytes for row in rows),
+    )
+    rows.sort(key=lambda row: row.size_bytes + row.history_bytes, reverse=True)
+    return _Usage(total, rows[:limit], more=len(rows) > limit)
+
+
+def _cells(row: _Item, name: str) -> tuple[str, str, str, str]:
+    return size_text(row.size_bytes), size_text(row.history_bytes), str(row.keys), name

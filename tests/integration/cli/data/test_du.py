@@ -1,0 +1,32 @@
+"""`kvorum du` against a real node."""
+
+import pytest
+
+from tests.support.command_line import CommandLine
+
+
+def test_du_lists_the_largest_first(kvorum: CommandLine, own: str) -> None:
+    for key, size in (("small", 1), ("big/a", 3000), ("big/b/c", 3000), ("gone/a", 2000)):
+        kvorum("put", own + key, "1" * size)
+    kvorum("del", f"{own}gone/a")
+    assert kvorum("du", own).lines == [
+        "SIZE     HISTORY  KEYS  NAME",
+        f"6.4 KiB  606 B    2     {own}big/",
+        f"0 B      2.5 KiB  0     {own}gone/",
+        f"271 B    302 B    1     {own}small",
+        "6.7 KiB  3.4 KiB  3     (total)",
+    ]
+    assert "see --limit" in kvorum("du", own, "--limit", "2").out
+    assert kvorum("du", own, "--limit", "1", "--stale", "-o", "json").json == {
+        "total": {"name": own, "keys": 3, "sizeBytes": 6813, "historyBytes": 3514},
+        "items": [{"name": f"{own}big/", "keys": 2, "sizeBytes": 6542, "historyBytes": 606}],
+        "more": True,
+    }
+
+
+@pytest.mark.parametrize("output", ["table", "json"])
+def test_du_escapes_control_characters(kvorum: CommandLine, own: str, output: str) -> None:
+    kvorum("put", f"{own}\x1b[2J\n\x9b\u202e/key", "1")
+    shown = kvorum("du", own, "-o", output)
+    assert "[2J\\n" in shown.out
+    assert all(line.isprintable() for line in shown.out.split("\n"))
