@@ -49,6 +49,7 @@ ITS_COMMANDS = (
     "cas a b c",
     "increment a",
     "ls",
+    "du",
     "watch a",
     "txn -",
     "compact 1",
