@@ -102,7 +102,8 @@ class Operator:
         lost = [*cluster.lost, *(m.member for m in cluster.machines if m.is_damaged)]
         logs = [node.id for node in cluster.running if node.core.state.log.last_index]
         left = [v for v in membership.voters if v in logs and v not in (*lost, machine.member)]
-        return 2 * len(left) > len(membership.voters) and self._is_known(machine.member, left)
+        voters = {*membership.voters, machine.member}  # A learner's promotion may be under way.
+        return 2 * len(left) > len(voters) and self._is_known(machine.member, left)
 
     def _may_found_anew(self, machine: SimulatedMachine) -> bool:
         """Return whether wiping this disk could leave most of the initial members without a log.
@@ -181,8 +182,9 @@ class MemberFaults:
         if not learners:
             return
         learner = self._random.choice(learners)
-        # A learner with a corrupted disk may be lost, and as a voter it could cost the quorum.
-        if not any(m.is_damaged and m.member == learner for m in self._cluster.machines):
+        # A learner whose disk is corrupted or lost could cost the quorum as a voter.
+        damaged = [machine.member for machine in self._cluster.machines if machine.is_damaged]
+        if learner not in (*damaged, *self._cluster.lost):
             self._cluster.trace.fault("promote", "operator")
             self._operator.change(Promote(learner))
 
