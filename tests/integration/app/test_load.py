@@ -170,6 +170,6 @@ def test_large_requests_are_logged_on_every_path_and_a_stall_with_its_stack(
         assert phases_ms == pytest.approx(line["server_ms"], abs=0.3)
 
     node.process.send_signal(signal.SIGSTOP)
-    time.sleep(0.5)  # the stall, which must exceed the election timeout
+    time.sleep(0.5)  # noqa: TID251 - this is the stall, longer than an election timeout
     node.process.send_signal(signal.SIGCONT)
     eventually("the stall is logged", lambda: "run (app/process.py:" in node.log or None)
