@@ -4,6 +4,7 @@ from kvorum.mvcc import apply
 from kvorum.mvcc.apply import Execution, Quota, Writes
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import StoreReads
 from kvorum.node import locks, txn_results
 from kvorum.node.locks import LockService
@@ -66,6 +67,18 @@ STATES = (
                 "size_bytes <= quota_bytes",
             ),
         ),
+    ),
+    Mutant(
+        "leases-are-free",
+        "a lease that was granted earlier does not count toward the quota",
+        ("twin",),
+        (Edit(Quota, "_lease_bytes", "LEASE_BYTES * self._leases.granted", "0"),),
+    ),
+    Mutant(
+        "recent-history-unbounded",
+        "recent revisions are kept whatever their size",
+        ("twin",),
+        (Edit(StateMachine, "_compact_history", "stamp.history_recent_bytes_max", "1 << 60"),),
     ),
     Mutant(
         "history-one-short",

@@ -136,6 +136,22 @@ _WATCHES = (
         width=6,
         nothing="none",
     ),
+    Panel(
+        "Shared limits",
+        "The used share of each limit that clients share, on the node where it is highest. Above "
+        "80 %, kvorum status names the largest holder.",
+        by("limit", "max by (limit) (kvorum_limit_usage_ratio{@node})"),
+        unit="percentunit",
+        steps=above((0.8, RED)),
+        width=12,
+    ),
+    Panel(
+        "Rejections at shared limits",
+        "Requests and connections rejected per second to keep a reserve for other clients, or for "
+        "lack of memory. Normally 0.",
+        by("limit", rate("kvorum_limit_rejections_total", "limit")),
+        width=12,
+    ),
 )
 
 _PROCESS = (
