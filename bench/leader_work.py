@@ -35,7 +35,6 @@ from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
 from kvorum.rest.fastpath import FastPath
 from kvorum.rest.types import RestOptions
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from kvorum.telemetry.spans import Admission
 from kvorum.testing.sim_cluster import NODE_OPTIONS
 from kvorum.transport.codec import encode_batch
 from tests.support.memory_snapshots import MemorySnapshots, done
@@ -138,7 +137,7 @@ class _Puts:
 class _Client:
     """A fake connection that sends its next put when it receives a response."""
 
-    admission: Admission | None = None
+    scheme = "http"
     keep_alive = True
     default_headers = ((b"server", b"kvorum"),)
     unread = UnreadResponses()

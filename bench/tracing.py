@@ -1,84 +1,206 @@
-"""Measure put throughput with tracing disabled and with 1 % and 100 % sampling.
+"""Measure the CPU time per put with tracing, relative to tracing disabled.
 
-Run ``python -m bench.tracing [SECONDS] [ROUNDS]``, which needs Debian's ``wrk``. The three
-configurations alternate on three-node clusters, so that background load affects them equally. A
-separate collector process discards the spans. Prints medians, ratios and the leader's CPU time per
-put, which is less sensitive to background load.
+    python -m bench.tracing [--ratio 0.01] [--clients 16 64] [--puts 3000] [--rounds 5]
+
+Two three-node clusters run side by side, and one of them exports to a collector that discards the
+spans. They take turns at serving one put from each client, so background load affects both equally.
+The CPU time covers all threads of all three nodes. ``--ratio 0`` shows the cost of not sampling.
+
+With "traceparent", the caller makes the sampling decision and sends a new trace context with every
+request, as kube-apiserver does. Both clusters get the same requests.
 """
 
+import argparse
+import socket
 import subprocess
 import sys
-import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from itertools import count, cycle, product
 from pathlib import Path
+from random import Random
 from statistics import median
 
-from bench.dialects import LOADS, Keys, KvorumDialect
-from bench.generators import frames, wrk
-from bench.local_cluster import local_cluster
-from bench.processes import processor_s
+import hpack
 
-HERE = Path(__file__).resolve().parent
-CONNECTIONS = (16, 64)
-RATIOS = {"off": "", "1 %": "0.01", "100 %": "1"}
+from bench.generators import grpc_frame, put_request
+from bench.local_cluster import LocalCluster, local_cluster
+from bench.request_cost import SLOW_CLOCK, VALUE
+from kvorum.http2 import frames
+from kvorum.http2.server_calls import SUCCESS
 
-
-def settings_of(ratio: str, endpoint: str) -> dict[str, str]:
-    if not ratio:
-        return {}
-    return {"OTEL_EXPORTER_OTLP_ENDPOINT": endpoint, "OTEL_TRACES_SAMPLER_ARG": ratio}
+REQUESTS = 2000
+"""The number of distinct requests, which is more than any cache of headers holds."""
+TIMEOUT_S = 30
 
 
-def requests_file() -> Path:
-    """Write a wrk request file with puts of 256-byte values to 1,000 keys."""
-    with tempfile.NamedTemporaryFile(prefix="kvorum-bench-", delete=False) as file:
-        file.write(frames(LOADS["put"].requests(KvorumDialect(), Keys("bench/"))))
-        return Path(file.name)
+def traceparents(ratio: float) -> Iterator[str]:
+    """Yield ``REQUESTS`` trace contexts, of which an evenly spaced ``ratio`` is sampled."""
+    random = Random(0)
+    for number in range(REQUESTS):
+        is_sampled = int((number + 1) * ratio) > int(number * ratio)
+        yield f"00-{random.getrandbits(128):032x}-{random.getrandbits(64):016x}-0{is_sampled:d}"
 
 
-def measure(settings: dict[str, str], puts: Path, seconds: int) -> list[tuple[float, float]]:
-    """Return the put rate and the leader's CPU µs per put for each connection count."""
-    with local_cluster(3, settings) as cluster:
-        leader = cluster.leader()
-        url, pid = cluster.url(leader), cluster.pid(leader)
-        wrk(puts, url, 16, 2)  # warm up
-        found = []
-        for connections in CONNECTIONS:
-            before_s = processor_s(pid)
-            run = wrk(puts, url, connections, seconds)
-            assert not run.refused, f"{run.refused} responses were not 200"
-            assert not run.broken, f"{run.broken} connections broke"
-            found.append((run.per_s, (processor_s(pid) - before_s) / run.requests * 1e6))
-        return found
+class RestClients:
+    """Clients with one HTTP/1.1 connection each. ``parents`` has "" for no trace context."""
+
+    def __init__(self, cluster: LocalCluster, clients: int, parents: Sequence[str]) -> None:
+        address = "localhost", int(cluster.url(cluster.leader()).rpartition(":")[2])
+        self._sockets = [socket.create_connection(address, TIMEOUT_S) for _ in range(clients)]
+        body = b'{"value":"%s"}' % VALUE
+        self._requests = cycle(
+            b"PUT /key/bench/%d HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+            b"%sContent-Length: %d\r\n\r\n%s"
+            % (
+                number,
+                parent.encode() and b"traceparent: %s\r\n" % parent.encode(),
+                len(body),
+                body,
+            )
+            for number, parent in enumerate(parents)
+        )
+
+    def put(self) -> None:
+        for each in self._sockets:
+            each.sendall(next(self._requests))
+        for each in self._sockets:
+            response = b""
+            while not response.endswith(b"}"):
+                response += _receive(each)
+            assert response.startswith(b"HTTP/1.1 200"), response
+
+    def close(self) -> None:
+        for each in self._sockets:
+            each.close()
+
+
+class GrpcClients:
+    """Clients that share one connection, and index and Huffman-code all headers as Go does."""
+
+    def __init__(self, cluster: LocalCluster, clients: int, parents: Sequence[str]) -> None:
+        address = "localhost", cluster.etcd_port(cluster.leader())
+        self._socket = socket.create_connection(address, TIMEOUT_S)
+        window = frames.frame(frames.WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4))
+        self._socket.sendall(frames.PREFACE + frames.settings({}) + window)
+        self._clients, self._stream_ids, self._unread = clients, count(1, 2), b""
+        self._requests = cycle(self._encoded(parents))
+
+    @staticmethod
+    def _encoded(parents: Sequence[str]) -> Iterator[tuple[bytes, bytes]]:
+        """Yield headers and messages. A new encoder uses no earlier entries, so they can repeat."""
+        encoder = hpack.Encoder()
+        fields = [
+            (":method", "POST"),
+            (":scheme", "http"),
+            (":path", "/etcdserverpb.KV/Put"),
+            (":authority", "localhost"),
+            ("content-type", "application/grpc"),
+            ("user-agent", "grpc-go/1.65.0"),
+            ("te", "trailers"),
+        ]
+        for number, parent in enumerate(parents):
+            block = encoder.encode([*fields, ("traceparent", parent)] if parent else fields)
+            yield block, grpc_frame(put_request(b"bench/%d" % number, VALUE))
+
+    def put(self) -> None:
+        out = []
+        for _ in range(self._clients):
+            stream_id, (block, message) = next(self._stream_ids), next(self._requests)
+            out.append(frames.header_frames(stream_id, block, end_stream=False))
+            out.append(frames.frame(frames.DATA, frames.END_STREAM, stream_id, message))
+        self._socket.sendall(b"".join(out))
+        waiting = self._clients
+        while waiting:
+            head = self._read(9)
+            payload = self._read(int.from_bytes(head[:3]))
+            if head[3] == frames.HEADERS and head[4] & frames.END_STREAM:
+                assert payload == SUCCESS, payload
+                waiting -= 1
+
+    def _read(self, size: int) -> bytes:
+        while len(self._unread) < size:
+            self._unread += _receive(self._socket)
+        data, self._unread = self._unread[:size], self._unread[size:]
+        return data
+
+    def close(self) -> None:
+        self._socket.close()
+
+
+def _receive(connection: socket.socket) -> bytes:
+    data = connection.recv(1 << 16)
+    assert data, "the node closed the connection"
+    return data
+
+
+APIS: Mapping[str, type[RestClients | GrpcClients]] = {"REST": RestClients, "gRPC": GrpcClients}
+
+
+def cpu_us(cluster: LocalCluster) -> float:
+    tasks = (Path(f"/proc/{cluster.pid(node)}/task") for node in cluster.nodes)
+    files = (file for task in tasks for file in task.glob("*/schedstat"))
+    return sum(int(file.read_text().split()[0]) for file in files) / 1000
+
+
+def compare(clusters: Sequence[LocalCluster], options: argparse.Namespace) -> None:
+    """Print each cluster's CPU time per put, and its ratio to the first one's."""
+    callers = {"plain": [""] * REQUESTS, "traceparent": list(traceparents(options.ratio))}
+    print("API   caller       clients  CPU µs per put, then ratio: median (lowest to highest)")
+    for api, caller, clients in product(options.apis, callers, options.clients):
+        with ExitStack() as stack:
+            loads = [APIS[api](cluster, clients, callers[caller]) for cluster in clusters]
+            for load in loads:
+                stack.enter_context(closing(load))
+            turns, rounds = options.puts // clients, []
+            for _ in range(1 + options.rounds):
+                before = [cpu_us(cluster) for cluster in clusters]
+                for _, load in product(range(turns), loads):
+                    load.put()
+                used = (cpu_us(each) - was for each, was in zip(clusters, before, strict=True))
+                rounds.append([each / (turns * clients) for each in used])
+        base, *others = zip(*rounds[1:], strict=True)  # The first round warms up.
+        row = f"{api:<6}{caller:<13}{clients:>7}  {median(base):6.1f}"
+        for other in others:
+            ratios = [one / off for one, off in zip(other, base, strict=True)]
+            spread = f"({min(ratios):.3f} to {max(ratios):.3f})"
+            row += f" | {median(other):6.1f}  {median(ratios):.3f} {spread}"
+        print(row, flush=True)
+
+
+@contextmanager
+def null_collector() -> Iterator[str]:
+    command = [sys.executable, str(Path(__file__).with_name("null_collector.py"))]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as collector:
+        assert collector.stdout is not None
+        try:
+            yield collector.stdout.readline().strip()
+        finally:
+            collector.terminate()
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("--ratio", type=float, default=0.01, help="fraction of puts to trace")
+    parser.add_argument("--apis", nargs="+", choices=APIS, default=APIS)
+    parser.add_argument("--clients", nargs="+", type=int, default=(16, 64))
+    parser.add_argument("--puts", type=int, default=3000, help="puts per round")
+    parser.add_argument("--rounds", type=int, default=5)
+    return parser.parse_args()
 
 
 def main() -> None:
-    seconds, rounds = (*(int(text) for text in sys.argv[1:3]), 5, 5)[:2]
-    command = [sys.executable, str(HERE / "null_collector.py")]
-    puts = requests_file()
-    measured: dict[str, list[list[tuple[float, float]]]] = {name: [] for name in RATIOS}
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as collector:
-        assert collector.stdout is not None
-        endpoint = collector.stdout.readline().strip()
-        try:
-            for number in range(rounds):
-                for name, ratio in RATIOS.items():
-                    found = measure(settings_of(ratio, endpoint), puts, seconds)
-                    measured[name].append(found)
-                    shown = "  ".join(f"{rate:7.0f}/s {cpu_us:4.0f} µs" for rate, cpu_us in found)
-                    print(f"round {number + 1}  {name:>6}  {shown}", flush=True)
-        finally:
-            collector.terminate()
-            puts.unlink()
-    for at, connections in enumerate(CONNECTIONS):
-        print(f"{connections} connections: traced, puts/s, ratio; µs of processor per put, ratio")
-        for name in RATIOS:
-            summary = []
-            for which in (0, 1):
-                off = [each[at][which] for each in measured["off"]]
-                these = [each[at][which] for each in measured[name]]
-                middle = median(one / other for one, other in zip(these, off, strict=True))
-                summary.append(f"{median(these):7.0f}  {middle:5.2f}")
-            print(f"{name:>8}  {'    '.join(summary)}")
+    options = parse_options()
+    with null_collector() as endpoint:
+        traced = {
+            "OTEL_EXPORTER_OTLP_ENDPOINT": endpoint,
+            "OTEL_TRACES_SAMPLER_ARG": str(options.ratio),
+        }
+        with (
+            local_cluster(3, SLOW_CLOCK, offset=300) as off,
+            local_cluster(3, SLOW_CLOCK | traced, offset=400) as on,
+        ):
+            compare((off, on), options)
 
 
 if __name__ == "__main__":

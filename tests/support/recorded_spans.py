@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from kvorum.telemetry.spans import Admission, Attributes, Headers, Kind, Span, SpanContext
+from kvorum.telemetry.spans import Admission, Attributes, Kind, Span, SpanContext
 
 TRACE = 0xABC
 
@@ -118,7 +118,7 @@ class RecordedSpans:
     def _new_context(self) -> SpanContext:
         return SpanContext(TRACE, len(self.made) + 1)
 
-    def admit(self, headers: Headers) -> Admission | None:
+    def admit(self, traceparent: str, tracestate: str) -> Admission | None:
         return _Admitted(self) if self.admits else None
 
     @contextmanager

@@ -19,6 +19,7 @@ from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.load import CallLoad
 from kvorum.etcd.metrics import CallCounts
 from kvorum.etcd.server import services
+from kvorum.etcd.tracing import traced
 from kvorum.etcd.txn import RequestLimits
 from kvorum.http2.calls import Handlers, Limits
 from kvorum.http2.server import Handshakes, RejectingProtocol, Server
@@ -27,6 +28,7 @@ from kvorum.settings import Settings
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.telemetry.metrics.requests import ClientSample
+from kvorum.telemetry.spans import RequestSpans
 from kvorum.tls.connection import Gate
 
 _STOPPED = "etcdserver: server stopped"
@@ -58,10 +60,11 @@ class EtcdServer:
         durations: Mapping[str, Distribution],
         sockets: Sequence[socket.socket],
         connections_max: int,
+        spans: RequestSpans | None = None,
     ) -> None:
         """Create the server of the etcd API port. It rejects clients above ``connections_max``.
 
-        ``durations`` holds the latency histogram of each method.
+        ``durations`` holds the latency histogram of each method. ``spans`` enables tracing.
         """
         self._sockets = sockets
         self._listeners: list[asyncio.Server] = []
@@ -82,6 +85,8 @@ class EtcdServer:
         if sockets:
             registry.register(self._calls)
         handlers = self._calls.counted(handlers)
+        if spans is not None:
+            handlers = traced(handlers, spans)
         pages = listener_rules(settings, settings.etcd_address or settings.rest_address)
         body_bytes_max = max(BODY_BYTES_MAX, 2 * settings.etcd_max_request_bytes)  # for Base64
         http = EtcdHttp(

@@ -25,8 +25,7 @@ from kvorum.asgi import UNREAD, ASGIApp, ConnectionRequests, UnreadResponses
 from kvorum.compiling import mypyc_attr
 from kvorum.node.auth.login import Caller
 from kvorum.rest.fastpath import FastPath, FastRequest
-from kvorum.rest.middleware import ADMISSION, CALLER, UNSENT
-from kvorum.telemetry.spans import Admission
+from kvorum.rest.middleware import CALLER, UNSENT
 from kvorum.tls.peer_certificate import EXTRA, certificate_of
 
 HEAD_BYTES_MAX = 128 << 10
@@ -141,7 +140,6 @@ class HttpProtocol(DetailedErrorProtocol):
         self._fast_cycle = _FastCycle()
         self._responded_s = 0.0  # When the last fast path response was sent.
         self._idle_timer: asyncio.TimerHandle | None = None
-        self.admission: Admission | None = None
         self.caller = self._origin = Caller(is_owner=is_admin_socket)
         self._deadline: asyncio.TimerHandle | None = None
         self._in_head = False
@@ -182,10 +180,8 @@ class HttpProtocol(DetailedErrorProtocol):
         self.scope["state"].update({CALLER: self._origin, UNREAD: self.unread})
         self.scope["state"][UNSENT] = self.unsent_bytes
         certificate = self._origin.certificate
-        if self.admission is not None or certificate is not None:
-            extensions = {ADMISSION: self.admission, EXTRA: certificate}
-            self.scope["extensions"] = cast("Any", extensions)
-            self.admission = None
+        if certificate is not None:
+            self.scope["extensions"] = cast("Any", {EXTRA: certificate})
 
     def on_headers_complete(self) -> None:
         self._in_head = False

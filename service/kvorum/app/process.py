@@ -367,6 +367,7 @@ class _Process:
             durations=self._metrics.grpc.durations,
             sockets=self._sockets.etcd,
             connections_max=self._connections_max,
+            spans=self._tracing,
         )
         node.member.availability.on_change = etcd.set_serving
         etcd.set_serving(node.member.availability.state)

@@ -163,11 +163,8 @@ class Read(Protocol):
     """
 
     weight: int
-
-    @property
-    def waiter(self) -> Waiter[Any]:
-        """The future or callback object that receives this read's result or error."""
-        ...
+    waiter: Waiter[Any]
+    """The future or callback object that receives this read's result or error."""
 
     def serve(self) -> None:
         """Execute the read against the state machine, and complete the waiter."""
@@ -260,7 +257,7 @@ class LinearizableReads:
         if self._in_flight is None and self._batch_delay.on_read(len(self._next.reads)):
             self._wake()
         if self._traces is not None:
-            self._traces.submitted(read.waiter)
+            read.waiter = self._traces.submitted(read.waiter)
 
     def _count(self, read: Read, holder: Holder | None) -> None:
         """Count a read for its client. Raise ``Overloaded`` if the rest is reserved for others."""

@@ -58,7 +58,6 @@ class Write:
 
     __slots__ = (
         "_others",
-        "_waiter",
         "command",
         "deadline_s",
         "holder",
@@ -67,6 +66,7 @@ class Write:
         "permissions",
         "queued",
         "request_id",
+        "waiter",
         "weight",
     )
 
@@ -89,7 +89,7 @@ class Write:
         self.queued = True
         self.in_doubt = False
         self.is_held = False
-        self._waiter = waiter
+        self.waiter = waiter
         self._others: tuple[Waiter[Outcome], ...] = ()
 
     def join(self, waiter: Waiter[Outcome]) -> None:
@@ -98,7 +98,7 @@ class Write:
 
     def is_done(self) -> bool:
         """Return whether every client that waits for this write has a result or has gone away."""
-        return self._waiter.done() and (not self._others or all(w.done() for w in self._others))
+        return self.waiter.done() and (not self._others or all(w.done() for w in self._others))
 
     def resolve(self, outcome: Outcome) -> None:
         """Deliver the outcome to the clients that still wait."""
@@ -107,8 +107,8 @@ class Write:
             return
         if self.permissions.prefix:
             outcome = replace(outcome, request_id=self._client_id())
-        if not self._waiter.done():
-            self._waiter.set_result(outcome)
+        if not self.waiter.done():
+            self.waiter.set_result(outcome)
         for waiter in self._others:
             if not waiter.done():
                 waiter.set_result(outcome)
@@ -130,7 +130,7 @@ class Write:
         return self.request_id.removeprefix(self.permissions.prefix)
 
     def fail(self, error: Exception) -> None:
-        for waiter in (self._waiter, *self._others):
+        for waiter in (self.waiter, *self._others):
             if not waiter.done():
                 waiter.set_exception(error)
 
@@ -480,19 +480,21 @@ class Proposals:
         """
         known = self.writes.by_id.get(request_id)
         if known is not None and not known.is_done():
+            if self._traces is not None:
+                waiter = self._traces.submitted(request_id, waiter)
             known.join(waiter)
         else:
             if known is not None:  # All of its clients have gone away.
                 self.writes.forget(known)
             write = self.writes.admit(request_id, command, waiter, weight, permissions)
+            if self._traces is not None:
+                write.waiter = self._traces.submitted(request_id, waiter)
             if weight > len(command) or weight >= self._weight_max:
                 self._costly.hold(write)
                 self._release_costly()
             else:
                 self.queue.append(write)
                 self._on_queued()
-        if self._traces is not None:
-            self._traces.submitted(request_id, waiter)
 
     def _release_costly(self) -> None:
         for write in self._costly.release():

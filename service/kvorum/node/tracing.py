@@ -14,8 +14,7 @@ reads and the applier report events here, and bounded tables match them to open 
       kvorum.read            until the index is applied and the read is served
 
 The spans of a batch are children of its first sampled request, and linked to the others. Span
-contexts travel between nodes as ``TraceNote`` objects beside the Raft messages. Only requests that
-wait on a future are traced; other waiters do not run in their request's context.
+contexts travel between nodes as ``TraceNote`` objects beside the Raft messages.
 """
 
 from asyncio import Future
@@ -23,7 +22,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import takewhile
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 
 from msgspec import Struct
 
@@ -57,11 +56,13 @@ OPEN_MAX = 2048
 
 AGE_NS_MAX = 10_000_000_000
 """A span that is open for longer than this ends with a timeout error."""
+_EXPIRY_INTERVAL_NS = AGE_NS_MAX // 10
 
 NOTES_MAX = 256
 """The most trace notes in one frame between nodes."""
 
 ABANDONED = "abandoned"
+CANCELLED = "cancelled"
 LEADERSHIP_LOST = "leadership_lost"
 TIMEOUT = "timeout"
 """Values of the ``error.type`` attribute."""
@@ -87,9 +88,41 @@ def pop_overdue(table: dict[Any, _Traced], at_ns: int) -> list[_Traced]:
 def failure_of(future: "Future[Any]") -> str:
     """Return the ``error.type`` of a completed future, or "" if it succeeded."""
     if future.cancelled():
-        return "cancelled"
+        return CANCELLED
     error = future.exception()
     return "" if error is None else type(error).__qualname__
+
+
+_Result = TypeVar("_Result")
+
+
+class _ObservedWaiter(Struct, Generic[_Result]):
+    """A waiter that reports its ``error.type``, or "", to ``on_done``, possibly more than once."""
+
+    waiter: Waiter[_Result]
+    on_done: Callable[[str], None]
+
+    def done(self) -> bool:
+        is_done = self.waiter.done()
+        if is_done:  # If that is news, its client has gone away.
+            self.on_done(CANCELLED)
+        return is_done
+
+    def set_result(self, result: _Result, /) -> None:
+        self.on_done("")
+        self.waiter.set_result(result)
+
+    def set_exception(self, error: Exception, /) -> None:
+        self.on_done(type(error).__qualname__)
+        self.waiter.set_exception(error)
+
+
+def _observed(waiter: Waiter[_Result], on_done: Callable[[str], None]) -> Waiter[_Result]:
+    """Return the waiter to use in place of ``waiter``, so that ``on_done`` learns its outcome."""
+    if isinstance(waiter, Future):
+        waiter.add_done_callback(lambda future: on_done(failure_of(future)))
+        return waiter
+    return _ObservedWaiter(waiter, on_done)
 
 
 # --- Replication ----------------------------------------------------------------------
@@ -346,19 +379,17 @@ class ReadTraces:
         self._in_flight: list[TracedRead] = []
         self._ticket: Ticket | None = None
 
-    def submitted(self, waiter: Waiter[Any]) -> None:
-        """Trace a read until ``waiter`` completes, if the current request is sampled."""
-        if not isinstance(waiter, Future):
-            return
+    def submitted(self, waiter: Waiter[_Result]) -> Waiter[_Result]:
+        """Trace a read if the current request is sampled. Return the waiter to complete."""
         request = self._spans.current()
         if request is None or len(self._next) >= OPEN_MAX:
-            return
+            return waiter
         span = self._spans.start("kvorum.read_index", request.context, self._spans.now_ns())
         self._next.append(traced := TracedRead(span))
-        waiter.add_done_callback(partial(self._on_done, traced))
+        return _observed(waiter, partial(self._on_done, traced))
 
-    def _on_done(self, traced: TracedRead, future: "Future[Any]") -> None:
-        at_ns, error = self._spans.now_ns(), failure_of(future)
+    def _on_done(self, traced: TracedRead, error: str) -> None:
+        at_ns = self._spans.now_ns()
         traced.index.end(at_ns, error)
         if traced.read is not None:
             traced.read.end(at_ns, error)
@@ -458,19 +489,17 @@ class WriteTraces:
         """Whether any sampled write is waiting for its outcome."""
         return bool(self._open)
 
-    def submitted(self, request_id: str, waiter: Waiter[Any]) -> None:
-        """Trace a write until ``waiter`` completes, if the current request is sampled."""
-        if not isinstance(waiter, Future):
-            return
+    def submitted(self, request_id: str, waiter: Waiter[_Result]) -> Waiter[_Result]:
+        """Trace a write if the current request is sampled. Return the waiter to complete."""
         request = self._spans.current()
         if request is None or len(self._open) >= OPEN_MAX:
-            return
+            return waiter
         span = self._spans.start("kvorum.propose", request.context, self._spans.now_ns())
         self._open.setdefault(request_id, []).append(span)
-        waiter.add_done_callback(partial(self._on_done, request_id, span))
+        return _observed(waiter, partial(self._on_done, request_id, span))
 
-    def _on_done(self, request_id: str, span: Span, future: "Future[Any]") -> None:
-        span.end(self._spans.now_ns(), failure_of(future))
+    def _on_done(self, request_id: str, span: Span, error: str) -> None:
+        span.end(self._spans.now_ns(), error)
         spans = self._open.get(request_id, [])
         if span in spans:
             spans.remove(span)
@@ -526,6 +555,7 @@ class NodeTracing:
         self._confirms = ConfirmTraces(spans)
         self._proposed: _Proposals = {}  # forwarded, not yet appended; oldest first
         self._responding: _Proposals = {}  # appended, receipt not yet sent; oldest first
+        self._expired_ns = 0
 
     @property
     def is_idle(self) -> bool:
@@ -552,7 +582,8 @@ class NodeTracing:
         for message in ready.messages:
             self._on_message(message, at_ns)
         self.entries.committed(state.log.commit, at_ns)
-        self._expire(at_ns)
+        if abs(at_ns - self._expired_ns) >= _EXPIRY_INTERVAL_NS:  # The clock can step back.
+            self._expire(at_ns)
 
     def _on_receipt(self, receipt: Receipt, state: State) -> None:
         batch, entry = self.writes.settle(receipt.ticket), receipt.entry
@@ -587,6 +618,7 @@ class NodeTracing:
             self._responding[key] = _Proposed(at_ns, [context])
 
     def _expire(self, at_ns: int) -> None:
+        self._expired_ns = at_ns
         for traces in (self.writes, self.entries, self._replication, self._confirms):
             traces.expire(at_ns)
         pop_overdue(self._proposed, at_ns)

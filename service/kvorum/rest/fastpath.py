@@ -71,7 +71,7 @@ from kvorum.rest.keys import (
     write_response,
 )
 from kvorum.rest.load import error_of, txn_operation
-from kvorum.rest.middleware import RestObserver
+from kvorum.rest.middleware import Origin, RestObserver, set_status, start_span
 from kvorum.rest.ranges import (
     PREVIEW_MAX,
     SLICE_ITEMS,
@@ -93,7 +93,7 @@ from kvorum.rest.types import (
     TxnRequest,
 )
 from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode, select
-from kvorum.telemetry.spans import Admission, RequestSpans
+from kvorum.telemetry.spans import RequestSpans, Span
 
 HEADS_MAX: Final = 1024
 """The number of cached header blocks. Each Content-Length makes a different block."""
@@ -121,9 +121,10 @@ _VARIABLE_HEADER: Final = re.compile(
 """Headers that differ between users or requests, which are removed before the cache lookup.
 
 Apart from X-Kvorum-After-Index, the second group is added by proxies and tracing libraries, and
-means nothing to this API.
+does not affect the response.
 """
 _UNCACHEABLE: Final = re.compile(rb"authorization|idempotency-key|traceparent", re.IGNORECASE)
+_HOST: Final = re.compile(rb"\nhost: ?([^\r]*)", re.IGNORECASE)
 _LENGTH: Final = re.compile(rb"0|[1-9][0-9]{0,8}")
 _CONSTANT_HEADERS: Final = frozenset(
     b"accept accept-encoding accept-language cache-control connection content-length content-type "
@@ -136,8 +137,6 @@ _SUCCESS: Final = Status.SUCCESS
 class Connection(Protocol):
     """A client connection, which has at most one request in progress."""
 
-    admission: Admission | None
-    """Set if a request was declined because it is sampled, so that it is sampled only once."""
     caller: Caller
     """The sender of the last request that the fast path accepted."""
     fast_request: "FastRequest | None"
@@ -146,6 +145,9 @@ class Connection(Protocol):
 
     @property
     def keep_alive(self) -> bool: ...
+
+    @property
+    def scheme(self) -> str | None: ...
 
     @property
     def default_headers(self) -> Sequence[tuple[bytes, bytes]]:
@@ -170,7 +172,7 @@ class RequestParser:
     ) -> None:
         """Create a parser for the simple HTTP/1.1 requests that can bypass the web framework.
 
-        With ``is_tracing``, it declines requests that have a trace context.
+        With ``is_tracing``, it also extracts the trace context.
         """
         self.missing_bytes = 0
         """If :meth:`parse` returned None only because the body is incomplete, what it lacks."""
@@ -211,8 +213,9 @@ class RequestParser:
             head = self._cache(constant, self._parse_constant(constant))
         values = {parts[at].lower(): parts[at + 1] for at in range(1, len(parts), 3)}
         is_repeated = len(values) < len(parts) // 3
-        if head is _UNSUPPORTED or is_repeated or (self._is_tracing and b"traceparent" in values):
+        if head is _UNSUPPORTED or is_repeated:
             return _UNSUPPORTED
+        is_traced = self._is_tracing and b"traceparent" in values
         head = ParsedHead(
             head.length,
             head.content_type,
@@ -223,6 +226,8 @@ class RequestParser:
             values.get(b"if-none-match", b""),
             head.cluster,
             values.get(AFTER_INDEX, b""),
+            values[b"traceparent"].decode() if is_traced else "",
+            values.get(b"tracestate", b"").decode() if is_traced else "",
         )
         # A token may be cached, but a password would stay in memory for as long as the node runs.
         if len(values) == 1 and head.authorization.startswith(b"Bearer "):
@@ -708,7 +713,7 @@ class FastPath:
     ) -> None:
         """Create the fast path, which serves common key requests without the web framework.
 
-        It declines the requests that ``spans`` samples for tracing.
+        ``spans`` traces the requests that it samples.
         """
         self._auth = auth
         self._cluster_tag = auth.internal.cluster_uid.tag
@@ -722,6 +727,7 @@ class FastPath:
         self._split_bytes_max = min(SPLIT_BODY_BYTES_MAX, options.value_bytes_max)
         self._templates = ResponseTemplates()
         self._finished: list[FastRequest] = []
+        self._traced: dict[FastRequest, Span] = {}
         self._on_done = self._finish  # Binding the method once saves an object per request.
 
     def take(self, data: bytes, connection: Connection) -> bool:
@@ -738,21 +744,32 @@ class FastPath:
         caller = connection.caller
         if caller.authorization != parsed.head.authorization:
             caller = connection.caller = replace(caller, authorization=parsed.head.authorization)
-        if self._spans is not None:
-            connection.admission = self._spans.admit(())  # There is no traceparent header.
-            if connection.admission is not None:
-                return False
         # This check is last, because it counts against the user's rate limit.
         kv = self._auth.cached_service(caller)
         if kv is None:
             return False
         connection.fast_request = request
-        request.start(kv, connection, self._on_done)
+        spans, head = self._spans, parsed.head
+        if spans is None or (admission := spans.admit(head.traceparent, head.tracestate)) is None:
+            request.start(kv, connection, self._on_done)
+            return True
+        host = _HOST.search(data)
+        origin = Origin(connection.scheme, "1.1", host[1] if host else b"", None)
+        span = self._traced[request] = start_span(admission, request.method, request.route, origin)
+        with spans.activate(span):
+            request.start(kv, connection, self._on_done)
         return True
+
+    def _end_span(self, request: FastRequest, status: int) -> None:
+        span = self._traced.pop(request, None)
+        if span is not None and self._spans is not None:
+            set_status(span, status)
+            span.end(self._spans.now_ns())
 
     def cancel(self, request: FastRequest) -> None:
         """Cancel a write whose client has disconnected. The node drops it if it is queued."""
         if request.method != "GET" and request.cancel():
+            self._end_span(request, CLIENT_CLOSED_REQUEST)
             seconds = perf_counter() - request.start_s
             self._observer.request(request.route, request.method, CLIENT_CLOSED_REQUEST, seconds)
             if weight := self._sampler.request(request.received_bytes, seconds, perf_counter()):
@@ -780,6 +797,8 @@ class FastPath:
                 response = _response(request)
                 status, last = response.status, last or CLOSE in response.headers
                 raw = templates.format(response, last=last)
+            if self._traced:
+                self._end_span(request, status)
             connection.respond(raw, last=last)
             now_s = perf_counter()
             seconds = now_s - request.start_s

@@ -8,7 +8,7 @@ for unknown routes must be counted too.
 from asyncio import CancelledError
 from collections.abc import Callable
 from time import perf_counter
-from typing import Any, Final, Protocol, cast
+from typing import Any, Final, Protocol
 from urllib.parse import urlsplit
 
 from msgspec import Struct
@@ -38,12 +38,10 @@ from kvorum.rest.errors import WRONG_CLUSTER, ErrorContext, RequestFailed, probl
 from kvorum.rest.headers import CLUSTER, EXPECTED_CLUSTER
 from kvorum.rest.probes import PROBE_PATHS, Probes
 from kvorum.rest.types import RestOptions, TxnRequest
-from kvorum.telemetry.spans import Admission, Attributes, RequestSpans
+from kvorum.telemetry.spans import Admission, RequestSpans, Span
 
 CALLER: Final = "kvorum.caller"
 """The key in ``scope["state"]`` of the caller as the connection knows it, without credentials."""
-ADMISSION: Final = "kvorum.admission"
-"""The key in ``scope["extensions"]`` of a sampling decision that the fast path has made."""
 UNSENT: Final = "kvorum.unsent"
 """The key in ``scope["state"]`` of a function that returns the connection's unsent bytes."""
 CONTEXT: Final = "kvorum.context"
@@ -396,19 +394,16 @@ class TracingMiddleware(Struct):
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
         spans, context = self.spans, context_of(scope)
-        decided = cast("Admission | None", (scope.get("extensions") or {}).get(ADMISSION))
-        admission = decided or spans.admit(scope["headers"])
+        admission = spans.admit(_header(scope, b"traceparent"), _header(scope, b"tracestate"))
         if admission is None or context.route in _UNTRACED:
             await self.app(scope, receive, send)
             return
-        method, route = method_label(context.method), context.route
-        name = ("HTTP" if method == OTHER else method) + ("" if route == OTHER else f" {route}")
-        span, error = admission.start(name, _span_attributes(scope, method, route)), ""
+        host = next((value for name, value in scope["headers"] if name == b"host"), b"")
+        origin = Origin(scope["scheme"], scope["http_version"], host, scope["server"])
+        span, error = start_span(admission, context.method, context.route, origin), ""
 
         def record(status: int, headers: list[tuple[bytes, bytes]]) -> None:
-            span.set("http.response.status_code", status)
-            if status >= 500:
-                span.fail(str(status))
+            set_status(span, status)
             if not any(header == b"content-length" for header, _ in headers):
                 span.end(spans.now_ns())  # The span of a stream ends when the stream starts.
 
@@ -422,22 +417,44 @@ class TracingMiddleware(Struct):
             span.end(spans.now_ns(), error)
 
 
-def _span_attributes(scope: HTTPScope, method: str, route: str) -> Attributes:
-    """Return the attributes of OpenTelemetry's conventions for HTTP servers, except the path."""
-    host = next((value for name, value in scope["headers"] if name == b"host"), b"")
+def _header(scope: HTTPScope, wanted: bytes) -> str:
+    return b",".join([value for name, value in scope["headers"] if name == wanted]).decode(
+        "latin-1"
+    )
+
+
+class Origin(Struct, frozen=True, gc=False):
+    """How a request addressed this node. ``server`` is used if ``host`` is missing or invalid."""
+
+    scheme: str | None
+    http_version: str
+    host: bytes
+    server: tuple[str, int | None] | None
+
+
+def start_span(admission: Admission, method: str, route: str, origin: Origin) -> Span:
+    """Start a span by OpenTelemetry's conventions for HTTP servers, but without the path."""
+    method = method_label(method)
     try:
-        url = urlsplit("//" + host[:255].decode("latin-1"))
+        url = urlsplit("//" + origin.host[:255].decode("latin-1"))
         address, port = url.hostname, url.port
     except ValueError:
         address, port = None, None
     if not address:
-        address, port = scope["server"] or (None, None)
+        address, port = origin.server or (None, None)
     attributes = {
         "http.request.method": "_OTHER" if method == OTHER else method,
-        "url.scheme": scope["scheme"],
-        "network.protocol.version": scope["http_version"],
+        "url.scheme": origin.scheme,
+        "network.protocol.version": origin.http_version,
         "server.address": address,
         "server.port": port,
         "http.route": None if route == OTHER else route,
     }
-    return {name: value for name, value in attributes.items() if value}
+    name = ("HTTP" if method == OTHER else method) + ("" if route == OTHER else f" {route}")
+    return admission.start(name, {key: value for key, value in attributes.items() if value})
+
+
+def set_status(span: Span, status: int) -> None:
+    span.set("http.response.status_code", status)
+    if status >= 500:
+        span.fail(str(status))

@@ -38,6 +38,8 @@ class ParsedHead(Struct, frozen=True, gc=False):
     if_none_match: bytes = b""
     cluster: bytes = b""
     after_index: bytes = b""
+    traceparent: str = ""
+    tracestate: str = ""
 
 
 class ParsedRequest(Struct, frozen=True, gc=False):

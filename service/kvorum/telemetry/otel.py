@@ -1,37 +1,117 @@
 """Tracing with OpenTelemetry. This module is imported only if tracing is enabled.
 
-It sets no global provider, so each node in a process has its own. The trace ID is drawn before any
-span is created, so an unsampled request costs only one random number.
+A write makes 14 spans in a cluster of three. The SDK takes about as long to create and encode one
+as a node takes to serve a put, so spans are plain records here, which are encoded straight to OTLP.
+Only the exporter is OpenTelemetry's. Nothing global is set, and an unsampled request costs one
+random number or one match of its ``traceparent``.
 """
 
 import logging
+import re
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from contextvars import ContextVar
 from random import Random
 from time import monotonic, time_ns
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple, Protocol
 
-from opentelemetry import context as context_api
-from opentelemetry import trace
-from opentelemetry.context import Context
+from msgspec import Struct
 from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
-from opentelemetry.sdk.resources import Resource
-from opentelemetry.sdk.trace import ReadableSpan, SpanProcessor, TracerProvider
-from opentelemetry.sdk.trace.export import SpanExporter, SpanExportResult
-from opentelemetry.sdk.trace.id_generator import RandomIdGenerator
-from opentelemetry.sdk.trace.sampling import (
-    ALWAYS_OFF,
-    ALWAYS_ON,
-    Decision,
-    ParentBased,
-    Sampler,
-    TraceIdRatioBased,
-)
-from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+from opentelemetry.proto.trace.v1 import trace_pb2
+from opentelemetry.sdk.trace.export import SpanExportResult
 
-from kvorum.telemetry.spans import Attributes, Headers, Kind, Span, SpanContext, TracingOptions
+from kvorum.telemetry.spans import LINKS_MAX, Attributes, Kind, Span, SpanContext, TracingOptions
+
+# --- Spans and their encoding ----------------------------------------------------------------
+
+
+class SpanRecord(Struct, eq=False):
+    """A :class:`~kvorum.telemetry.spans.Span`. It does not change once it is passed to ``on_end``.
+
+    ``parent_id`` is 0 for the root of a trace, and ``end_ns`` is None until the span has ended.
+    """
+
+    on_end: Callable[["SpanRecord"], None]
+    name: str
+    context: SpanContext
+    parent_id: int
+    kind: Kind
+    start_ns: int
+    attributes: dict[str, str | int]
+    links: tuple[SpanContext, ...] = ()
+    trace_state: str = ""
+    end_ns: int | None = None
+
+    def set(self, name: str, value: str | int) -> None:
+        if self.end_ns is None:
+            self.attributes[name] = value
+
+    def link(self, context: SpanContext) -> None:
+        if self.end_ns is None and len(self.links) < LINKS_MAX:
+            self.links += (context,)
+
+    def fail(self, error: str) -> None:
+        self.set(_ERROR_TYPE, error)
+
+    def end(self, at_ns: int, error: str = "") -> None:
+        if self.end_ns is None:
+            if error:
+                self.fail(error)
+            self.end_ns = at_ns
+            self.on_end(self)
+
+
+_ERROR_TYPE: Final = "error.type"
+_KINDS: Final = {kind: trace_pb2.Span.SpanKind.Value(f"SPAN_KIND_{kind.name}") for kind in Kind}
+
+
+def empty_request(options: TracingOptions) -> ExportTraceServiceRequest:
+    """Return an OTLP request that describes this node and has no spans yet."""
+    request = ExportTraceServiceRequest()
+    of_node = request.resource_spans.add()
+    attributes = {
+        **options.attributes,
+        "service.name": options.service_name,
+        "service.version": options.service_version,
+        "service.instance.id": options.instance_id,
+        "telemetry.sdk.language": "python",
+        "telemetry.sdk.name": "opentelemetry",
+    }
+    _add_attributes(of_node.resource.attributes, attributes)
+    scope = of_node.scope_spans.add().scope
+    scope.name, scope.version = "kvorum", options.service_version
+    return request
+
+
+def _encode(span: SpanRecord, out: trace_pb2.Span) -> None:
+    out.trace_id = span.context.trace_id.to_bytes(16)
+    out.span_id = span.context.span_id.to_bytes(8)
+    out.name, out.kind = span.name, _KINDS[span.kind]
+    out.start_time_unix_nano, out.end_time_unix_nano = span.start_ns, span.end_ns or 0
+    if span.parent_id:
+        out.parent_span_id = span.parent_id.to_bytes(8)
+    if span.trace_state:
+        out.trace_state = span.trace_state
+    if span.attributes:
+        _add_attributes(out.attributes, span.attributes)
+        if _ERROR_TYPE in span.attributes:
+            out.status.code = trace_pb2.Status.STATUS_CODE_ERROR
+    for link in span.links:
+        out.links.add(trace_id=link.trace_id.to_bytes(16), span_id=link.span_id.to_bytes(8))
+
+
+def _add_attributes(pairs: Any, attributes: Attributes) -> None:
+    for name, value in attributes.items():
+        pair = pairs.add()
+        pair.key = name
+        if isinstance(value, str):
+            pair.value.string_value = value
+        else:
+            pair.value.int_value = value
+
 
 # --- Export to the collector -----------------------------------------------------------------
 
@@ -60,20 +140,36 @@ class _Reasons(logging.Filter, threading.local):
 _reasons = _Reasons()
 
 
+class SpanExporter(Protocol):
+    def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult: ...
+
+    def shutdown(self) -> None: ...
+
+
 class Exporter(OTLPSpanExporter):
     """An OTLP exporter that raises on failure instead of logging, so that logs can be throttled.
 
     Headers, certificates and the timeout come from the standard OTEL_EXPORTER_OTLP variables.
     """
 
-    def __init__(self, endpoint: str) -> None:
+    def __init__(self, options: TracingOptions) -> None:
+        self._empty = empty_request(options)
         _exporter_log.setLevel(logging.WARNING)
         if _reasons not in _exporter_log.filters:
             # This must precede the exporter's own filter, which drops repeated messages.
             _exporter_log.filters.insert(0, _reasons)
-        super().__init__(endpoint=endpoint)
+        super().__init__(endpoint=options.endpoint)
 
-    def export(self, spans: Sequence[ReadableSpan]) -> SpanExportResult:
+    def _translate_data(self, data: Sequence[Any]) -> ExportTraceServiceRequest:
+        """Encode span records. The base class calls this in place of its own encoder."""
+        request = ExportTraceServiceRequest()
+        request.CopyFrom(self._empty)
+        add = request.resource_spans[0].scope_spans[0].spans.add
+        for span in data:
+            _encode(span, add())
+        return request
+
+    def export(self, spans: Sequence[Any]) -> SpanExportResult:
         """Export spans. Raise ``ExportFailed`` if that fails with a known reason."""
         _reasons.text = ""
         result = super().export(spans)
@@ -87,7 +183,7 @@ class Exporter(OTLPSpanExporter):
 _log = logging.getLogger("kvorum.tracing")
 
 QUEUE_MAX = 8192
-"""The maximum number of queued spans, which take about 2 KiB each."""
+"""The maximum number of queued spans, which take about 0.5 KiB each."""
 BATCH_MAX = 256
 """The maximum number of spans per export. Encoding them takes a few milliseconds in the thread."""
 DELAY_S = 1.0
@@ -95,7 +191,7 @@ DELAY_S = 1.0
 COMPLAINT_INTERVAL_S = 300.0
 
 
-class SpanQueue(SpanProcessor):
+class SpanQueue:
     """A bounded, thread-safe queue of finished spans, with a thread that exports them.
 
     It replaces the SDK's batch processor, which does not count dropped spans and, if the collector
@@ -116,14 +212,14 @@ class SpanQueue(SpanProcessor):
         self._queue_max = queue_max
         self._delay_s = delay_s
         self._clock_s = clock_s
-        self._queue: deque[ReadableSpan] = deque()
+        self._queue: deque[SpanRecord] = deque()
         self._awake = threading.Event()
         self._stopping = threading.Event()
         self._failure_logged_s: float | None = None
         self._thread = threading.Thread(target=self._run, name="traces", daemon=True)
         self._thread.start()
 
-    def on_end(self, span: ReadableSpan) -> None:
+    def on_end(self, span: SpanRecord) -> None:
         if self._stopping.is_set() or len(self._queue) >= self._queue_max:
             self.counts["dropped"] += 1
             return
@@ -153,13 +249,13 @@ class SpanQueue(SpanProcessor):
         while self._queue and self._send(self._take()):
             pass
 
-    def _take(self) -> list[ReadableSpan]:
-        taken: list[ReadableSpan] = []
+    def _take(self) -> list[SpanRecord]:
+        taken: list[SpanRecord] = []
         while self._queue and len(taken) < BATCH_MAX:
             taken.append(self._queue.popleft())
         return taken
 
-    def _send(self, batch: Sequence[ReadableSpan]) -> bool:
+    def _send(self, batch: Sequence[SpanRecord]) -> bool:
         try:
             succeeded = self._exporter.export(batch) is SpanExportResult.SUCCESS
             why = "the collector did not accept them"
@@ -188,77 +284,39 @@ class SpanQueue(SpanProcessor):
             )
 
 
-# --- Spans -----------------------------------------------------------------------------------
+# --- Sampling --------------------------------------------------------------------------------
 
 STOP_S = 1.0
 """The time allowed for exporting the remaining spans at shutdown."""
 
-_KINDS = {kind: trace.SpanKind[kind.name] for kind in Kind}
-_SAMPLED = trace.TraceFlags(trace.TraceFlags.SAMPLED)
-_ERROR = trace.Status(trace.StatusCode.ERROR)
-_LOW_BITS = (1 << 64) - 1
-"""The bits of a trace ID that the ratio-based sampler uses."""
-_NO_PARENT: Final = Context()
-_W3C = TraceContextTextMapPropagator()
-
-
-class OtelSpan:
-    """An SDK span, adapted to :class:`~kvorum.telemetry.spans.Span`."""
-
-    __slots__ = ("context", "span")
-
-    def __init__(self, span: trace.Span) -> None:
-        self.span = span
-        found = span.get_span_context()
-        self.context = SpanContext(found.trace_id, found.span_id)
-
-    def set(self, name: str, value: str | int) -> None:
-        if self.span.is_recording():
-            self.span.set_attribute(name, value)
-
-    def link(self, context: SpanContext) -> None:
-        if self.span.is_recording():
-            self.span.add_link(_otel_context(context))
-
-    def fail(self, error: str) -> None:
-        if self.span.is_recording():
-            self.span.set_attribute("error.type", error)
-            self.span.set_status(_ERROR)
-
-    def end(self, at_ns: int, error: str = "") -> None:
-        if not self.span.is_recording():
-            return
-        if error:
-            self.fail(error)
-        self.span.end(at_ns)
-
-
-class _Ids(RandomIdGenerator):
-    """An ID generator that gives the next root span a trace ID that was ``drawn`` in advance."""
-
-    drawn = 0
-
-    def generate_trace_id(self) -> int:
-        drawn, self.drawn = self.drawn, 0
-        return drawn or super().generate_trace_id()
+_LOW_BITS: Final = (1 << 64) - 1
+"""The bits of a trace ID that the ratio-based samplers use, as in OpenTelemetry's Python SDK."""
+_TRACEPARENT: Final = re.compile(
+    r"(?!ff)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-[0-9a-f]([0-9a-f])"
+    r"(?:(?<!^00.{53})-[^,]*)?"
+)
+"""W3C Trace Context §3.2. Later versions than 00 may append fields."""
+_SAMPLED: Final = "13579bdf"  # the last digit of flags whose lowest bit is set
+_TRACESTATE: Final = re.compile(r"[\t\x20-\x7e]{1,512}")
+_current: Final[ContextVar[SpanRecord | None]] = ContextVar("span", default=None)
 
 
 class _Admission(NamedTuple):
-    """A sampled request, with either the client's trace context or a new trace ID."""
+    """A sampled request. The span ID of ``parent`` is 0 if the request starts a new trace."""
 
-    tracer: trace.Tracer
-    ids: _Ids
-    parent: Context
-    trace_id: int = 0
+    tracing: "Tracing"
+    parent: SpanContext
+    trace_state: str = ""
 
-    def start(self, name: str, attributes: Attributes) -> Span:
-        self.ids.drawn = self.trace_id
-        span = self.tracer.start_span(name, self.parent, trace.SpanKind.SERVER, attributes)
-        return OtelSpan(span)
+    def start(self, name: str, attributes: Attributes) -> SpanRecord:
+        tracing, parent = self.tracing, self.parent
+        span = tracing.start(name, parent, time_ns(), kind=Kind.SERVER, attributes=attributes)
+        span.trace_state = self.trace_state
+        return span
 
 
 class Tracing:
-    """The OpenTelemetry implementation of ``Spans`` and ``RequestSpans``."""
+    """The implementation of ``Spans`` and ``RequestSpans``."""
 
     def __init__(
         self,
@@ -267,26 +325,14 @@ class Tracing:
         *,
         random: Random | None = None,
     ) -> None:
-        """Set up an OpenTelemetry tracer. By default it exports to ``options.endpoint`` by OTLP."""
-        self._sampler = sampler_of(options)
-        self._bound = _bound_of(options)
-        self._ids = _Ids()
+        """Start the export thread. By default it exports to ``options.endpoint`` by OTLP."""
+        ratios = {"always_on": 1.0, "always_off": 0.0}
+        self._ratio = ratios.get(options.sampler.removeprefix("parentbased_"), options.ratio)
+        self._bound = round(self._ratio * (_LOW_BITS + 1))
+        self._follows_parent = options.sampler.startswith("parentbased_")
         self._random = random or Random()  # noqa: S311 - ids, not secrets
-        attributes = {
-            **options.attributes,
-            "service.name": options.service_name,
-            "service.version": options.service_version,
-            "service.instance.id": options.instance_id,
-            "telemetry.sdk.language": "python",
-            "telemetry.sdk.name": "opentelemetry",
-        }
-        provider = TracerProvider(
-            self._sampler, Resource(attributes), shutdown_on_exit=False, id_generator=self._ids
-        )
-        self._queue = SpanQueue(exporter or Exporter(options.endpoint))
+        self._queue = SpanQueue(exporter or Exporter(options))
         self.counts = self._queue.counts
-        provider.add_span_processor(self._queue)
-        self._tracer = provider.get_tracer("kvorum", options.service_version)
 
     def close(self) -> None:
         """Export the remaining spans, waiting at most :data:`STOP_S`."""
@@ -298,18 +344,18 @@ class Tracing:
         return time_ns()
 
     def current(self) -> Span | None:
-        """Return the span of the current request, or None if it is not sampled."""
-        span = trace.get_current_span()
-        return OtelSpan(span) if span.is_recording() else None
+        """Return the span of the current request, or None if it is not sampled or has ended."""
+        span = _current.get()
+        return span if span is not None and span.end_ns is None else None
 
     def current_id(self) -> str:
         """Return the current trace ID in hexadecimal, or "" if the request is not sampled."""
-        context = trace.get_current_span().get_span_context()
-        return f"{context.trace_id:032x}" if context.trace_flags.sampled else ""
+        span = _current.get()
+        return "" if span is None else f"{span.context.trace_id:032x}"
 
     def accepts(self, context: SpanContext) -> bool:
-        """Return whether the sampler continues a trace with this remote parent."""
-        return self._samples(_as_parent(context, is_remote=True), context.trace_id)
+        """Return whether the sampler continues a trace with this sampled remote parent."""
+        return self._follows_parent or context.trace_id & _LOW_BITS < self._bound
 
     def start(
         self,
@@ -320,94 +366,43 @@ class Tracing:
         kind: Kind = Kind.INTERNAL,
         links: Sequence[SpanContext] = (),
         attributes: Attributes | None = None,
-    ) -> Span:
-        context = _as_parent(parent, is_remote=kind is Kind.SERVER)
-        linked = [trace.Link(_otel_context(link)) for link in links]
-        span = self._tracer.start_span(name, context, _KINDS[kind], attributes, linked, at_ns)
-        return OtelSpan(span)
+    ) -> SpanRecord:
+        context = SpanContext(parent.trace_id, self._random.getrandbits(64) or 1)
+        own, on_end = {**attributes} if attributes else {}, self._queue.on_end
+        return SpanRecord(on_end, name, context, parent.span_id, kind, at_ns, own, tuple(links))
 
     # --- Spans of client requests ------------------------------------------------------------
 
-    def admit(self, headers: Headers) -> _Admission | None:
-        """Decide whether to sample a request, by its trace context or else by a new trace ID."""
-        for name, _ in headers:
-            if name == b"traceparent":
-                parent = _extract(headers)
-                if parent is not None:
-                    sampled = self._samples(parent, _context_in(parent).trace_id)
-                    return _Admission(self._tracer, self._ids, parent) if sampled else None
-                break
-        trace_id = self._random.getrandbits(128)
-        if trace_id & _LOW_BITS >= self._bound:
+    def admit(self, traceparent: str, tracestate: str) -> _Admission | None:
+        """Decide whether to sample a request, by its trace context if that is valid (§4.3)."""
+        if traceparent and (found := _TRACEPARENT.fullmatch(traceparent)):
+            if self._follows_parent and found[3] not in _SAMPLED:
+                return None
+            parent = SpanContext(int(found[1], 16), int(found[2], 16))
+            state = tracestate if _TRACESTATE.fullmatch(tracestate) else ""
+            return _Admission(self, parent, state) if self.accepts(parent) else None
+        if self._random.random() >= self._ratio:
             return None
-        return _Admission(self._tracer, self._ids, _NO_PARENT, trace_id)
-
-    def _samples(self, parent: Context, trace_id: int) -> bool:
-        result = self._sampler.should_sample(parent, trace_id, "")
-        return result.decision is Decision.RECORD_AND_SAMPLE
+        # The ID must pass the same test as a remote one, or the other nodes would not accept it.
+        low = self._random.randrange(max(self._bound, 1))
+        return _Admission(self, SpanContext((self._random.getrandbits(64) or 1) << 64 | low, 0))
 
     @contextmanager
     def activate(self, span: Span) -> Iterator[None]:
         """Make ``span`` the current span within the ``with`` block."""
-        assert isinstance(span, OtelSpan), "made by this class"
-        token = context_api.attach(trace.set_span_in_context(span.span))
+        assert isinstance(span, SpanRecord), "made by this class"
+        token = _current.set(span)
         try:
             yield
         finally:
-            context_api.detach(token)
-
-
-def sampler_of(options: TracingOptions) -> Sampler:
-    """Return the sampler that OTEL_TRACES_SAMPLER names."""
-    name = options.sampler.removeprefix("parentbased_")
-    root: Sampler = {"always_on": ALWAYS_ON, "always_off": ALWAYS_OFF}.get(
-        name, TraceIdRatioBased(options.ratio)
-    )
-    return ParentBased(root) if options.sampler.startswith("parentbased_") else root
-
-
-def _bound_of(options: TracingOptions) -> int:
-    """Return the sampling threshold: a new trace is sampled if its ID's low bits are below it."""
-    if options.sampler.endswith("always_on"):
-        return _LOW_BITS + 1
-    if options.sampler.endswith("always_off"):
-        return 0
-    return TraceIdRatioBased.get_bound_for_rate(options.ratio)
-
-
-def _extract(headers: Headers) -> Context | None:
-    """Extract the trace context, or return None if it is invalid (W3C Trace Context §4.3)."""
-    parents = [value for name, value in headers if name == b"traceparent"]
-    states = [value for name, value in headers if name == b"tracestate"]
-    if len(parents) != 1:
-        return None
-    carrier = {
-        "traceparent": parents[0].decode("latin-1"),
-        "tracestate": b",".join(states).decode("latin-1"),
-    }
-    context = _W3C.extract(carrier, _NO_PARENT)
-    return context if _context_in(context).is_valid else None
-
-
-def _context_in(context: Context) -> trace.SpanContext:
-    return trace.get_current_span(context).get_span_context()
-
-
-def _otel_context(context: SpanContext, *, is_remote: bool = False) -> trace.SpanContext:
-    return trace.SpanContext(context.trace_id, context.span_id, is_remote, _SAMPLED)
-
-
-def _as_parent(context: SpanContext, *, is_remote: bool) -> Context:
-    otel = _otel_context(context, is_remote=is_remote)
-    return trace.set_span_in_context(trace.NonRecordingSpan(otel), _NO_PARENT)
+            _current.reset(token)
 
 
 class TraceIds(logging.Filter):
     """A log filter that adds the ``trace_id`` and ``span_id`` of the current span."""
 
     def filter(self, record: logging.LogRecord) -> bool:
-        context = trace.get_current_span().get_span_context()
-        if context.is_valid:
-            record.trace_id = trace.format_trace_id(context.trace_id)
-            record.span_id = trace.format_span_id(context.span_id)
+        if (span := _current.get()) is not None:
+            record.trace_id = f"{span.context.trace_id:032x}"
+            record.span_id = f"{span.context.span_id:016x}"
         return True

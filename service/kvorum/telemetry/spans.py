@@ -5,7 +5,7 @@ sampled requests get a :class:`Span`. Spans must not contain keys or values.
 """
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from enum import Enum, IntEnum
 from typing import Literal, Protocol
@@ -18,10 +18,9 @@ from kvorum.raft.types import NodeId
 # --- Interfaces ------------------------------------------------------------------------------
 
 Attributes = Mapping[str, str | int]
-Headers = Iterable[tuple[bytes, bytes]]
 
 LINKS_MAX = 128
-"""The SDK's limit on links per span. A larger batch links only its first sampled requests."""
+"""OpenTelemetry's default limit on links per span. A larger batch links only its first requests."""
 
 _TRACEPARENT = re.compile(r"00-([0-9a-f]{32})-([0-9a-f]{16})-01")
 
@@ -107,8 +106,11 @@ class RequestSpans(Protocol):
 
     def now_ns(self) -> int: ...
 
-    def admit(self, headers: Headers) -> Admission | None:
-        """Decide whether to sample a request, by its trace headers or at random. None means no."""
+    def admit(self, traceparent: str, tracestate: str) -> Admission | None:
+        """Decide whether to sample a request, by its trace headers or at random. None means no.
+
+        A missing header is "". The values of a repeated one are joined by commas.
+        """
 
     def activate(self, span: Span) -> AbstractContextManager[None]:
         """Return a context manager that makes ``span`` the current span."""

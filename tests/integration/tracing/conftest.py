@@ -6,6 +6,7 @@ import pytest
 
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.otlp_receiver import OtlpReceiver, otlp_receiver
+from tests.support.ports import free_port
 
 
 @pytest.fixture(scope="session")
@@ -21,6 +22,7 @@ def traced_nodes(
     cluster = LocalCluster(tmp_path_factory.mktemp("traced"))
     for node in cluster.nodes:
         node.environ |= {
+            "ETCD_ADDRESS": f"localhost:{free_port()}",
             "OTEL_EXPORTER_OTLP_ENDPOINT": receiver.endpoint,
             "OTEL_TRACES_SAMPLER_ARG": "0",
             "OTEL_RESOURCE_ATTRIBUTES": f"k8s.pod.name={node.environ['SELF_ID'].lower()}",

@@ -141,7 +141,7 @@ def test_plain_requests_are_read_also_when_their_head_is_known(
         pytest.param(request(HOST + b"Idempotency-Key:\r\n"), id="an empty id"),
         pytest.param(request(b"Host: k\nIf-Match: *\r\n"), id="a condition after a bare line feed"),
         pytest.param(request(HOST + b"Prefer: respond-async\r\n", method=b"GET"), id="a wish"),
-        pytest.param(request(HOST + b"Traceparent: 00\r\n", method=b"GET"), id="a trace"),
+        pytest.param(request(HOST + b"Traceparent: 00\r\n" * 2, method=b"GET"), id="two traces"),
         pytest.param(request(HOST + b"What: ever\r\n", method=b"GET"), id="who knows"),
         pytest.param(request(HOST + b" folded: 1\r\n", method=b"GET"), id="a folded line"),
         pytest.param(request(HOST + b"Pragma : x\r\n", method=b"GET"), id="blank before the colon"),
@@ -164,6 +164,16 @@ def test_whatever_is_special_is_left_to_others(data: bytes) -> None:
 def test_a_trace_context_is_ignored_without_tracing() -> None:
     data = request(HOST + b"Traceparent: 00\r\n", method=b"GET")
     assert RequestParser(is_tracing=False).parse(data) == of_key("GET", b"colour")
+
+
+def test_trace_contexts_are_extracted_and_do_not_fill_the_cache() -> None:
+    requests = RequestParser()
+    for number in range(3):
+        head = HOST + b"Traceparent: %d\r\ntracestate: a=1\r\n" % number
+        parsed = requests.parse(request(head, method=b"GET"))
+        assert parsed is not None
+        assert (parsed.head.traceparent, parsed.head.tracestate) == (str(number), "a=1")
+    assert len(requests._heads) == 1
 
 
 def test_more_heads_than_are_remembered_do_no_harm() -> None:

@@ -6,20 +6,13 @@ import logging
 from collections.abc import Iterator
 
 import pytest
-from opentelemetry.trace import (
-    NonRecordingSpan,
-    SpanContext,
-    TraceFlags,
-    use_span,
-)
 
 from kvorum.telemetry.logs import configure_logs
 from kvorum.telemetry.otel import TraceIds
+from kvorum.telemetry.spans import SpanContext
+from tests.unit.telemetry.test_otel import traced
 
 TRACE, SPAN = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
-CURRENT = NonRecordingSpan(
-    SpanContext(int(TRACE, 16), int(SPAN, 16), is_remote=False, trace_flags=TraceFlags(1))
-)
 
 log = logging.getLogger("kvorum.rest")
 
@@ -39,8 +32,11 @@ def lines_of(log_format: str) -> list[str]:
     for handler in logging.getLogger().handlers:
         handler.addFilter(TraceIds())
     log.info("before", extra={"a": 1})
-    with use_span(CURRENT):
-        log.info("within", extra={"a": 1})
+    with traced() as made:
+        span = made.tracing.start("x", SpanContext(int(TRACE, 16), 1), 1)
+        span.context = SpanContext(int(TRACE, 16), int(SPAN, 16))
+        with made.tracing.activate(span):
+            log.info("within", extra={"a": 1})
     return stream.getvalue().splitlines()
 
 

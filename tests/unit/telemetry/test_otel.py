@@ -10,10 +10,7 @@ from typing import get_args
 
 import msgspec
 import pytest
-from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
-from opentelemetry.sdk.trace.export import SpanExporter, SpanExportResult
-from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
-from opentelemetry.trace import SpanKind, StatusCode
+from opentelemetry.sdk.trace.export import SpanExportResult
 
 from kvorum.telemetry.otel import (
     BATCH_MAX,
@@ -21,10 +18,18 @@ from kvorum.telemetry.otel import (
     Exporter,
     ExportFailed,
     SpanQueue,
+    SpanRecord,
     Tracing,
     _reasons,
 )
-from kvorum.telemetry.spans import Kind, SamplerName, SpanContext, TracingOptions, parse_traceparent
+from kvorum.telemetry.spans import (
+    LINKS_MAX,
+    Kind,
+    SamplerName,
+    SpanContext,
+    TracingOptions,
+    parse_traceparent,
+)
 from tests.support.dead_endpoint import dead_endpoint
 from tests.support.otlp_receiver import otlp_receiver
 from tests.support.wait import eventually
@@ -44,28 +49,20 @@ TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 PARENT = SpanContext(int(TRACE, 16), 0x00F067AA0BA902B7)
 
 
-def headers(traceparent: str, tracestate: str = "") -> list[tuple[bytes, bytes]]:
-    found = [(b"host", b"localhost"), (b"traceparent", traceparent.encode())]
-    return [*found, (b"tracestate", tracestate.encode())] if tracestate else found
-
-
-SAMPLED, UNSAMPLED = (
-    headers(f"00-{TRACE}-00f067aa0ba902b7-01"),
-    headers(f"00-{TRACE}-00f067aa0ba902b7-00"),
-)
+SAMPLED, UNSAMPLED = f"00-{TRACE}-00f067aa0ba902b7-01", f"00-{TRACE}-00f067aa0ba902b7-00"
 
 
 class Traced:
     """A tracer that keeps its spans in memory. ``sent`` closes it and returns them."""
 
     def __init__(self, sampler: SamplerName = "parentbased_always_on") -> None:
-        self._exporter = InMemorySpanExporter()
+        self._exporter = Collector()
         options = msgspec.structs.replace(OPTIONS, sampler=sampler)
         self.tracing = Tracing(options, self._exporter, random=Random(1))
 
-    def sent(self) -> Sequence[ReadableSpan]:
+    def sent(self) -> Sequence[SpanRecord]:
         self.tracing.close()
-        return self._exporter.get_finished_spans()
+        return self._exporter.spans
 
 
 @contextmanager
@@ -90,18 +87,18 @@ def traced(sampler: SamplerName = "parentbased_always_on") -> Iterator[Traced]:
 def test_samplers(sampler: SamplerName, by_chance: int, wanted: bool, unwanted: bool) -> None:
     with traced(sampler) as made:
         admit = made.tracing.admit
-        admitted = sum(admit([(b"host", b"localhost")]) is not None for _ in range(1000))
+        admitted = sum(admit("", "") is not None for _ in range(1000))
         assert abs(admitted - by_chance) <= 50
-        assert (admit(SAMPLED) is not None) is wanted
-        assert (admit(UNSAMPLED) is not None) is unwanted
+        assert (admit(SAMPLED, "") is not None) is wanted
+        assert (admit(UNSAMPLED, "") is not None) is unwanted
 
 
 def test_a_ratio_without_parents_goes_by_the_trace_id() -> None:
     with traced("traceidratio") as made:
-        low = headers(f"00-{'0' * 31}1-00f067aa0ba902b7-00")
-        high = headers(f"00-{'f' * 32}-00f067aa0ba902b7-01")
-        assert made.tracing.admit(low) is not None
-        assert made.tracing.admit(high) is None
+        low = f"00-{'0' * 31}1-00f067aa0ba902b7-00"
+        high = f"00-{'f' * 32}-00f067aa0ba902b7-01"
+        assert made.tracing.admit(low, "") is not None
+        assert made.tracing.admit(high, "") is None
         assert made.tracing.accepts(SpanContext(1, 1))
         assert not made.tracing.accepts(SpanContext((1 << 128) - 1, 1))
 
@@ -109,18 +106,25 @@ def test_a_ratio_without_parents_goes_by_the_trace_id() -> None:
 def test_every_sampler_by_the_specification_is_there() -> None:
     for sampler in get_args(SamplerName):
         with traced(sampler) as made:
-            made.tracing.admit(SAMPLED)
+            made.tracing.admit(SAMPLED, "")
 
 
-def test_a_new_trace_gets_the_id_that_decided() -> None:
-    made = Traced("parentbased_traceidratio")
-    admissions = [made.tracing.admit(()) for _ in range(200)]
-    for admission in filter(None, admissions):
-        admission.start("GET /x", {}).end(1)
-    spans = made.sent()
-    drawn = [admission.trace_id for admission in admissions if admission is not None]
-    assert [span.context.trace_id for span in spans if span.context] == drawn
-    assert all(trace_id & (1 << 64) - 1 < 1 << 62 for trace_id in drawn)
+def test_other_nodes_accept_a_new_trace_by_its_id() -> None:
+    with traced("traceidratio") as made:
+        admissions = filter(None, (made.tracing.admit("", "") for _ in range(200)))
+        contexts = [admission.start("GET /x", {}).context for admission in admissions]
+        assert len({context.trace_id for context in contexts}) == len(contexts) > 20
+        assert all(map(made.tracing.accepts, contexts))
+
+
+@pytest.mark.parametrize(
+    ("version", "rest", "is_sampled"),
+    [("00", "03", True), ("00", "02", False), ("01", "01-more", True), ("01", "00-more", False)],
+)
+def test_other_flags_and_later_versions(version: str, rest: str, is_sampled: bool) -> None:
+    with traced() as made:
+        admission = made.tracing.admit(f"{version}-{TRACE}-00f067aa0ba902b7-{rest}", "")
+        assert (admission and admission.parent) == (PARENT if is_sampled else None)
 
 
 @pytest.mark.parametrize(
@@ -134,78 +138,71 @@ def test_a_new_trace_gets_the_id_that_decided() -> None:
         f"00-{TRACE}-{'0' * 16}-01",
         f"00-{TRACE.upper()}-00f067aa0ba902b7-01-extra",
         "00-\xff",
+        f"{SAMPLED}-extra",
+        f"{SAMPLED},{SAMPLED}",
     ],
 )
 def test_a_context_that_is_none_is_ignored(traceparent: str) -> None:
     made = Traced()
-    admission = made.tracing.admit([(b"traceparent", traceparent.encode("latin-1"))])
+    admission = made.tracing.admit(traceparent, "a=1")
     assert admission is not None
     admission.start("GET /x", {}).end(1)
     [span] = made.sent()
-    assert span.parent is None
-    assert span.context
+    assert (span.parent_id, span.trace_state) == (0, "")
     assert span.context.trace_id not in (0, PARENT.trace_id)
 
 
-def test_two_contexts_are_none() -> None:
-    made = Traced()
-    admission = made.tracing.admit([*SAMPLED, *SAMPLED])
-    assert admission is not None
-    admission.start("GET /x", {}).end(1)
-    [span] = made.sent()
-    assert span.parent is None
+@pytest.mark.parametrize("state", ["a=" + "x" * 511, "a=\xff", "a=\n"])
+def test_an_oversized_or_unprintable_trace_state_is_dropped(state: str) -> None:
+    with traced() as made:
+        admission = made.tracing.admit(SAMPLED, state)
+        assert admission is not None
+        assert (admission.parent, admission.trace_state) == (PARENT, "")
 
 
-def test_a_request_goes_on_with_its_clients_trace() -> None:
-    made = Traced()
-    given = headers(f"00-{TRACE}-00f067aa0ba902b7-01", "a=1,b=2")
-    admission = made.tracing.admit(given)
-    assert admission is not None
-    admission.start("PUT /key/{key}", {"http.route": "/key/{key}"}).end(2**62)
-    [span] = made.sent()
-    assert span.context
-    assert span.parent
-    assert span.context.trace_id == PARENT.trace_id
-    assert (span.parent.span_id, span.kind) == (PARENT.span_id, SpanKind.SERVER)
-    assert span.context.trace_state.to_header() == "a=1,b=2"
-    assert span.attributes == {"http.route": "/key/{key}"}
-    assert span.end_time == 2**62
-
-
-def test_the_resource_says_whose_spans_these_are() -> None:
-    made = Traced()
-    made.tracing.start("x", PARENT, 1).end(2)
-    [span] = made.sent()
-    assert span.resource.attributes["service.name"] == "kvorum"
-    assert span.resource.attributes["service.version"] == "1.2.3"
-    assert span.resource.attributes["service.instance.id"] == "Node-1"
-    assert span.resource.attributes["k8s.pod.name"] == "kvorum-0"
-
-
-def test_spans_below_others_have_times_links_and_errors() -> None:
-    made = Traced()
-    other = SpanContext(7, 8)
-    span = made.tracing.start(
-        "kvorum.append",
-        PARENT,
-        100,
-        kind=Kind.CLIENT,
-        links=[other],
-        attributes={"kvorum.index": 3},
+def test_a_collector_receives_every_field() -> None:
+    with otlp_receiver() as collector:
+        tracing = Tracing(msgspec.structs.replace(OPTIONS, endpoint=collector.endpoint))
+        admission, new = tracing.admit(SAMPLED, "a=1,b=2"), tracing.admit("", "")
+        assert admission is not None
+        assert new is not None
+        request = admission.start("PUT /key/{key}", {"http.route": "/key/{key}"})
+        links, attributes = [SpanContext(7, 8)], {"kvorum.index": 3}
+        child = tracing.start(
+            "child", request.context, 100, kind=Kind.CLIENT, links=links, attributes=attributes
+        )
+        child.link(SpanContext(9, 10))
+        child.end(200, "timeout")
+        request.end(2**62)
+        new.start("root", {}).end(1)
+        eventually("they are exported", lambda: tracing.counts["exported"] == 3)
+        tracing.close()
+    inner, outer, root = collector.spans
+    assert (outer.name, outer.trace_id, outer.parent_id) == (
+        request.name,
+        TRACE,
+        "00f067aa0ba902b7",
     )
-    span.link(SpanContext(9, 10))
-    span.end(200, "timeout")
-    child = made.tracing.start("kvorum.commit", span.context, 150)
-    child.end(160)
-    first, second = made.sent()
-    assert (first.start_time, first.end_time, first.kind) == (100, 200, SpanKind.CLIENT)
-    assert [link.context.span_id for link in first.links] == [8, 10]
-    assert first.attributes == {"kvorum.index": 3, "error.type": "timeout"}
-    assert first.status.status_code is StatusCode.ERROR
-    assert first.context
-    assert second.parent
-    assert second.parent.span_id == first.context.span_id
-    assert second.status.status_code is StatusCode.UNSET
+    assert (outer.kind, outer.end_ns, outer.trace_state) == (2, 2**62, "a=1,b=2")
+    assert (outer.attributes, outer.failed) == ({"http.route": "/key/{key}"}, False)
+    assert (inner.trace_id, inner.parent_id, inner.kind) == (TRACE, outer.span_id, 3)
+    assert (inner.start_ns, inner.end_ns, inner.failed) == (100, 200, True)
+    assert inner.links == [f"{8:016x}", f"{10:016x}"]
+    assert inner.attributes == {"kvorum.index": 3, "error.type": "timeout"}
+    assert attributes == {"kvorum.index": 3}, "the caller's mapping is not changed"
+    assert root.parent_id == ""
+    assert outer.resource["service.name"] == "kvorum"
+    assert outer.resource["service.version"] == "1.2.3"
+    assert outer.resource["service.instance.id"] == "Node-1"
+    assert outer.resource["k8s.pod.name"] == "kvorum-0"
+
+
+def test_links_are_bounded() -> None:
+    with traced() as made:
+        span = made.tracing.start("x", PARENT, 1)
+        for _ in range(LINKS_MAX + 1):
+            span.link(PARENT)
+        assert len(span.links) == LINKS_MAX
 
 
 def test_what_is_told_after_the_end_is_ignored(caplog: pytest.LogCaptureFixture) -> None:
@@ -217,7 +214,7 @@ def test_what_is_told_after_the_end_is_ignored(caplog: pytest.LogCaptureFixture)
     span.fail("late")
     span.end(3, "late")
     [found] = made.sent()
-    assert (found.end_time, found.attributes, found.links) == (2, {}, ())
+    assert (found.end_ns, found.attributes, found.links) == (2, {}, ())
     assert not caplog.records
 
 
@@ -262,16 +259,21 @@ def test_contexts_between_nodes() -> None:
 
 
 @pytest.fixture
-def span(monkeypatch: pytest.MonkeyPatch) -> ReadableSpan:
+def span(monkeypatch: pytest.MonkeyPatch) -> SpanRecord:
     monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "1")
-    span = TracerProvider().get_tracer("test").start_span("span")
-    span.end()
-    assert isinstance(span, ReadableSpan)
-    return span
+    return ended_span()
 
 
-def reason(endpoint: str, span: ReadableSpan) -> str:
-    exporter = Exporter(endpoint)
+def ended_span() -> SpanRecord:
+    return SpanRecord(print, "span", PARENT, 0, Kind.INTERNAL, 1, {}, end_ns=2)
+
+
+def exporter_to(endpoint: str) -> Exporter:
+    return Exporter(msgspec.structs.replace(OPTIONS, endpoint=endpoint))
+
+
+def reason(endpoint: str, span: SpanRecord) -> str:
+    exporter = exporter_to(endpoint)
     try:
         with pytest.raises(ExportFailed) as caught:
             exporter.export([span])
@@ -281,7 +283,7 @@ def reason(endpoint: str, span: ReadableSpan) -> str:
     return str(caught.value)
 
 
-def test_a_collector_that_is_away(span: ReadableSpan, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_collector_that_is_away(span: SpanRecord, caplog: pytest.LogCaptureFixture) -> None:
     with dead_endpoint() as endpoint:
         for _ in range(2):
             why = reason(endpoint, span)
@@ -292,7 +294,7 @@ def test_a_collector_that_is_away(span: ReadableSpan, caplog: pytest.LogCaptureF
 
 def test_the_end_of_the_time_hides_no_reason() -> None:
     log = logging.getLogger("opentelemetry.exporter.otlp.proto.grpc.exporter")
-    exporter = Exporter("http://127.0.0.1:1")
+    exporter = exporter_to("http://127.0.0.1:1")
     try:
         for text in ("UNAVAILABLE: Connection refused", "DEADLINE_EXCEEDED"):
             log.error(text)
@@ -301,11 +303,11 @@ def test_the_end_of_the_time_hides_no_reason() -> None:
         exporter.shutdown()
 
 
-def test_tls_where_the_collector_has_none(span: ReadableSpan) -> None:
+def test_tls_where_the_collector_has_none(span: SpanRecord) -> None:
     with otlp_receiver() as collector:
         why = reason(collector.endpoint.replace("http:", "https:"), span)
         assert "handshake failed" in why
-        exporter = Exporter(collector.endpoint)
+        exporter = exporter_to(collector.endpoint)
         assert exporter.export([span]) is SpanExportResult.SUCCESS
         exporter.shutdown()
 
@@ -313,18 +315,20 @@ def test_tls_where_the_collector_has_none(span: ReadableSpan) -> None:
 # --- The export queue ------------------------------------------------------------------------
 
 
-class Collector(SpanExporter):
+class Collector:
     """An exporter that succeeds if ``works``, and blocks until shutdown if ``hangs``."""
 
     def __init__(self) -> None:
         self.batches: list[int] = []
+        self.spans: list[SpanRecord] = []
         self.works = True
         self.raises = False
         self.hangs = False
         self.freed = threading.Event()
 
-    def export(self, spans: Sequence[ReadableSpan]) -> SpanExportResult:
+    def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
         self.batches.append(len(spans))
+        self.spans += spans
         if self.hangs:
             self.freed.wait(30)
             return SpanExportResult.FAILURE
@@ -353,8 +357,8 @@ class QueueBench:
         self.counts = self.queue.counts
 
     def end(self, count: int = 1) -> None:
-        for number in range(count):
-            self.queue.on_end(ReadableSpan(f"span {number}"))
+        for _ in range(count):
+            self.queue.on_end(ended_span())
 
 
 @contextmanager
