@@ -47,7 +47,7 @@ VERDICTS = (
     (
         Mutant(
             "etcd-timeout-repeated",
-            "the node repeats a write whose outcome is unknown, or calls it rejected",
+            "the node repeats a write whose outcome is unknown, or reports it as rejected",
             ("etcd with stalls",),
             (Edit(_RetryingCall, "fail", "text == _NO_LEADER", "status is Status.UNAVAILABLE"),),
         ),
@@ -83,7 +83,7 @@ VERDICTS = (
     (
         Mutant(
             "burst-reports-earlier-revisions",
-            "puts that share a log entry are each told the revision before their own",
+            "puts that share a log entry each return the revision before their own",
             ("bulk",),
             (
                 Edit(

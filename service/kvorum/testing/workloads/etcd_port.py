@@ -55,10 +55,10 @@ class _ServerCall:
         self.memory = _Memory()
         self.requests = asyncio.Queue[bytes]()
         self._reply = reply
-        self._on_end: list[Callable[[], None]] = []
+        self._on_end: list[Callable[[], object]] = []
         self._is_over = False
 
-    def on_end(self, ended: Callable[[], None]) -> None:
+    def on_end(self, ended: Callable[[], object]) -> None:
         if self._is_over:
             ended()
         else:
@@ -98,11 +98,7 @@ class _ServerCall:
         self.requests.put_nowait(first)
         task = asyncio.ensure_future(handlers.stream[self.path](self))
         task.add_done_callback(self._on_handler_done)
-
-        def cancel() -> None:
-            task.cancel()
-
-        self.on_end(cancel)
+        self.on_end(task.cancel)
 
     def _on_handler_done(self, task: "asyncio.Task[None]") -> None:
         try:

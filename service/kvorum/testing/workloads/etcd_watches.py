@@ -94,7 +94,7 @@ def check_watch(past: Past, watch: Watch, compacted: int) -> None:
             raise WrongAnswer(f"{name} went from revision {done} to {progress}")
         if response.compact_revision:
             if not done < progress <= compacted:
-                raise WrongAnswer(f"{name} was told that revision {done + 1} is compacted")
+                raise WrongAnswer(f"{name} was cancelled, but revision {done + 1} is retained")
         else:
             events = (event for each in past.events[done + 1 : progress + 1] for event in each)
             due = [
