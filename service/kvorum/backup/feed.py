@@ -156,7 +156,7 @@ class Feed:
         return None
 
     def _start_over(self, diverged: set[str]) -> tuple[File, bytes]:
-        """Continue from the whole listing, where another process may be further, or start a series."""
+        """List everything, as another process may be further. Resume, or else start a series."""
         self._catalog.refresh()
         if batch := self._resume(self._catalog.timelines(), diverged):
             return batch
