@@ -1,11 +1,13 @@
 """The end of a shared limit is kept from its largest holders."""
 
+from asyncio import Queue, create_task, sleep
 from contextlib import suppress
 from contextvars import copy_context
 from typing import Any, cast
 
 import pytest
 
+from kvorum.asgi import LARGE_BYTES, BodyReader
 from kvorum.errors import Overloaded
 from kvorum.shared_limits import PEER, ConnectionShares, Holder, SharedLimit, current_holder
 
@@ -84,3 +86,28 @@ def test_one_address_cannot_take_the_last_connections() -> None:
     for transport in leaked:
         shares.leave(transport)
     assert shares.limit.largest() == (Holder("", "b"), 1)
+
+
+async def test_unfinished_bodies_of_one_address_leave_room_for_others() -> None:
+    reader, chunks = BodyReader(100 * LARGE_BYTES), Queue[Any]()
+
+    async def upload(peer: str, *parts: bytes) -> bytes:
+        PEER.set(peer)
+        rest = list(parts)
+
+        async def receive() -> Any:
+            if not rest:
+                return await chunks.get()
+            return {"type": "http.request", "body": rest.pop(0), "more_body": True}
+
+        return await reader.read(receive, None, 1 << 30)
+
+    stalled = create_task(upload("a", bytes(94 * LARGE_BYTES)))
+    with pytest.raises(Overloaded, match="reserved for others"):
+        await create_task(upload("a", bytes(2 * LARGE_BYTES)))
+    other = create_task(upload("b", bytes(2 * LARGE_BYTES)))
+    await sleep(0)
+    for _ in range(2):
+        chunks.put_nowait({"type": "http.request", "body": b""})
+    assert [len(await each) for each in (stalled, other)] == [94 * LARGE_BYTES, 2 * LARGE_BYTES]
+    assert reader.limit.largest() is None

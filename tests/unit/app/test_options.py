@@ -69,3 +69,20 @@ def test_history_of_etcd_clients_expires_only_if_configured(
 ) -> None:
     settings = load_settings(None, {"SELF_ID": "Node-1", "OTHER_NODES": "", **environ})
     assert node_options(settings, IDENTITY, has_open_peers=False).history_age_s_max == age_s
+
+
+@pytest.mark.parametrize(
+    ("environ", "age_s"),
+    [
+        ({}, 30),
+        ({"HISTORY_BYTES_MAX": str(1 << 30)}, 30),
+        ({"HISTORY_BYTES_MAX": str(1 << 20)}, 0),
+        ({"HISTORY_REVISIONS_MAX": "2000"}, 0),
+        ({"HISTORY_REVISIONS_MAX": "2000", "HISTORY_AGE_S_MIN": "5"}, 5),
+    ],
+)
+def test_a_lowered_history_limit_is_strict_unless_a_minimum_age_is_set(
+    environ: dict[str, str], age_s: int
+) -> None:
+    settings = load_settings(None, {"SELF_ID": "Node-1", "OTHER_NODES": "", **environ})
+    assert node_options(settings, IDENTITY, has_open_peers=False).history_age_s_min == age_s

@@ -87,9 +87,10 @@ def keys_of(pairs: Iterable[pb.KeyValue]) -> list[bytes]:
 
 
 async def test_a_large_response_is_complete_and_from_one_revision(
-    node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
+    node: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 0)
+    monkeypatch.setattr("kvorum.etcd.kv.TIME_SLICE_S", 0)
+    client = Client(node)
     fill(node)
     call = client.begin("Range", pb.RangeRequest(key=b"k", range_end=b"l"))
     turns = 0
@@ -305,10 +306,11 @@ async def test_below_format_8_large_deletes_and_comparisons_name_their_limit(
 
 @only_upgraded
 async def test_any_number_of_keys_is_compared_and_deleted_at_one_revision(
-    node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
+    node: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The response is complete although the next entry compacts the deletion."""
-    monkeypatch.setattr("kvorum.etcd.slicing.TIME_SLICE_S", 0)
+    monkeypatch.setattr("kvorum.etcd.kv.TIME_SLICE_S", 0)
+    client = Client(node)
     fill(node, 10_001)
     request = pb.TxnRequest(compare=[ALL_EXIST], success=[delete_op(b"k", b"l")])
     call = client.begin("Txn", request)

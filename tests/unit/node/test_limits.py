@@ -1,7 +1,7 @@
 """A node keeps reserves for other clients, protects its memory, and reports who is responsible."""
 
 import logging
-from asyncio import Future
+from asyncio import Future, gather
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
@@ -32,13 +32,14 @@ from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
 from kvorum.node.admission import LockWaiters
 from kvorum.node.limit_monitor import CHECK_S, LINGER_S
+from kvorum.node.linearizable import LONG_COUNTS_MAX, LongCounts
 from kvorum.node.member import Member, Ports
 from kvorum.node.memory import LARGE_READ_BYTES
 from kvorum.node.overview import Overviews
 from kvorum.node.ports import MemoryUse, Origin
 from kvorum.node.writes import WriteRequest
 from kvorum.raft.membership import Membership
-from kvorum.shared_limits import PEER
+from kvorum.shared_limits import PEER, Holder
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots
 from tests.unit.node.fakes import OTHER, SELF, FakeClock, ManualLog, RecordingPeers, options
@@ -329,3 +330,13 @@ async def test_a_retry_that_may_have_been_applied_is_not_reported_as_rejected() 
         node.use(920)
         with pytest.raises(OutcomeUnknown):
             node.service.put("r", b"new", b"1")
+
+
+async def test_one_connection_cannot_queue_all_key_counts() -> None:
+    counts, leaker = LongCounts(), Holder("", "a", "a:1")
+    holders = [leaker] * LONG_COUNTS_MAX + [Holder("", "a", "a:2")]
+    waiting = [counts.finish(iter([7]), holder) for holder in holders]
+    results = await gather(*waiting, return_exceptions=True)
+    assert sum(isinstance(result, Overloaded) for result in results) == LONG_COUNTS_MAX // 10
+    assert results[-1] == 7
+    assert counts.shared.largest() is None

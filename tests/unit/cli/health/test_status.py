@@ -3,6 +3,7 @@
 import io
 
 import pytest
+from msgspec.structs import replace
 from rich.console import Console as RichConsole
 
 from kvorum.cli import status
@@ -12,7 +13,7 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.parsers.common import load
 from kvorum.cli.status import Overview, exit_of, fields, margin, plain, rich_overview, rows_of
 from kvorum.client.model import Member
-from kvorum.health_issues import Health, Kind
+from kvorum.health_issues import Health, HealthIssue, Kind
 from tests.support.command_line import Terminal
 from tests.unit.cli.health.samples import dead, member, node, three
 
@@ -229,3 +230,15 @@ def test_a_terminal_is_kept_up_to_date_until_ctrl_c(monkeypatch: pytest.MonkeyPa
     first, _, then = out.getvalue().partition("2 of 3 voters healthy")
     assert "3 of 3 voters healthy" in first
     assert "one more failure would stop the cluster" in then
+
+
+def test_a_limit_that_several_nodes_report_is_shown_once() -> None:
+    def reported(used: int) -> tuple[HealthIssue, ...]:
+        return tuple(
+            HealthIssue(Kind.NEAR_LIMIT, f"{name}: {used} of 100 watches; the client at 10.0.0.1")
+            for name in ("Node-1", "Node-2")
+        )
+
+    sample = three()
+    nodes = [replace(each, reported=reported(90 + at)) for at, each in enumerate(sample.nodes)]
+    assert kinds(replace(sample, nodes=tuple(nodes))) == [Kind.NEAR_LIMIT] * 2
