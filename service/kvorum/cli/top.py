@@ -2,7 +2,10 @@
 
 from argparse import Namespace
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
+from itertools import pairwise
+from shutil import get_terminal_size
 from typing import NoReturn
 
 from kvorum.cli.console import Console, Exit
@@ -39,6 +42,8 @@ _LESS = ("WRITE/S", "TIME/S", "ERR/S", "LEASES", "IN/S", "WATCHES")
 _NAME_WIDTH_MIN = 18
 _LINES_PER_TABLE = 2
 _OTHER_LINES = 5
+_HOME, _ERASE_LINE, _ERASE_BELOW = "\x1b[H", "\x1b[2K", "\x1b[J"
+_BOLD, _PLAIN = "\x1b[1m", "\x1b[0m"
 
 
 def _fetch(client: Client, arguments: Namespace) -> ClusterLoad:
@@ -169,22 +174,26 @@ def run_top(client: Client, arguments: Namespace, console: Console) -> int:
 
 def _follow(client: Client, load: ClusterLoad, arguments: Namespace, console: Console) -> None:
     """Refresh the tables until Ctrl-C. An overloaded cluster may miss some refreshes."""
-    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
-    from rich.live import Live  # noqa: PLC0415
-    from rich.text import Text  # noqa: PLC0415
+    pause, problem = InterruptibleEvent(), ""
+    with suppress(KeyboardInterrupt):
+        while True:
+            size = get_terminal_size()
+            lines = render(load, arguments.by, size)
+            if problem:
+                lines[0] = f"not up to date: {problem}"
+            console.say(_screen(lines, size.columns))
+            console.flush()
+            pause.wait(arguments.interval)
+            try:
+                load, problem = _fetch(client, arguments), ""
+            except ClientError as error:
+                problem = printable(error.detail)
 
-    terminal, pause, problem = RichConsole(file=console.stdout), InterruptibleEvent(), ""
-    try:
-        with Live(console=terminal, auto_refresh=False) as live:
-            while True:
-                lines = render(load, arguments.by, terminal.size)
-                text = Text("\n".join(lines), no_wrap=True, overflow="ellipsis")
-                text.highlight_regex(r"(?m)\A.*|(?<=\n\n)(CLIENT|PREFIX|KEY) .*", "bold")
-                live.update(text.append(problem, "bold red"), refresh=True)
-                pause.wait(arguments.interval)
-                try:
-                    load, problem = _fetch(client, arguments), ""
-                except ClientError as error:
-                    problem = f"\nnot up to date: {printable(error.detail)}"
-    except KeyboardInterrupt:
-        return
+
+def _screen(lines: Sequence[str], width: int) -> str:
+    """Overwrite the terminal with ``lines``. The first line of each paragraph is bold."""
+    styled = (
+        f"{_ERASE_LINE}{'' if above else _BOLD}{shortened(line, width)}{_PLAIN}"
+        for above, line in pairwise(("", *lines))
+    )
+    return _HOME + "\n".join(styled) + _ERASE_BELOW

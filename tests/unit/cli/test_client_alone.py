@@ -67,6 +67,7 @@ ITS_COMMANDS = (
     "token list",
     "help",
     "version",
+    "top",
     "selftest",
     "member list",
     "transfer",

@@ -265,7 +265,10 @@ async def furnish(app: ASGIApp) -> None:
     ("path", "method", "flag"),
     [(path, method, flag) for path, method, found in OPERATIONS for flag in flags(found)],
 )
-async def test_a_default_that_is_sent_changes_nothing(path: str, method: str, flag: str) -> None:
+async def test_a_default_that_is_sent_changes_nothing(
+    path: str, method: str, flag: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.rest.middleware.perf_counter", float)  # for /cluster/load
     replies = []
     for explicit in (False, True):
         app = app_of(FakeService())
