@@ -572,10 +572,10 @@ class Proposals:
     def on_applied(self, entry: Entry, outcomes: Sequence[Outcome]) -> None:
         """Complete the writes of an applied entry, and requeue proposals that it overwrote."""
         for batch in self._placed.get(entry.index, ()):
-            due_s, timeout_s = [write.deadline_s for write in batch.writes], self._timeout_s
             if batch.entry == entry.id:
-                oldest_s, newest_s = min(due_s) - timeout_s, max(due_s) - timeout_s
-                self._timeline.batch_applied(oldest_s, newest_s, batch.sent_s)
+                first_s = batch.writes[0].deadline_s - self._timeout_s
+                last_s = batch.writes[-1].deadline_s - self._timeout_s
+                self._timeline.batch_applied(first_s, last_s, batch.sent_s)
         resolved = self.writes.resolve(outcomes)
         if resolved:
             self._metrics.proposals_committed(resolved)

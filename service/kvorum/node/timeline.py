@@ -37,7 +37,9 @@ class Timeline:
         self._writes: deque[tuple[float, float, float, float]] = deque(maxlen=BATCHES_KEPT)
         self._reads: deque[tuple[float, float]] = deque(maxlen=BATCHES_KEPT)
 
-    def batch_applied(self, oldest_s: float, newest_s: float, proposed_s: float) -> None:
+    def batch_applied(self, first_s: float, last_s: float, proposed_s: float) -> None:
+        """Record a batch, with the submission times of its first and its last write."""
+        oldest_s, newest_s = (first_s, last_s) if first_s <= last_s else (last_s, first_s)
         self._writes.append((oldest_s, newest_s, proposed_s, self.applying_since_s))
 
     def round_confirmed(self, started_s: float, confirmed_s: float) -> None:

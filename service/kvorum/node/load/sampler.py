@@ -28,6 +28,7 @@ class Sampler:
         self._slow_log = slow_log
         self._slow_s = slow_log.slow_s
         self._large_bytes = slow_log.large_bytes
+        self._small_bytes = min(1 << _UNIT_BITS, slow_log.large_bytes)
         self._random = random
         self._stride = 1.0
         self._gap = 0  # the units until the next selected one
@@ -37,6 +38,14 @@ class Sampler:
 
     def request(self, size_bytes: int, seconds: float, now_s: float) -> float:
         """Weigh a completed request. One that will be logged has weight 1."""
+        if (  # the usual case, without a further call
+            self._gap > 1
+            and size_bytes < self._small_bytes
+            and seconds < self._slow_s
+            and now_s < self._end_s
+        ):
+            self._gap -= 1
+            return 0.0
         is_notable = seconds >= self._slow_s or size_bytes >= self._large_bytes
         if is_notable and self._slow_log.reserve(size_bytes):
             return 1.0
