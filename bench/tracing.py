@@ -14,6 +14,7 @@ import argparse
 import socket
 import subprocess
 import sys
+import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from itertools import count, cycle, product
@@ -32,6 +33,7 @@ from kvorum.http2.server_calls import SUCCESS
 REQUESTS = 2000
 """The number of distinct requests, which is more than any cache of headers holds."""
 TIMEOUT_S = 30
+SETTINGS = SLOW_CLOCK | {"PYTHONHASHSEED": "0"}
 
 
 def traceparents(ratio: float) -> Iterator[str]:
@@ -138,9 +140,8 @@ APIS: Mapping[str, type[RestClients | GrpcClients]] = {"REST": RestClients, "gRP
 
 
 def cpu_us(cluster: LocalCluster) -> float:
-    tasks = (Path(f"/proc/{cluster.pid(node)}/task") for node in cluster.nodes)
-    files = (file for task in tasks for file in task.glob("*/schedstat"))
-    return sum(int(file.read_text().split()[0]) for file in files) / 1000
+    """Read the nodes' CPU clocks, with the IDs that ``clock_getcpuclockid`` returns on Linux."""
+    return sum(time.clock_gettime(~cluster.pid(node) << 3 | 2) for node in cluster.nodes) * 1e6
 
 
 def compare(clusters: Sequence[LocalCluster], options: argparse.Namespace) -> None:
@@ -197,8 +198,8 @@ def main() -> None:
             "OTEL_TRACES_SAMPLER_ARG": str(options.ratio),
         }
         with (
-            local_cluster(3, SLOW_CLOCK, offset=300) as off,
-            local_cluster(3, SLOW_CLOCK | traced, offset=400) as on,
+            local_cluster(3, SETTINGS, offset=300) as off,
+            local_cluster(3, SETTINGS | traced, offset=400) as on,
         ):
             compare((off, on), options)
 

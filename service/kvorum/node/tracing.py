@@ -141,12 +141,14 @@ class ReplicationTraces:
         return not self._waiting
 
     def sent(self, peer: NodeId, entry: EntryId, append: SpanContext, at_ns: int) -> None:
-        if self.context(peer, entry) is None and sum(map(len, self._waiting.values())) < OPEN_MAX:
+        waiting = self._waiting.get(peer, {})
+        if entry not in waiting and sum(map(len, self._waiting.values())) < OPEN_MAX:
             named = {"kvorum.peer": self._name_of(peer)}
             span = self._spans.start(
                 "kvorum.replicate", append, at_ns, kind=Kind.CLIENT, attributes=named
             )
-            self._waiting.setdefault(peer, {})[entry] = _Open(at_ns, span)
+            waiting[entry] = _Open(at_ns, span)
+            self._waiting[peer] = waiting
 
     def context(self, peer: NodeId, entry: EntryId) -> SpanContext | None:
         """Return the span context to send to ``peer`` with an entry, if that is traced."""
@@ -155,10 +157,13 @@ class ReplicationTraces:
 
     def acknowledged(self, response: AppendResponse, at_ns: int) -> None:
         """End the spans of the entries that a follower's response acknowledges."""
-        waiting = self._waiting.get(response.sender, {})
-        last = EntryId(response.term, response.match)
-        covered = list(takewhile(lambda entry: entry <= last, waiting))
-        self._end(response.sender, [waiting.pop(entry) for entry in covered], at_ns)
+        waiting = self._waiting.get(response.sender)
+        while waiting:
+            entry = next(iter(waiting))
+            if (entry.term, entry.index) > (response.term, response.match):
+                return
+            waiting.pop(entry).span.end(at_ns)
+        self._waiting.pop(response.sender, None)
 
     def end_all(self, at_ns: int, error: str) -> None:
         for peer in list(self._waiting):
@@ -331,7 +336,7 @@ class EntryTraces:
         if traced.id.term != entry.term:
             traced.fail(at_ns, ABANDONED)
             return
-        attributes = {**_place(entry.id), "kvorum.batch.bytes": len(entry.data)}
+        attributes = {**_place(traced.id), "kvorum.batch.bytes": len(entry.data)}
         parent = traced.span.context
         self._spans.start("kvorum.apply", parent, start_ns, attributes=attributes).end(at_ns)
 
@@ -597,16 +602,14 @@ class NodeTracing:
             batch.link_others(context)
 
     def _on_message(self, message: Message, at_ns: int) -> None:
-        match message:
-            case AppendEntries():
-                if message.entries:
-                    self.entries.sent(message, at_ns)
-            case AppendResponse(success=True):
-                self.entries.acknowledged(message, at_ns)
-            case ProposeResponse():
-                self._on_propose_response(message, at_ns)
-            case ReadIndexResponse():
-                self._confirms.answered(message.to, message.ticket, message.index, at_ns)
+        if type(message) is AppendEntries:  # This is faster than a match statement.
+            self.entries.sent(message, at_ns)
+        elif type(message) is AppendResponse and message.success:
+            self.entries.acknowledged(message, at_ns)
+        elif type(message) is ProposeResponse:
+            self._on_propose_response(message, at_ns)
+        elif type(message) is ReadIndexResponse:
+            self._confirms.answered(message.to, message.ticket, message.index, at_ns)
 
     def _on_propose_response(self, response: ProposeResponse, at_ns: int) -> None:
         key = response.to, response.ticket
@@ -668,20 +671,17 @@ class NodeTracing:
         """Return the trace contexts to send to ``peer`` along with these Raft messages."""
         notes: list[TraceNote] = []
         for message in messages:
-            match message:
-                case AppendEntries(entries=entries):
-                    if entries and not self._replication.is_idle:
-                        notes += self._entry_notes(peer, entries)
-                case Propose(ticket=ticket):
-                    batch = self.writes.find(ticket)
-                    contexts = batch.contexts if batch is not None else ()
-                    notes += (TraceNote(Subject.PROPOSAL, ticket, 0, each) for each in contexts)
-                case ProposeResponse(ticket=ticket):
-                    if responding := self._responding.pop((peer, ticket), None):
-                        notes.append(TraceNote(Subject.RECEIPT, ticket, 0, responding.contexts[0]))
-                case ReadIndex(ticket=ticket):
-                    if asking := self.reads.context(ticket):
-                        notes.append(TraceNote(Subject.READ, ticket, 0, asking))
+            if type(message) is AppendEntries:
+                if message.entries and not self._replication.is_idle:
+                    notes += self._entry_notes(peer, message.entries)
+            elif type(message) is Propose and (batch := self.writes.find(message.ticket)):
+                contexts = batch.contexts
+                notes += (TraceNote(Subject.PROPOSAL, message.ticket, 0, each) for each in contexts)
+            elif type(message) is ProposeResponse:
+                if found := self._responding.pop((peer, message.ticket), None):
+                    notes.append(TraceNote(Subject.RECEIPT, message.ticket, 0, found.contexts[0]))
+            elif type(message) is ReadIndex and (asking := self.reads.context(message.ticket)):
+                notes.append(TraceNote(Subject.READ, message.ticket, 0, asking))
         return notes[:NOTES_MAX]
 
     def _entry_notes(self, peer: NodeId, entries: Sequence[Entry]) -> Iterator[TraceNote]:

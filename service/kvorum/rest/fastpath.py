@@ -797,7 +797,7 @@ class FastPath:
                 response = _response(request)
                 status, last = response.status, last or CLOSE in response.headers
                 raw = templates.format(response, last=last)
-            if self._traced:
+            if self._traced and request in self._traced:
                 self._end_span(request, status)
             connection.respond(raw, last=last)
             now_s = perf_counter()

@@ -7,6 +7,7 @@ for unknown routes must be counted too.
 
 from asyncio import CancelledError
 from collections.abc import Callable
+from functools import lru_cache
 from time import perf_counter
 from typing import Any, Final, Protocol
 from urllib.parse import urlsplit
@@ -38,7 +39,7 @@ from kvorum.rest.errors import WRONG_CLUSTER, ErrorContext, RequestFailed, probl
 from kvorum.rest.headers import CLUSTER, EXPECTED_CLUSTER
 from kvorum.rest.probes import PROBE_PATHS, Probes
 from kvorum.rest.types import RestOptions, TxnRequest
-from kvorum.telemetry.spans import Admission, RequestSpans, Span
+from kvorum.telemetry.spans import Admission, Attributes, RequestSpans, Span
 
 CALLER: Final = "kvorum.caller"
 """The key in ``scope["state"]`` of the caller as the connection knows it, without credentials."""
@@ -399,7 +400,7 @@ class TracingMiddleware(Struct):
             await self.app(scope, receive, send)
             return
         host = next((value for name, value in scope["headers"] if name == b"host"), b"")
-        origin = Origin(scope["scheme"], scope["http_version"], host, scope["server"])
+        origin = Origin(scope["scheme"], scope["http_version"], host[:255], scope["server"])
         span, error = start_span(admission, context.method, context.route, origin), ""
 
         def record(status: int, headers: list[tuple[bytes, bytes]]) -> None:
@@ -434,9 +435,13 @@ class Origin(Struct, frozen=True, gc=False):
 
 def start_span(admission: Admission, method: str, route: str, origin: Origin) -> Span:
     """Start a span by OpenTelemetry's conventions for HTTP servers, but without the path."""
-    method = method_label(method)
+    return admission.start(*_describe(method_label(method), route, origin))
+
+
+@lru_cache(maxsize=256)
+def _describe(method: str, route: str, origin: Origin) -> tuple[str, Attributes]:
     try:
-        url = urlsplit("//" + origin.host[:255].decode("latin-1"))
+        url = urlsplit("//" + origin.host.decode("latin-1"))
         address, port = url.hostname, url.port
     except ValueError:
         address, port = None, None
@@ -451,7 +456,7 @@ def start_span(admission: Admission, method: str, route: str, origin: Origin) ->
         "http.route": None if route == OTHER else route,
     }
     name = ("HTTP" if method == OTHER else method) + ("" if route == OTHER else f" {route}")
-    return admission.start(name, {key: value for key, value in attributes.items() if value})
+    return name, {key: value for key, value in attributes.items() if value}
 
 
 def set_status(span: Span, status: int) -> None:

@@ -3,7 +3,7 @@
 A write makes 14 spans in a cluster of three. The SDK takes about as long to create and encode one
 as a node takes to serve a put, so spans are plain records here, which are encoded straight to OTLP.
 Only the exporter is OpenTelemetry's. Nothing global is set, and an unsampled request costs one
-random number or one match of its ``traceparent``.
+random number or one look at the flags of its ``traceparent``.
 """
 
 import logging
@@ -186,8 +186,10 @@ QUEUE_MAX = 8192
 """The maximum number of queued spans, which take about 0.5 KiB each."""
 BATCH_MAX = 256
 """The maximum number of spans per export. Encoding them takes a few milliseconds in the thread."""
-DELAY_S = 1.0
-"""How long a span may wait for its batch to fill."""
+DELAY_S = 0.5
+"""A batch that is not full is exported once no span has ended for this long."""
+DELAYS_MAX = 10
+"""How many such delays a batch may take to fill. An export costs about as much as 200 spans."""
 COMPLAINT_INTERVAL_S = 300.0
 
 
@@ -240,14 +242,22 @@ class SpanQueue:
 
     def _run(self) -> None:
         while not self._stopping.is_set():
-            self._awake.wait(self._delay_s)
-            self._awake.clear()
+            self._wait_for_batch()
             while self._queue:
                 succeeded = self._send(self._take())
                 if self._stopping.is_set() and not succeeded:
                     return
+                if len(self._queue) < BATCH_MAX:
+                    break
         while self._queue and self._send(self._take()):
             pass
+
+    def _wait_for_batch(self) -> None:
+        for _ in range(DELAYS_MAX):
+            queued = len(self._queue)
+            if self._awake.wait(self._delay_s) or len(self._queue) == queued:
+                break
+        self._awake.clear()
 
     def _take(self) -> list[SpanRecord]:
         taken: list[SpanRecord] = []
@@ -375,6 +385,8 @@ class Tracing:
 
     def admit(self, traceparent: str, tracestate: str) -> _Admission | None:
         """Decide whether to sample a request, by its trace context if that is valid (§4.3)."""
+        if traceparent[52:] == "-00" and self._follows_parent:
+            return None  # Nearly all are like this, and validating them would be a large cost.
         if traceparent and (found := _TRACEPARENT.fullmatch(traceparent)):
             if self._follows_parent and found[3] not in _SAMPLED:
                 return None

@@ -5,8 +5,10 @@ import threading
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from copy import copy
 from random import Random
 from typing import get_args
+from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -15,6 +17,7 @@ from opentelemetry.sdk.trace.export import SpanExportResult
 from kvorum.telemetry.otel import (
     BATCH_MAX,
     COMPLAINT_INTERVAL_S,
+    DELAYS_MAX,
     Exporter,
     ExportFailed,
     SpanQueue,
@@ -378,6 +381,21 @@ def test_spans_leave_after_a_while_or_in_full_batches() -> None:
     with queue_bench() as bench:
         bench.end()
         eventually("one leaves after a while", lambda: bench.counts["exported"] == 1)
+
+
+def test_a_batch_waits_while_spans_keep_ending_but_not_forever() -> None:
+    with queue_bench(delay_s=60) as bench:
+        waits: list[float] = []
+
+        def wait(timeout_s: float) -> bool:
+            waits.append(timeout_s)
+            bench.end()
+            return False
+
+        queue = copy(bench.queue)  # It has no thread.
+        queue._awake = Mock(wait=wait)
+        queue._wait_for_batch()
+        assert waits == [60] * DELAYS_MAX
 
 
 def test_what_does_not_fit_is_dropped() -> None:
