@@ -39,5 +39,5 @@ tests:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
               summary: "kv: the newest restorable point is 15m 0s old"
-              description: "The continuous backup of kv cannot restore the writes of the last 15m 0s."
+              description: "The continuous backup of kv cannot restore the writes of the last 15m 0s, or its target has a history that this cluster does not continue."
               runbook_url: "docs/runbooks/continuous-backup-behind.md"

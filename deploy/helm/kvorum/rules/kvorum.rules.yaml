@@ -737,7 +737,7 @@ groups:
           summary: "{{ $labels.job }}: the newest restorable point is {{ $value | humanizeDuration }} old"
           description: >-
             The continuous backup of {{ $labels.job }} cannot restore the writes of the last
-            {{ $value | humanizeDuration }}.
+            {{ $value | humanizeDuration }}, or its target has a history that this cluster does not continue.
           runbook_url: docs/runbooks/continuous-backup-behind.md
 
   - name: kvorum-process
