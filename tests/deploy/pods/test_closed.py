@@ -60,7 +60,8 @@ async def test_rest_answers_strangers_what_is_named(stage: Stage) -> None:
     assert served == expected | login
     done = {asked for asked, (status, _) in told.items() if status < 400}
     assert done == {(method, path) for path in NAMED for method in ("GET", "HEAD")}
-    assert not [text for _, text in told.values() if "kvorum-" in text], "who the nodes are"
+    texts = [text.replace("'kvorum-cluster'", "") for _, text in told.values()]  # a header's name
+    assert not [text for text in texts if "kvorum-" in text], "who the nodes are"
 
 
 async def test_etcds_port_answers_strangers_what_is_named(stage: Stage) -> None:

@@ -14,6 +14,7 @@ from grpc_health.v1 import health_pb2, health_pb2_grpc
 from prometheus_client import Metric
 from prometheus_client.parser import text_string_to_metric_families
 
+from kvorum.storage.cgroup import cgroup_memory
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc, raft_pb2, raft_pb2_grpc
 from tests.support.certificates import Authority
@@ -137,6 +138,9 @@ def _value(text: str, name: str, **labels: str) -> float | None:
 
 def test_every_documented_metric_is_there_and_no_other(nodes: LocalCluster) -> None:
     documented = set(re.findall(r"^\| `(kvorum_\w+)` \|", DOCUMENT.read_text(), re.MULTILINE))
+
+    if cgroup_memory() is None:  # These have series only under a memory limit.
+        documented -= {"kvorum_memory_limit_bytes", "kvorum_memory_used_bytes"}
 
     def own() -> set[str]:
         found = set[str]().union(*(_with_series(_scrape(node)) for node in nodes.nodes))

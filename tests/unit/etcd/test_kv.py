@@ -115,7 +115,8 @@ async def test_a_client_that_gives_up_costs_nothing_more(node: FakeService, clie
     await asyncio.sleep(0)
     call.give_up()
     assert keys_of((await client.get(b"k", b"l", limit=1)).kvs) == [name(0)]
-    assert not call.result.done()
+    with pytest.raises(CallFailed, match="CANCELLED"):
+        call.result.result()
 
 
 async def test_pages_of_a_list_count_what_is_left_of_it(node: FakeService, client: Client) -> None:
