@@ -2,6 +2,7 @@
 
 import asyncio
 from asyncio import Future
+from unittest.mock import Mock
 
 import pytest
 
@@ -286,6 +287,23 @@ async def test_writes_are_bounded_and_forgotten() -> None:
     assert (first.error, second.error, third.error) == ("ValueError", "cancelled", "")
     assert not writes.has_open
     assert futures[0].exception()
+
+
+@pytest.mark.parametrize("error", ["", "ValueError", "cancelled"])
+def test_a_waiter_that_is_no_future_ends_its_span(error: str) -> None:
+    spans, inner = RecordedSpans(), Mock(spec=("done", "set_result", "set_exception"))
+    writes = WriteTraces(spans)
+    assert writes.submitted("unsampled", inner) is inner
+    with spans.of_request():
+        waiter = writes.submitted("r", inner)
+    inner.done.return_value = error == "cancelled"
+    if not waiter.done():
+        (waiter.set_exception if error else waiter.set_result)(outcome := ValueError("secret"))
+        (inner.set_exception if error else inner.set_result).assert_called_once_with(outcome)
+    inner.done.return_value = True
+    assert waiter.done()
+    assert (spans.one("kvorum.propose").error, writes.has_open) == (error, False)
+    assert spans.one("kvorum.propose") not in spans.open
 
 
 async def test_two_who_wait_for_one_write_both_have_spans() -> None:
