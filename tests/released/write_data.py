@@ -6,6 +6,7 @@ cluster at the newest format version, and the node's last responses.
 
 import io
 import json
+import re
 import subprocess
 import sys
 import tarfile
@@ -78,6 +79,38 @@ def use_format_8(node: NodeProcess, name: str) -> None:
     assert response.json().get("succeeded"), response.text
 
 
+def use_format_9(node: NodeProcess, name: str, leases: tuple[int, int]) -> None:
+    """Store a counter with a TTL, a renewal of several leases, and records of progress."""
+    response = node.request("POST", f"/increment/{name}/expiring?ttlSeconds={DAY_S}")
+    assert response.is_success, response.text
+    url = f"http://{node.environ['ETCD_ADDRESS']}/v3/lease"
+    for number in leases:
+        httpx.post(f"{url}/grant", json={"ID": number, "TTL": DAY_S}, timeout=10).raise_for_status()
+    renewals = "".join(json.dumps({"ID": number}) for number in leases)
+    httpx.post(f"{url}/keepalive", content=renewals, timeout=10).raise_for_status()
+    record_progress(node, name)
+
+
+def record_progress(node: NodeProcess, name: str) -> None:
+    """Add a read replica for a while, because a node without peers records no progress."""
+    directory, address = node.directory / name, f"localhost:{free_port()}"
+    directory.mkdir()
+    own = {"SELF_ID": name, "SELF_ADDRESS": address, "REST_ADDRESS": f"localhost:{free_port()}"}
+    replica = NodeProcess(directory, own | {"OTHER_NODES": ADDRESS, "READ_REPLICA": "true"})
+
+    def is_recorded() -> bool:
+        log = node.request("GET", "/cluster/log").text
+        return re.search(rf'"{address}#\w+":\s*{{\s*"term"', log) is not None
+
+    try:
+        replica.start()
+        eventually("its progress is recorded", is_recorded)
+    finally:
+        replica.close()
+    with Client(node.url) as client:
+        client.cluster.remove(name)
+
+
 def raise_alarm(address: str) -> None:
     """Raise the NOSPACE alarm and clear it again, because it blocks puts."""
     for action in ("ACTIVATE", "DEACTIVATE"):
@@ -124,6 +157,7 @@ def write(node: NodeProcess, directory: Path) -> None:
     with Client(endpoint) as client:
         use(client)
         use_format_8(node, "snapshot")
+        use_format_9(node, "snapshot", (1, 2))
         for number in range(30):  # Make a snapshot follow.
             client.put("filler", number)
         locked = node.request("POST", "/locks/job", json={"ttlSeconds": DAY_S})
@@ -137,6 +171,7 @@ def write(node: NodeProcess, directory: Path) -> None:
             client.put(f"after/{number}", number)
     rehash(node)
     use_format_8(node, "log")
+    use_format_9(node, "log", (3, 4))
     raise_alarm(node.environ["ETCD_ADDRESS"])
     move(node, "localhost:8003", ADDRESS)
     for words in (("snapshot", "save", "backup.snapshot"), ("export", "export.jsonl")):
