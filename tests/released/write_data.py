@@ -17,11 +17,13 @@ from signal import SIGKILL
 from tempfile import TemporaryDirectory
 
 import bcrypt
+import grpc
 import httpx
 
 from kvorum.client import Client
 from kvorum.client.errors import PreconditionFailed
 from kvorum.client.txn import delete, key, put
+from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.released.answers import answers, level
@@ -86,8 +88,11 @@ def use_format_9(node: NodeProcess, name: str, leases: tuple[int, int]) -> None:
     url = f"http://{node.environ['ETCD_ADDRESS']}/v3/lease"
     for number in leases:
         httpx.post(f"{url}/grant", json={"ID": number, "TTL": DAY_S}, timeout=10).raise_for_status()
-    renewals = "".join(json.dumps({"ID": number}) for number in leases)
-    httpx.post(f"{url}/keepalive", content=renewals, timeout=10).raise_for_status()
+    renewals = [pb.LeaseKeepAliveRequest(ID=number).SerializeToString() for number in leases]
+    with grpc.insecure_channel(node.environ["ETCD_ADDRESS"]) as channel:
+        keep_alive = channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive")
+        # Requests that arrive during the first renewal share the next one.
+        assert len(list(keep_alive(iter(renewals * 5), timeout=10))) == 10
     record_progress(node, name)
 
 

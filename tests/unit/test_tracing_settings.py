@@ -29,15 +29,22 @@ def test_it_is_off_by_default_and_costs_nothing() -> None:
     assert registry.get_sample_value("kvorum_spans_total", labels) is None
 
 
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("OTEL_EXPORTER_OTLP_COMPRESSION", "zstd"),
+        ("OTEL_ATTRIBUTE_COUNT_LIMIT", "many"),
+    ],
+)
 def test_what_only_opentelemetry_reads_keeps_no_node_from_starting(
-    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    name: str, value: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setenv("OTEL_EXPORTER_OTLP_COMPRESSION", "zstd")
+    monkeypatch.setenv(name, value)
     threads = threading.active_count()
     settings = load(OTEL_EXPORTER_OTLP_ENDPOINT="http://localhost:1")
     assert open_tracing(settings, "1.0", SpanMetrics(CollectorRegistry())) is None
     assert "tracing is disabled" in caplog.text
-    assert "zstd" in caplog.text
+    assert value in caplog.text
     assert threading.active_count() == threads
 
 

@@ -1,16 +1,16 @@
 """Tracing with OpenTelemetry. This module is imported only if tracing is enabled.
 
-A write makes 14 spans in a cluster of three. The SDK takes about as long to create and encode one
-as a node takes to serve a put, so spans are plain records here, which are encoded straight to OTLP.
-Only the exporter is OpenTelemetry's. Nothing global is set, and an unsampled request costs one
-random number or one look at the flags of its ``traceparent``.
+A write makes 14 spans in a cluster of three, and the SDK's tracer takes about as long for one as a
+node takes to serve a put. Spans are therefore plain records on the event loop. The export thread
+converts them to the SDK's spans, and passes those to OpenTelemetry's exporter. Nothing global is
+set, and an unsampled request costs one random number or one look at its ``traceparent``.
 """
 
 import logging
 import re
 import threading
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from random import Random
@@ -18,14 +18,17 @@ from time import monotonic, time_ns
 from typing import Any, Final, NamedTuple, Protocol
 
 from msgspec import Struct
+from opentelemetry import trace
+from opentelemetry.attributes import BoundedAttributes
 from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
-from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
-from opentelemetry.proto.trace.v1 import trace_pb2
+from opentelemetry.sdk.resources import Resource
+from opentelemetry.sdk.trace import ReadableSpan, SpanLimits
 from opentelemetry.sdk.trace.export import SpanExportResult
+from opentelemetry.sdk.util.instrumentation import InstrumentationScope
 
 from kvorum.telemetry.spans import LINKS_MAX, Attributes, Kind, Span, SpanContext, TracingOptions
 
-# --- Spans and their encoding ----------------------------------------------------------------
+# --- Spans ---------------------------------------------------------------------------------
 
 
 class SpanRecord(Struct, eq=False):
@@ -65,52 +68,63 @@ class SpanRecord(Struct, eq=False):
 
 
 _ERROR_TYPE: Final = "error.type"
-_KINDS: Final = {kind: trace_pb2.Span.SpanKind.Value(f"SPAN_KIND_{kind.name}") for kind in Kind}
+_KINDS: Final = {kind: trace.SpanKind[kind.name] for kind in Kind}
+_SAMPLED_FLAGS: Final = trace.TraceFlags(trace.TraceFlags.SAMPLED)
+_NO_STATE: Final = trace.TraceState()
+_SUCCEEDED: Final = trace.Status()
+_FAILED: Final = trace.Status(trace.StatusCode.ERROR)
 
 
-def empty_request(options: TracingOptions) -> ExportTraceServiceRequest:
-    """Return an OTLP request that describes this node and has no spans yet."""
-    request = ExportTraceServiceRequest()
-    of_node = request.resource_spans.add()
-    attributes = {
-        **options.attributes,
-        "service.name": options.service_name,
-        "service.version": options.service_version,
-        "service.instance.id": options.instance_id,
-        "telemetry.sdk.language": "python",
-        "telemetry.sdk.name": "opentelemetry",
-    }
-    _add_attributes(of_node.resource.attributes, attributes)
-    scope = of_node.scope_spans.add().scope
-    scope.name, scope.version = "kvorum", options.service_version
-    return request
+class SpanConverter:
+    """Converts span records to the SDK's spans, within the limits of the OTEL_*_LIMIT variables.
+
+    Creating it raises ``ValueError`` if one of those is invalid.
+    """
+
+    def __init__(self, options: TracingOptions) -> None:
+        self._limits = SpanLimits()
+        self._scope = InstrumentationScope("kvorum", options.service_version)
+        self._resource = Resource(
+            {
+                **options.attributes,
+                "service.name": options.service_name,
+                "service.version": options.service_version,
+                "service.instance.id": options.instance_id,
+                "telemetry.sdk.language": "python",
+                "telemetry.sdk.name": "opentelemetry",
+            }
+        )
+
+    def convert(self, span: SpanRecord) -> ReadableSpan:
+        trace_id, state = span.context.trace_id, _NO_STATE
+        if span.trace_state:
+            state = trace.TraceState.from_header([span.trace_state])
+        links = span.links[: self._limits.max_links]
+        return ReadableSpan(
+            span.name,
+            _context(trace_id, span.context.span_id, state),
+            _context(trace_id, span.parent_id) if span.parent_id else None,
+            self._resource,
+            self._attributes(span),
+            links=[trace.Link(_context(each.trace_id, each.span_id)) for each in links],
+            kind=_KINDS[span.kind],
+            status=_FAILED if _ERROR_TYPE in span.attributes else _SUCCEEDED,
+            start_time=span.start_ns,
+            end_time=span.end_ns,
+            instrumentation_scope=self._scope,
+        )
+
+    def _attributes(self, span: SpanRecord) -> Mapping[str, Any]:
+        """Return a span's attributes. Bounding them is slow, so it is skipped where possible."""
+        count_max = self._limits.max_span_attributes
+        length_max = self._limits.max_span_attribute_length
+        if length_max is None and (count_max is None or len(span.attributes) <= count_max):
+            return span.attributes
+        return BoundedAttributes(count_max, span.attributes, max_value_len=length_max)
 
 
-def _encode(span: SpanRecord, out: trace_pb2.Span) -> None:
-    out.trace_id = span.context.trace_id.to_bytes(16)
-    out.span_id = span.context.span_id.to_bytes(8)
-    out.name, out.kind = span.name, _KINDS[span.kind]
-    out.start_time_unix_nano, out.end_time_unix_nano = span.start_ns, span.end_ns or 0
-    if span.parent_id:
-        out.parent_span_id = span.parent_id.to_bytes(8)
-    if span.trace_state:
-        out.trace_state = span.trace_state
-    if span.attributes:
-        _add_attributes(out.attributes, span.attributes)
-        if _ERROR_TYPE in span.attributes:
-            out.status.code = trace_pb2.Status.STATUS_CODE_ERROR
-    for link in span.links:
-        out.links.add(trace_id=link.trace_id.to_bytes(16), span_id=link.span_id.to_bytes(8))
-
-
-def _add_attributes(pairs: Any, attributes: Attributes) -> None:
-    for name, value in attributes.items():
-        pair = pairs.add()
-        pair.key = name
-        if isinstance(value, str):
-            pair.value.string_value = value
-        else:
-            pair.value.int_value = value
+def _context(trace_id: int, span_id: int, state: trace.TraceState = _NO_STATE) -> trace.SpanContext:
+    return trace.SpanContext(trace_id, span_id, False, _SAMPLED_FLAGS, state)
 
 
 # --- Export to the collector -----------------------------------------------------------------
@@ -146,36 +160,30 @@ class SpanExporter(Protocol):
     def shutdown(self) -> None: ...
 
 
-class Exporter(OTLPSpanExporter):
+class Exporter:
     """An OTLP exporter that raises on failure instead of logging, so that logs can be throttled.
 
     Headers, certificates and the timeout come from the standard OTEL_EXPORTER_OTLP variables.
     """
 
     def __init__(self, options: TracingOptions) -> None:
-        self._empty = empty_request(options)
+        self._converter = SpanConverter(options)
         _exporter_log.setLevel(logging.WARNING)
         if _reasons not in _exporter_log.filters:
             # This must precede the exporter's own filter, which drops repeated messages.
             _exporter_log.filters.insert(0, _reasons)
-        super().__init__(endpoint=options.endpoint)
+        self._exporter = OTLPSpanExporter(endpoint=options.endpoint)
 
-    def _translate_data(self, data: Sequence[Any]) -> ExportTraceServiceRequest:
-        """Encode span records. The base class calls this in place of its own encoder."""
-        request = ExportTraceServiceRequest()
-        request.CopyFrom(self._empty)
-        add = request.resource_spans[0].scope_spans[0].spans.add
-        for span in data:
-            _encode(span, add())
-        return request
-
-    def export(self, spans: Sequence[Any]) -> SpanExportResult:
+    def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
         """Export spans. Raise ``ExportFailed`` if that fails with a known reason."""
         _reasons.text = ""
-        result = super().export(spans)
+        result = self._exporter.export([self._converter.convert(span) for span in spans])
         if result is not SpanExportResult.SUCCESS and _reasons.text:
             raise ExportFailed(_reasons.text)
         return result
+
+    def shutdown(self) -> None:
+        self._exporter.shutdown()
 
 
 # --- The export queue ------------------------------------------------------------------------

@@ -20,6 +20,7 @@ from kvorum.telemetry.otel import (
     DELAYS_MAX,
     Exporter,
     ExportFailed,
+    SpanConverter,
     SpanQueue,
     SpanRecord,
     Tracing,
@@ -284,6 +285,15 @@ def reason(endpoint: str, span: SpanRecord) -> str:
         exporter.shutdown()
     assert endpoint.partition("//")[2] in str(caught.value)
     return str(caught.value)
+
+
+def test_the_limits_of_opentelemetry_apply(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT", "3")
+    monkeypatch.setenv("OTEL_SPAN_LINK_COUNT_LIMIT", "1")
+    span = ended_span()
+    span.attributes, span.links = {"name": "abcdef"}, (PARENT, PARENT)
+    converted = SpanConverter(OPTIONS).convert(span)
+    assert (dict(converted.attributes), len(converted.links)) == ({"name": "abc"}, 1)
 
 
 def test_a_collector_that_is_away(span: SpanRecord, caplog: pytest.LogCaptureFixture) -> None:
