@@ -639,7 +639,7 @@ groups:
       # The timestamp is 0 from the start until the first pass, which may take hours.
       - alert: KvorumScrubOverdue
         expr: time() - kvorum_scrub_last_pass_timestamp_seconds > 86400
-        for: 1d
+        for: 24h
         labels:
           severity: warning
         annotations:
