@@ -68,7 +68,7 @@ class ReadReplicas(Workload):
             machine.options = replace(machine.options, is_read_replica=False)
 
     async def finish(self) -> None:
-        """Require that a new replica joins the healthy cluster without an operator, as a learner."""
+        """Require that a new replica joins the healthy cluster as a learner, unaided."""
         cluster, membership = self.cluster, self.cluster.decided_membership
         founders = (machine.name for machine in cluster.machines if machine.tenant.is_founder)
         is_reachable = any(membership.at_address(n) and n not in membership.moves for n in founders)
