@@ -26,6 +26,7 @@ from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually
 
 _LEASE = 0xDEAD
+_POLLS_MAX = 10
 _PENDING = b"kvorum_proposals_pending "
 
 
@@ -105,6 +106,17 @@ async def _has_leader(rest: Endpoint) -> bool:
         return bool((await http.call("GET", "/cluster/info"))["leaderId"])
 
 
+async def _await_disconnects(rest: Endpoint) -> None:
+    """Wait until the node has dropped its writes, or has had ample time to notice their clients.
+
+    A disconnect takes several iterations of the node's event loop, and so does each poll.
+    """
+    for _ in range(_POLLS_MAX):
+        if not await _pending_writes(rest):
+            return
+        await asyncio.sleep(0.02)
+
+
 async def abandon_writes(cluster: SoakCluster, number: int, unique: str, *, tls: bool) -> None:
     """Abandon writes that wait for a leader on node ``number``, and check that none is applied."""
     node, other = cluster[number], cluster[3 - number]
@@ -123,10 +135,8 @@ async def abandon_writes(cluster: SoakCluster, number: int, unique: str, *, tls:
                     if time.monotonic() > deadline_s:
                         raise Unavailable("the node stopped waiting before all writes had arrived")
                     await asyncio.sleep(0.02)
-            # These round trips end after the node has seen the earlier disconnects.
-            await _has_leader(rest)
+            await _await_disconnects(rest)
             patient = await staying.enter_async_context(Http(etcd))
-            await patient.send("GET", "/version")
             put, timeout = to_json(pb.PutRequest(key=b"stayed")), {"grpc-timeout": "60S"}
             patient.writer.write(http_request(etcd.token, "POST", PATHS["Put"], put, timeout))
         check_status("the write of a client that stayed", await patient.response(), 200)
