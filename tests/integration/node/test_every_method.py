@@ -74,6 +74,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "history": (READ, lambda s: s.history("ga", b"k", limit=1)),
     "level": (ALL, lambda s: s.level("gb", b"", b"/", b"", limit=1)),
     "count": (READ, lambda s: s.count("g", single_key(b"k"))),
+    "usage": (READ, lambda s: s.usage("gc", single_key(b"k"), b"", limit=1)),
     "watch": (READ, lambda s: s.watch(single_key(b"k"))),
     "leases": (ALL, lambda s: s.leases(limit=1)),
     "newest_leases": (ALL, lambda s: s.newest_leases()),
@@ -112,8 +113,11 @@ OF_ANY_USER = frozenset(
     )
 )
 """Methods that reveal no keys, or only the user's own data."""
-ELSEWHERE = frozenset(("previous", "txn_result"))
-"""``previous`` is authorized before the write, and ``txn_result`` by ``submit``."""
+ELSEWHERE = frozenset(("previous", "txn_result", "cluster_load"))
+"""``previous`` is authorized before the write, and ``txn_result`` by ``submit``.
+
+``cluster_load`` serves any user and hides keys, which ``rest/test_load.py`` checks.
+"""
 
 
 async def is_refused(call: Call, service: KvService) -> bool:
