@@ -32,7 +32,7 @@ _POLL_INTERVAL_S: Final = 1.0
 
 
 class Quarantine:
-    """This node's quarantine. ``reason`` is "" until it begins, and it lasts until a restart.
+    """This node's quarantine. ``reason`` is "" until it starts, and it lasts until a restart.
 
     ``isolate`` must make the node ignore all Raft messages.
     """
@@ -62,12 +62,12 @@ class Quarantine:
         self.wants_repair = False  # whether its handshake replies ask for one
 
     def recall(self) -> None:
-        """Begin the quarantine at start-up, if the data directory is known to be unusable."""
+        """Start the quarantine at start-up, if the data directory is known to be unusable."""
         if self._store is not None and self._store.defect:
             self._enter(self._store.defect)
 
     def enter_as_outdated(self, reason: str) -> None:
-        """Begin the quarantine, and mark the data directory so that it also outlasts a restart."""
+        """Start the quarantine, and mark the data directory so that it also outlasts a restart."""
         if self.reason:
             return
         self.is_outdated = True

@@ -212,7 +212,7 @@ class DataDirectory:
         Like an empty directory, the result may take the ID of a learner that has never voted.
 
         The old data stays in ``former-<member>``, a complete data directory, until the next archive
-        replaces it. With ``is_repair`` it stays in ``damaged-<member>`` for good. Raises
+        replaces it. With ``is_repair`` it stays in ``damaged-<member>`` permanently. Raises
         DataDirectoryError.
         """
         fs, path, former = self._fs, self.path, self.identity.member_id

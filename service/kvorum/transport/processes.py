@@ -8,7 +8,7 @@ Each process therefore also states its random *incarnation*, and three more rule
 - A quarantined node is accepted by no peer, and accepts none (:mod:`kvorum.node.quarantine`).
 - While a node's link reaches one process of a member, it rejects calls from any other. If the first
   has died, the link fails within the keepalive timeout. If it is alive, it acknowledges an entry
-  that the rejection causes, and the second process then fails the first rule for good.
+  that the rejection causes, and the second process then fails the first rule permanently.
 
 Releases before format level 9 state no incarnation, and are exempt.
 """
