@@ -326,6 +326,10 @@ class LocalNodeState:
         """Return the cluster's format version as of the last applied entry."""
         return self.member.machine.level
 
+    def cluster_uid(self) -> str:
+        """Return the cluster's UID, or "" if no entry that records it has been applied."""
+        return self.member.machine.cluster_uid
+
     def commit_index(self) -> Index:
         return self.member.core.state.log.commit
 
@@ -407,14 +411,10 @@ class LocalNodeState:
         self.member.progress.check_self(records)
 
     def on_superseded(self, member: NodeId) -> None:
-        """Quarantine this node, because the later ``member`` has run at its address.
-
-        Without a log it is no copy, and the rules for a lost disk apply.
-        """
-        if not self.has_empty_log():
-            self.member.quarantine.enter_as_outdated(
-                f"it runs on an old or cloned copy of its data: member {member} has taken its place"
-            )
+        """Quarantine this node, because the later ``member`` has run at its address."""
+        self.member.quarantine.enter_as_outdated(
+            f"it runs on an old or cloned copy of its data: member {member} has taken its place"
+        )
 
     def quarantine(self) -> str:
         """Return why this node is quarantined and what happens next, or "" if it is not."""

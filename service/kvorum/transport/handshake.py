@@ -327,6 +327,7 @@ class Handshake:
             started_at=self.own_node.started_at(),
             receiver_progress=self.own_node.evidence(receiver),
             quarantine=self.own_node.quarantine(),
+            cluster_uid=self.own_node.cluster_uid(),
         )
 
     def reply(self, rejection: Rejection | None, caller: NodeId | None = None) -> HelloReply:

@@ -37,6 +37,7 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
         receiver_progress: The caller's records about ``receiver_member``.
         quarantine: Why the caller is quarantined, or "".
         listens_at: The IP address and port at which a caller that has moved accepts peers, or "".
+        cluster_uid: The UID of the caller's cluster, or "" if it knows none.
     """
 
     protocol_version: int
@@ -61,6 +62,7 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
     receiver_progress: tuple[MemberProgress, ...] = ()
     quarantine: str = ""
     listens_at: str = ""
+    cluster_uid: str = ""
 
 
 class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):

@@ -47,7 +47,7 @@ class ProcessRules:
         is_replaced = own.member_id not in hello.members and is_successor(sought, own.member_id)
         if is_ours and sought == own.member_id:
             self._own_node.check_progress(hello.receiver_progress)
-        elif is_ours and is_replaced and hello.receiver_progress:
+        elif is_ours and is_replaced and hello.receiver_progress and self._has_same_uid(hello):
             self._own_node.on_superseded(sought)
         reason = self._own_node.quarantine()
         if not reason:
@@ -56,6 +56,13 @@ class ProcessRules:
             text = f"{own.member_id} is setting its data aside, and restarts as {sought}"
             return Rejection(RejectionKind.RENAMED, text, is_joining=True, assigned=sought)
         return Rejection(RejectionKind.QUARANTINED, reason)
+
+    def _has_same_uid(self, hello: Hello) -> bool:
+        """Return whether the caller is certainly not left over from an earlier cluster.
+
+        That cluster can have the same id, and members at these addresses that seem to be later.
+        """
+        return hello.cluster_uid != "" and hello.cluster_uid == self._own_node.cluster_uid()
 
     def start_over(self, member: NodeId) -> None:
         """Restart this quarantined node without its data, as the ``member`` that replaces it."""

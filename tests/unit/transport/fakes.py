@@ -34,7 +34,7 @@ class FakeOwnFacts(LocalNodeState):
         self.start = Position(0, 0)
         self.progress: dict[NodeId, tuple[MemberProgress, ...]] = {}
         self.checked: list[MemberProgress] = []
-        self.quarantined = ""
+        self.quarantined = self.uid_of_cluster = ""
         self.connected: list[tuple[NodeId, int]] = []
         self.seconds: list[tuple[NodeId, bool]] = []
         self.suspects: list[tuple[NodeId, bool]] = []
@@ -50,6 +50,9 @@ class FakeOwnFacts(LocalNodeState):
 
     def level(self) -> int:
         return self.format_level
+
+    def cluster_uid(self) -> str:
+        return self.uid_of_cluster
 
     def commit_index(self) -> Index:
         return Index(self.commit)

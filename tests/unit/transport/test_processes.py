@@ -61,6 +61,19 @@ def test_a_stream_is_closed_when_a_record_exposes_its_process():
     assert kind_of(one.handshake.recheck(hello)) == RejectionKind.CALLER_QUARANTINED
 
 
+@pytest.mark.parametrize(
+    ("theirs", "ours", "is_outdated"),
+    [("a", "a", True), ("a", "b", False), ("a", "", False), ("", "", False)],
+)
+def test_only_the_same_cluster_can_report_a_successor(theirs, ours, is_outdated):
+    """A replica of an earlier cluster with the same addresses must not quarantine a new node."""
+    one, two = member_one(members=(ONE, THREE, TWO_1E), index=0x1F), member_two()
+    one.own_node.progress[TWO_1E] = (RECORD,)
+    one.own_node.uid_of_cluster, two.own_node.uid_of_cluster = theirs, ours
+    assert two.check(one.hello(TWO_1E)) is not None
+    assert bool(two.own_node.quarantined) == is_outdated
+
+
 def test_only_the_process_at_the_members_address_gets_a_repair():
     one, two = member_one(), member_two()
     two.own_node.quarantined = "a flipped bit"

@@ -745,6 +745,7 @@ class Hello(_message.Message):
     RECEIVERPROGRESS_FIELD_NUMBER: _builtins.int
     QUARANTINE_FIELD_NUMBER: _builtins.int
     LISTENSAT_FIELD_NUMBER: _builtins.int
+    CLUSTERUID_FIELD_NUMBER: _builtins.int
     protocolVersion: _builtins.int
     clusterId: _builtins.str
     """must be the receiver's own"""
@@ -785,6 +786,8 @@ class Hello(_message.Message):
     """The IP address and port at which a caller that has moved accepts peers. It is dialled if
     movedTo fails, and only if the receiver sees the connection come from that IP address.
     """
+    clusterUid: _builtins.str
+    """differs for a cluster that was created again; empty if unknown"""
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """the caller's view of the membership; need not match"""
@@ -824,10 +827,11 @@ class Hello(_message.Message):
         receiverProgress: _abc.Iterable[Global___MemberProgress] | None = ...,
         quarantine: _builtins.str = ...,
         listensAt: _builtins.str = ...,
+        clusterUid: _builtins.str = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
