@@ -223,6 +223,7 @@ async def image_after_a_full_restart(scene):
 async def image_from_before_a_repair(scene):
     """Restore the same image again, when its member ID is no longer in the cluster."""
     machine = scene.followers[0]
+    await scene.write()  # The image then knows that the entry with the cluster's UID is committed.
     image, again = take_image(machine), take_image(machine)
     await scene.write()
     await scene.rest(1)

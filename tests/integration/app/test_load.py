@@ -6,7 +6,6 @@ Each client has its own loopback address.
 import asyncio
 import json
 import signal
-import time
 from base64 import b64encode
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from contextlib import AsyncExitStack, asynccontextmanager
@@ -138,12 +137,24 @@ async def test_top_names_the_offender_while_other_clients_succeed(
         offending.cancel()
 
 
+STALLING_NODE = """
+import runpy, signal, time
+
+def block_the_loop(*_):
+    time.sleep(1)
+
+signal.signal(signal.SIGUSR1, block_the_loop)
+runpy.run_module("kvorum.cli.main", run_name="__main__")
+"""
+
+
 def test_large_requests_are_logged_on_every_path_and_a_stall_with_its_stack(
     node: NodeProcess,
 ) -> None:
     """It has its own node, because the other tests use up the log's rate limit."""
     size, node.environ["ETCD_ADDRESS"] = 1_100_000, f"127.0.0.1:{free_port()}"
     node.environ["REST_ADDRESS"] = f"127.0.0.1:{free_port()}"
+    node.command = (node.command[0], "-c", STALLING_NODE, "serve")
     node.start()
     node.put("logged/a", "x" * size).raise_for_status()
     node.request("GET", "/key/logged/a").raise_for_status()  # the fast path
@@ -169,7 +180,5 @@ def test_large_requests_are_logged_on_every_path_and_a_stall_with_its_stack(
         phases_ms = line["queued_ms"] + line["replicating_ms"] + line["applying_ms"]
         assert phases_ms == pytest.approx(line["server_ms"], abs=0.3)
 
-    node.process.send_signal(signal.SIGSTOP)
-    time.sleep(0.5)  # noqa: TID251 - this is the stall, longer than an election timeout
-    node.process.send_signal(signal.SIGCONT)
-    eventually("the stall is logged", lambda: "run (app/process.py:" in node.log or None)
+    node.process.send_signal(signal.SIGUSR1)
+    eventually("the stall is logged with its cause", lambda: "block_the_loop (" in node.log)
