@@ -7,6 +7,9 @@ from tests.mutants.catalogue import MUTANTS
 from tests.mutants.mutant import planted
 from tests.mutants.timing import TIMING_KITS
 
+SEEDS = range(1, 21)
+"""Which of them reaches a bug changes with every message that the nodes send."""
+
 
 @pytest.mark.parametrize(
     ("name", "checked", "verdict"),
@@ -22,4 +25,4 @@ def test_a_seed_passes_unless_the_bug_is_planted(name: str, checked: str, verdic
     kit = TIMING_KITS[MUTANTS[name].kits[0]]
     assert kit(1).told[checked]
     with planted(MUTANTS[name]), pytest.raises(Failed, match=verdict):
-        kit(1)
+        list(map(kit, SEEDS))

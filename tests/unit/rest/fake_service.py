@@ -18,6 +18,7 @@ from kvorum.errors import Conflict
 from kvorum.health_issues import HealthIssue
 from kvorum.member_status import MemberStatusItem, RoleChangeItem
 from kvorum.mvcc.commands import Command, encode_batch, encode_command
+from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node.linearizable import Read
@@ -62,6 +63,7 @@ _OPTIONS = {
     "watchers_max": 10_000,
     "watch_buffer_events_max": 10_000,
     "pending_reads_max": 10_000,
+    "level_max": FIRST_LEVEL,  # It never ticks, so requests must not wait for a format raise.
 }
 _STEPS = 4
 """Driver iterations that take a request from its queue to its result."""

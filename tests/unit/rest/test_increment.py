@@ -6,14 +6,15 @@ import pytest
 from litestar.types import ASGIApp
 
 from kvorum.mvcc.commands import LeaseGrant, Put
-from kvorum.mvcc.format_level import INCREMENT_LEVEL, INCREMENT_TTL_LEVEL
+from kvorum.mvcc.format_level import INCREMENT_LEVEL, INCREMENT_TTL_LEVEL, NEWEST_LEVEL
 from tests.unit.rest.asgi import Reply, call
 from tests.unit.rest.fake_service import FakeService
 
 
 @pytest.fixture
 async def service() -> FakeService:
-    return FakeService(request_timeout_s=0.05)  # how long a request waits for a newer format
+    # A request waits for a newer format until its timeout.
+    return FakeService(request_timeout_s=0.05, level_max=NEWEST_LEVEL)
 
 
 @pytest.fixture
