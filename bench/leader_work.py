@@ -32,7 +32,7 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
-from kvorum.rest.fastpath import FastPath
+from kvorum.rest.fastpath import FastPath, FastRequest
 from kvorum.rest.types import RestOptions
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.testing.sim_cluster import NODE_OPTIONS
@@ -144,6 +144,7 @@ class _Client:
 
     def __init__(self, puts: _Puts) -> None:
         self.caller = Caller()
+        self.fast_request: FastRequest | None = None
         self._puts = puts
 
     def send(self) -> None:

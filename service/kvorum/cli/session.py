@@ -88,7 +88,7 @@ def access_of(arguments: Namespace) -> Access:
         ca_file=arguments.cacert,
         cert_file=arguments.cert_file,
         key_file=arguments.key_file,
-        **credentials_of(arguments),
+        **credentials_of(arguments),  # type: ignore[typeddict-item]  # mypy wants cluster_uid in it
     )
     if arguments.cluster_uid:
         access["cluster_uid"] = arguments.cluster_uid

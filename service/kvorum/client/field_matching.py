@@ -265,7 +265,7 @@ class Matcher:
         for spelling, field in spellings.items() if self._delimiter else ():
             start = spelling + self._delimiter
             if folded.startswith(start) and any(one.is_container for one in field.choices):
-                splits = (self._config.get("env_nested_max_split") or 0) - 1
+                splits = int(self._config.get("env_nested_max_split") or 0) - 1
                 path = folded.removeprefix(start).split(self._delimiter, splits)
                 for part in reversed(path):
                     value = {part: value}

@@ -108,11 +108,10 @@ class MemoryGuard:
         return max(growths, default=None)
 
     def _fits(self, size_bytes: int) -> bool:
-        if self.use is None:
-            return True
-        self._admitted_bytes += size_bytes
-        if 2 * self._admitted_bytes > self._room_bytes():
-            self._sample()
+        if self.use is not None:
+            self._admitted_bytes += size_bytes
+            if 2 * self._admitted_bytes > self._room_bytes():
+                self._sample()
         return self.use is None or size_bytes <= self._room_bytes()
 
     def _room_bytes(self) -> int:

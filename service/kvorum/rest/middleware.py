@@ -366,8 +366,14 @@ class _Exchange:
             weight = accounts.sampler.message(sent, now_s)
         if weight:
             served = Served(
-                *(context.kv.user, caller_of(self._scope).address, self._operation(context)),
-                *(received, sent, seconds, load.error_of(status), int(is_first)),
+                user=context.kv.user,
+                address=caller_of(self._scope).address,
+                operation=self._operation(context),
+                received_bytes=received,
+                sent_bytes=sent,
+                seconds=seconds,
+                error=load.error_of(status),
+                requests=int(is_first),
                 unsent_bytes=self._scope["state"].get(UNSENT, int),
             )
             accounts.record(served, weight)

@@ -79,7 +79,7 @@ def source_of(user: str, address: str, keys: KeyRange | None) -> Source:
         prefix = prefix[:NAME_BYTES_MAX]  # The range is a prefix, or a later page of one.
         return Source(user, address, folder_of(prefix, 2) or prefix)
     common = commonprefix((start[:NAME_BYTES_MAX], end[:NAME_BYTES_MAX]))  # noqa: RUF071 - keys
-    return Source(user, address, folder_of(common, 2))
+    return Source(user, address, folder_of(common or b"", 2))
 
 
 def folder_of(key: bytes, depth: int) -> bytes:
