@@ -3,6 +3,7 @@
 A failure names its seed, and ``make sim SEED=…`` prints the trace.
 """
 
+import gc
 import secrets
 import subprocess
 import sys
@@ -10,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from kvorum.node.auth.permissions import UserPermissions
+from kvorum.node.service import KvService
 from kvorum.testing.simulation import run_seed
 from tests.simulation import reach
 from tests.support.compiled import skip_if_compiled
@@ -37,3 +40,16 @@ def test_fresh_seeds() -> None:
     first = secrets.randbits(32)
     for seed in (first, first + 1):
         assert run_seed(seed, seconds=30).entries
+
+
+def test_a_run_leaves_no_node_in_memory() -> None:
+    """A long search runs thousands of seeds in one process. This seed enables authentication."""
+
+    def alive() -> int:
+        gc.collect()
+        gc.collect()  # The first collection only finalizes suspended coroutines.
+        return sum(type(one) in (KvService, UserPermissions) for one in gc.get_objects())
+
+    before = alive()
+    run_seed(2, seconds=10)
+    assert alive() <= before

@@ -215,7 +215,7 @@ _CacheKey = bytes | tuple[bytes, PeerCertificate | None]
 """Identifies cached credentials. For a token, it is the Authorization header itself."""
 
 
-class _Session(Struct, frozen=True, gc=False):
+class _Session(Struct, frozen=True):
     """The cached result of authenticating one set of credentials."""
 
     service: KvService
