@@ -7,10 +7,13 @@ on a file or an S3 object, with the node's settings in the environment.
 import asyncio
 import gzip
 import json
+import resource
 from base64 import b64decode
 from collections.abc import Callable, Iterator
+from contextlib import closing
 from itertools import product
 from pathlib import Path
+from secrets import token_hex
 
 import httpx
 import pytest
@@ -111,18 +114,19 @@ def test_every_backup_restores_from_a_file_and_from_s3(
 
 
 def test_a_node_that_cannot_write_to_its_disk_gives_a_backup(
-    source: NodeProcess, tmp_path: Path
+    tmp_path_factory: pytest.TempPathFactory, tmp_path: Path
 ) -> None:
-    snapshots = Path(source.environ["DATA_DIR"], SNAPSHOTS)
-    moved = snapshots.rename(tmp_path / "moved")
-    try:
+    with closing(NodeProcess(tmp_path_factory.mktemp("full"))) as node:
+        node.start(**SMALL_LOG)
+        for number in range(20):
+            assert node.put(f"key{number}", token_hex(15_000)).status_code == 200
+        # A log segment fits in a file of this size, and a snapshot does not.
+        resource.prlimit(node.process.pid, resource.RLIMIT_FSIZE, (200_000, 200_000))
         for words in (("snapshot", "save"), ("backup",)):
-            CommandLine(source.url)(*words, str(tmp_path))
-    finally:
-        moved.rename(snapshots)
+            CommandLine(node.url)(*words, str(tmp_path))
+        eventually("the fallback is logged", lambda: "so it is held in memory" in node.log)
     saved = [load_backup(OsFileSystem(), file, lambda *_: None) for file in tmp_path.iterdir()]
-    assert [backup.machine.get(b"precious") is not None for backup in saved] == [True, True]
-    assert "so it is held in memory" in source.log
+    assert [backup.machine.get(b"key19") is not None for backup in saved] == [True, True]
 
 
 def test_three_nodes_start_from_an_etcd_snapshot_with_its_users(
