@@ -24,7 +24,7 @@ class LoadBench:
     def __init__(self, **changes: object) -> None:
         self.clock, self.registry, self.recorded = FakeClock(), CollectorRegistry(), 0
         context = node_context(options(**changes), self.registry, clock=self.clock)
-        self.accounts = Accounts(context, ())
+        self.accounts, self.timeline = Accounts(context, ()), context.timeline
 
     def serve(self, user: str, key: bytes, size: int = 100, seconds: float = 0.001) -> None:
         weight = self.accounts.sampler.request(size, seconds, self.clock.monotonic_s())
@@ -168,11 +168,26 @@ async def test_a_line_waits_until_the_response_is_sent(caplog: pytest.LogCapture
     bench, unsent = LoadBench(slow_request_bytes=MIB), [MIB]
     served = Served("", "", Operation("Range"), unsent_bytes=lambda: unsent[0])
     with caplog.at_level(logging.INFO, "kvorum.requests"):
-        bench.accounts.record(served, bench.accounts.sampler.request(MIB, 0, 0))
+        weight = bench.accounts.sampler.request(MIB, 0, bench.clock.monotonic_s())
+        bench.accounts.record(served, weight)
         bench.clock.advance(2)
         unsent[0] = 0
         await asyncio.sleep(1)
     assert [vars(record)["sending_ms"] for record in caplog.records] == [2000]
+
+
+def test_a_delay_before_logging_does_not_change_the_phases(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    bench = LoadBench(slow_request_s=0.5)
+    arrived_s = bench.clock.monotonic_s()
+    bench.timeline.round_confirmed(arrived_s + 0.25, arrived_s + 0.75)
+    bench.clock.advance(1.5)
+    weight = bench.accounts.sampler.request(100, 1, arrived_s + 1)
+    with caplog.at_level(logging.INFO, "kvorum.requests"):
+        bench.accounts.record(Served("", "", Operation("Range", Path.READ), seconds=1), weight)
+    [line] = map(vars, caplog.records)
+    assert (line["queued_ms"], line["replicating_ms"], line["applying_ms"]) == (250, 500, 250)
 
 
 def test_a_request_is_matched_with_its_own_batch() -> None:

@@ -47,7 +47,7 @@ class Sampler:
             self._gap -= 1
             return 0.0
         is_notable = seconds >= self._slow_s or size_bytes >= self._large_bytes
-        if is_notable and self._slow_log.reserve(size_bytes):
+        if is_notable and self._slow_log.reserve(size_bytes, now_s):
             return 1.0
         return self.message(size_bytes, now_s)
 

@@ -35,10 +35,15 @@ class SlowLog:
         self._timeline = timeline
         self._full_at_s = [-inf, -inf]  # when the token bucket is full again: slow, large
         self._suppressed = 0
+        self._ready_s = 0.0
 
-    def reserve(self, size_bytes: int) -> bool:
-        """Return whether the rate limit allows a line. If so, :meth:`write` must be next."""
-        now_s, kind = self._clock.monotonic_s(), size_bytes >= self.large_bytes
+    def reserve(self, size_bytes: int, now_s: float) -> bool:
+        """Return whether the rate limit allows a line. If so, :meth:`write` must be next.
+
+        ``now_s`` is the reading that ended the request's duration. A later one would move the
+        request's arrival past the start of its batch.
+        """
+        self._ready_s, kind = now_s, size_bytes >= self.large_bytes
         full_at_s = max(self._full_at_s[kind], now_s) + LINE_INTERVAL_S
         self.is_reserved = full_at_s <= now_s + (BURST_LINES + 0.5) * LINE_INTERVAL_S
         if self.is_reserved:
@@ -49,7 +54,7 @@ class SlowLog:
 
     def write(self, served: Served) -> None:
         """Log a request once its connection has sent the response."""
-        operation, now_s = served.operation, self._clock.monotonic_s()
+        operation, now_s = served.operation, self._ready_s
         fields: dict[str, object] = {
             "user": served.user,
             "address": served.address,
