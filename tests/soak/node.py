@@ -15,10 +15,16 @@ from pathlib import Path
 from typing import Any
 
 from kvorum.cli.main import main
+from kvorum.mvcc.leases import Leases
 
 MUTANT_VARIABLE = "PLANTED_MUTANT"
 BLOCKS = "allocated blocks"
 """All small allocations. They include objects that the garbage collector does not track."""
+_FROZEN_LEASES: list[Leases] = []
+
+
+def _lease_tables() -> list[Leases]:
+    return [each for each in gc.get_objects() if type(each) is Leases]
 
 
 @cache
@@ -27,6 +33,7 @@ def _bounded_caches() -> list[Any]:
     gc.unfreeze()
     kind = type(_bounded_caches)
     found = [each for each in gc.get_objects() if type(each) is kind and each.cache_info().maxsize]
+    _FROZEN_LEASES.extend(_lease_tables())
     gc.collect()
     gc.freeze()
     return found
@@ -36,6 +43,9 @@ def write_census(file: Path) -> None:
     """Count the live objects by type. Those that the first census has frozen are omitted."""
     for each in _bounded_caches():  # They would look like leaks until they are full.
         each.cache_clear()
+    for leases in _FROZEN_LEASES + _lease_tables():  # So would these, which take an hour to fill.
+        leases._ended.clear()
+        leases._ended_before.clear()
     gc.collect()
     blocks = sys.getallocatedblocks()
     types = Counter(map(type, gc.get_objects()))

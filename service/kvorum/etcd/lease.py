@@ -127,7 +127,18 @@ class LeaseIndex:
                 _cache_put(self._found, number, search.found[number])
             elif search.newest is not None:
                 _cache_put(self._missed, number, search.newest)
+        self._drop_outdated_misses()
         return {number: search.found[number] for number in wanted if number in search.found}
+
+    def _drop_outdated_misses(self) -> None:
+        """Drop the oldest misses whose lease is no longer among the newest: they prove nothing."""
+        newest, checked = self._node.newest_leases(), None
+        while self._missed:
+            number, last = next(iter(self._missed.items()))
+            if last is not checked and last in newest:
+                return
+            checked = last
+            del self._missed[number]
 
     def _is_known_missing(self, number: int) -> bool:
         """Return whether an earlier scan still proves that no lease has this numeric ID."""

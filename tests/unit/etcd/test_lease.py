@@ -207,6 +207,16 @@ async def test_a_cached_miss_is_rescanned_after_many_grants() -> None:
     assert found.id == "worker"
 
 
+async def test_outdated_misses_do_not_keep_leases_in_memory() -> None:
+    node = FakeService()
+    node.append(LeaseGrant("first", "first", 60_000))
+    known = LeaseIndex(node)
+    assert [await known.find(number) for number in (1, 2)] == [None, None]
+    node.append(*(LeaseGrant(str(name), f"worker-{name}", 60_000) for name in range(NEWEST_MAX)))
+    assert [await known.find(number) for number in (3, 4)] == [None, None]
+    assert list(known._missed) == [3, 4]
+
+
 async def test_a_long_list_is_made_while_others_are_served() -> None:
     """The list starts with the leases that expire first."""
     node, turns = Counting(), 0
