@@ -167,6 +167,7 @@ class Invariants:
         self._seen: dict[NodeId, _Seen] = {}
         self._disks: dict[NodeId, Durable] = {}
         self._lost_disks: list[tuple[NodeId, Durable]] = []
+        self._damaged: dict[NodeId, int] = {}
         self._failure: InvariantBroken | None = None
         self._now_s = now_s
 
@@ -174,6 +175,11 @@ class Invariants:
         """Start checking a new or restarted node, forgetting its earlier volatile state."""
         self._seen[node.id] = _Seen()
         self._disks[node.id] = node.durable
+        self._damaged.pop(node.id, None)
+
+    def entry_damaged(self, node: NodeId, index: int) -> None:
+        """Record that a fault changed an entry in a node's memory. No other node may have it."""
+        self._damaged[node] = index
 
     def disk_lost(self, node: NodeId) -> None:
         """Record that a node lost its disk.
@@ -240,7 +246,8 @@ class Invariants:
                 self._entries[index, entry.term] = (before, entry)
                 self.born_s[index, entry.term] = self._now_s()
             else:
-                require(known[1] == entry, "log matching", node.id, entry, known[1])
+                if self._damaged.get(node.id) != index:
+                    require(known[1] == entry, "log matching", node.id, entry, known[1])
                 if before is None:
                     return
                 if known[0] is not None:

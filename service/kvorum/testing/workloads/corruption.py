@@ -35,8 +35,7 @@ _KEY: Final = b"corruption/unread"
 _LAST_KEY: Final = b"corruption/last"
 _FILES: Final = {"log file": (WAL, ".wal"), "snapshot file": (SNAPSHOTS, ".snap")}
 PARTS: Final = (*FLIPS, "log entry", *_FILES)
-_DETECTION_S: Final = 90.0
-"""Long enough for a disk scrub that is still pausing after a step on a slow disk."""
+_RECOVERY_S: Final = 90.0
 _LEASE_MS: Final = 600_000
 
 
@@ -45,6 +44,8 @@ class Corruption(Workload):
 
     parts: ClassVar[tuple[str, ...]] = tuple(part for part in PARTS if part != "member")
     """The epilogue's choices. An update of a damaged member record would change the state hash."""
+    detection_s: ClassVar[float] = 900.0
+    """A scrub pauses 300 times as long as it waits for the disk, so a pass can take minutes."""
 
     @classmethod
     def configure(cls, options: ClusterOptions, random: Random) -> ClusterOptions:
@@ -122,8 +123,8 @@ class Corruption(Workload):
             await self._check_stops(machine, node, part)
         machine.crash(power=True)
         self.cluster.start(machine)
-        await self.cluster.until(lambda: machine.node, _DETECTION_S, "a start after corruption")
-        async with asyncio.timeout(_DETECTION_S):
+        await self.cluster.until(lambda: machine.node, _RECOVERY_S, "a start after corruption")
+        async with asyncio.timeout(_RECOVERY_S):
             await self.finish()
 
     async def _prepare(self, node: RunningNode, part: str) -> bool:
@@ -145,6 +146,7 @@ class Corruption(Workload):
         log, index = node.core.state.log, inf
         if part == "log entry":
             index = flip_entry(log)
+            self.cluster.invariants.entry_damaged(node.id, index)
         else:
             FLIPS[part](node.machine, _LAST_KEY)
         if self.random.random() < 0.5:
@@ -165,7 +167,7 @@ class Corruption(Workload):
 
     async def _until(self, condition: Callable[[], object], what: str) -> None:
         """Like the cluster's ``until``, but for conditions that are too costly for every tick."""
-        deadline_s = self.loop.time() + _DETECTION_S
+        deadline_s = self.loop.time() + self.detection_s
         while not condition():
             self.cluster.check()
             require(self.loop.time() < deadline_s, what)
