@@ -40,7 +40,7 @@ class Catalog:
         self._target, self._prefix, self._clock, self._reporter = target, prefix, clock, reporter
         self._lock, self._listing = Lock(), Lock()
         self._files: set[File] = set()
-        self._added: set[File] = set()  # since the current listing began
+        self._added: set[File] = set()  # since the current listing started
         self._origins: dict[str, Origin] = {}  # by file name; some may not be stored yet
         self._stored_origins: set[str] = set()
         self._stale_ms: int | None = None  # when the next listing is due

@@ -37,7 +37,7 @@ def dated(prefix: str, time_ms: int) -> str:
 
 
 class Start(Enum):
-    """How a series, which is an unbroken stream from one process with a steady clock, began."""
+    """How a series started. A series is an unbroken stream from one process with a steady clock."""
 
     GAP = "g"  # The changes before it are not in the target.
     RESTART = "c"
@@ -46,7 +46,7 @@ class Start(Enum):
 
 
 def series_name(timeline: str, start: Start, index: int, token: str) -> str:
-    """Name a series that begins after the log entry ``index``. ``token`` is random."""
+    """Name a series that starts after the log entry ``index``. ``token`` is random."""
     return f"{timeline}_{start.value}{index}_{token}"
 
 
@@ -192,11 +192,11 @@ def decode_merged(file: File, content: bytes) -> Iterator[tuple[File, bytes]]:
 
 
 class Origin(Struct, frozen=True):
-    """What a timeline that began with a restore continues.
+    """What a timeline that started with a restore continues.
 
     ``ancestors`` are the timelines that its first state descends from, oldest first. It has the
     last one's writes up to at least ``revision``. ``ends`` has the log index at which each other
-    timeline in the target ended when this one began.
+    timeline in the target ended when this one started.
     """
 
     ancestors: tuple[str, ...]

@@ -92,7 +92,7 @@ class Timeline:
         )
 
     def supersedes(self, other: "Timeline") -> bool:
-        """Return whether this timeline began with a restore after the end of ``other``."""
+        """Return whether this timeline started with a restore after the end of ``other``."""
         if self.origin is None or other is self or other.end.prefix != self.end.prefix:
             return False
         return any(self.origin.ends.get(one, -1) >= other.end.index for one in other.ids)

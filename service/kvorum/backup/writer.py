@@ -76,7 +76,7 @@ class Writer:
         return age_ms >= (self._lag_ms / 2 if self._queued_bytes else IDLE_MS)
 
     def add(self, file: File, batch: bytes) -> None:
-        """Queue a batch. The first of a series is a segment by itself, which dates the series."""
+        """Queue a batch. The first of a series gets its own segment, which dates the series."""
         is_first, self._series = file.series != self._series, file.series
         with self._lock:
             if is_first or not (self._queue and self._queue[-1].is_open):
