@@ -326,6 +326,7 @@ class StallDetector:
         self._next_transfer_s = self._next_log_s = -inf
         self._is_logged = False  # the current stall
         self.is_disk_stalled = False  # the current write has stalled
+        self._stack = ""  # sampled before the last tick, and not logged yet
         self.stack_since_tick: Callable[[], str] = str
         """Called on each tick. Returns the stack in which the event loop stalled, if known."""
 
@@ -357,8 +358,10 @@ class StallDetector:
 
     def tick(self, late_s: float) -> None:
         """Check for a stalled disk or event loop. ``late_s`` is how late this tick is."""
-        stack = self.stack_since_tick()
+        # A stall inside the previous tick was sampled then, but makes only this tick late.
+        earlier, self._stack = self._stack, self.stack_since_tick()
         if late_s > self._timeout_s:
+            stack, self._stack = self._stack or earlier, ""
             self._metrics.stalls.inc("event_loop")
             _log.warning(
                 "the event loop stalled for longer than an election timeout",

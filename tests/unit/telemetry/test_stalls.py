@@ -36,3 +36,23 @@ def test_a_stall_that_does_not_end_is_logged_once(caplog: pytest.LogCaptureFixtu
         clock.advance(HUNG_S)
         watchdog.check()
     assert caplog.messages == ["the event loop is still stalled"]
+
+
+def test_a_stall_inside_a_tick_is_logged_with_its_stack_at_the_next_tick(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    bench = StallBench()
+    watchdog = StallWatchdog(0.1, bench.clock.monotonic_s)
+    bench.watch.stack_since_tick = watchdog.tick
+
+    def culprit() -> None:
+        bench.clock.advance(2)
+        watchdog.check()
+
+    culprit()  # The driver has already measured how late this tick is.
+    bench.watch.tick(0)
+    bench.watch.tick(2 * TIMEOUT_S)
+    bench.watch.tick(2 * TIMEOUT_S)
+    first, second = (vars(record)["stack"] for record in caplog.records)
+    assert ".culprit (telemetry/test_stalls.py:" in first
+    assert second == ""
