@@ -35,9 +35,11 @@ from kvorum.node.applier import Applier
 from kvorum.node.context import NodeContext
 from kvorum.node.health import StateComparison
 from kvorum.node.housekeeping import PeriodicWork
+from kvorum.node.latency import LatencyMonitor, StallDetector
 from kvorum.node.linearizable import LinearizableReads
-from kvorum.node.log_time import INTERNAL_TICKET, Stamps
+from kvorum.node.log_time import INTERNAL_TICKET, EmptyBatches, Stamps
 from kvorum.node.monitoring import NodeObserver, WaitTimes
+from kvorum.node.overview import Reports
 from kvorum.node.ports import Clock
 from kvorum.node.proposals import SMALL_BATCH_BYTES, Proposals
 from kvorum.node.snapshots import SnapshotReceiver
@@ -285,7 +287,11 @@ class Driver:
         reads: LinearizableReads,
         receiver: SnapshotReceiver,
         state_check: StateComparison,
+        reports: Reports,
         periodic: PeriodicWork,
+        empty_batches: EmptyBatches,
+        monitor: LatencyMonitor,
+        stall: StallDetector,
         observer: NodeObserver,
         timing: WaitTimes,
         stamps: Stamps,
@@ -304,7 +310,11 @@ class Driver:
         self._leadership = context.leadership
         self._receiver = receiver
         self._state_check = state_check
+        self._reports = reports
         self._periodic = periodic
+        self._empty_batches = empty_batches
+        self._monitor = monitor
+        self._stall = stall
         self._fence = context.fence
         self._observer = observer
         self._metrics = context.metrics.raft
@@ -382,7 +392,7 @@ class Driver:
     # --- One step ----------------------------------------------------------------------
 
     def _step(self) -> None:
-        state, scheduler, periodic = self._state, self._scheduler, self._periodic
+        state, scheduler = self._state, self._scheduler
         scheduler.is_batch_in_flight = False  # Recomputed at the end of the step.
         has_ticked = self._feed_core()
         self._process(self._core.ready(committed_max=0))
@@ -390,9 +400,7 @@ class Driver:
             self._apply()
         if self._reads.pending:
             self._reads.serve(self._applier.applied)
-        if periodic.changes.pending or periodic.handover.waiting:
-            periodic.changes.settle()
-            periodic.handover.settle()
+        self._periodic.settle()
         if state.membership is not self._membership or self._is_removed:
             self._note_membership()
         if self._saving is not None and self._written is None:
@@ -426,7 +434,7 @@ class Driver:
         if leadership.leader is not None and (
             self._proposals.queue
             or self._reads.pending
-            or self._periodic.empty_batches.is_due
+            or self._empty_batches.is_due
             or leadership.freshness.needs_confirmation
         ):
             self._propose()
@@ -466,9 +474,9 @@ class Driver:
                 case StateHash():
                     self._state_check.heard(message)
                 case StatusNote():
-                    self._periodic.reports.heard(message)
+                    self._reports.heard(message)
                 case RequestVote() | VoteResponse():
-                    self._periodic.monitor.received(message)
+                    self._monitor.received(message)
                     step(message)
                 case _:
                     step(message)
@@ -506,7 +514,7 @@ class Driver:
         self._proposals.expire()
         self._reads.expire()
         self._periodic.tick(self._ticker.late_s)
-        self._is_slow = self._periodic.monitor.is_slow()
+        self._is_slow = self._monitor.is_slow()
 
     def _probe_freshness(self) -> None:
         """Request a read index to measure how stale this node is (:mod:`kvorum.node.leader`)."""
@@ -518,14 +526,13 @@ class Driver:
         """Propose the queued writes unless they must wait, and request a read index if needed."""
         if self._leadership.freshness.needs_confirmation:
             self._probe_freshness()
-        has_work = self._proposals.queue or self._periodic.empty_batches.is_due
+        has_work = self._proposals.queue or self._empty_batches.is_due
         if has_work and not (self._batch_delay.is_active or self._is_batch_in_flight()):
             self._propose_batches()
         if self._reads.pending and (ticket := self._reads.take_ticket()) is not None:
             self._core.read_index(ticket)
 
     def _propose_batches(self) -> None:
-        empty_batches = self._periodic.empty_batches
         if self._is_slow and self._queued_ticks < _SLOW_BATCH_TICKS and self._proposals.queue:
             return
         self._ticks_since_batch = 0
@@ -533,10 +540,10 @@ class Driver:
         batches = self._proposals.take_batches(stamp)
         for ticket, data in batches:
             self._core.propose(ticket, data)
-        if empty_batches.is_due:  # Any batch advances log time, so an empty one is a fallback.
-            if not batches:
+        if self._empty_batches.is_due:
+            if not batches:  # Any batch advances log time, so an empty one is a fallback.
                 self._core.propose(INTERNAL_TICKET, encode_batch((), stamp))
-            empty_batches.proposed(self._state.log.last_index)
+            self._empty_batches.proposed(self._state.log.last_index)
 
     def _process(self, ready: Ready) -> None:
         """Send the core's messages, and pass its other output to the components."""
@@ -546,22 +553,19 @@ class Driver:
         if ready.messages:
             self._peers.send(ready.messages)  # Overlaps with the sync (§10.2.1).
             if state.leader is None:
-                self._periodic.monitor.sent(ready.messages)
+                self._monitor.sent(ready.messages)
         if state.role is Role.LEADER:
             self._timing.update(ready.messages)
             self._schedule_notice()
         self._saving = ready.save or self._saving
         for event in ready.events:
             self._observer.event(event)
-            self._periodic.roles.update()
             self._is_removed = self._is_removed or event.kind is EventKind.REMOVED
         for receipt in ready.receipts:
             self._proposals.on_receipt(receipt, self._applier.applied)
-            self._periodic.changes.on_receipt(receipt)
         if ready.chunks:
             self._receiver.collect(ready.chunks[-1])
-        for wanted in ready.chunks_wanted:
-            self._periodic.sender.want(wanted)
+        self._periodic.on_ready(ready)
         for read in ready.read_states:
             self._reads.on_read_state(read)
             self._leadership.freshness.on_read_state(state.log, read, state.term)
@@ -623,14 +627,14 @@ class Driver:
         if self._tracing is not None:
             self._tracing.saving(save.entries, self._written)
         self._ticks_since_batch = 0
-        self._periodic.stall.write_started()
+        self._stall.write_started()
         self._written.add_done_callback(self._scheduler.step_now)
 
     def _finish_save(self, written: "Future[None]") -> None:
         """Report a completed log write to the core. A failed write raises and is never retried."""
         save, self._saving, self._written = self._saving, None, None
         assert save is not None, "only a save is written"
-        self._periodic.stall.write_ended()
+        self._stall.write_ended()
         written.result()
         self._core.advance(save)  # Releases votes and acknowledgements (§3.8).
 
@@ -651,6 +655,6 @@ class Driver:
         if state.membership is not self._membership:
             self._membership = state.membership
             self._peers.set_members(state.memberships.latest_index, state.membership.members)
-            self._periodic.progress.forget_removed(state.membership.members)
+            self._periodic.on_membership(state.membership)
         if self._is_removed and not self._core.has_more():
             self._fence.raise_for("it was removed from the cluster")

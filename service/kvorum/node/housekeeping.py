@@ -27,13 +27,15 @@ from kvorum.node.limit_monitor import LimitMonitor
 from kvorum.node.log_time import INTERNAL_TICKET, EmptyBatches, LeaseGrace
 from kvorum.node.membership import LeadershipTransfer, MembershipChanges
 from kvorum.node.options import NodeOptions
-from kvorum.node.overview import Reports, RoleHistory
+from kvorum.node.overview import RoleHistory
 from kvorum.node.progress import ProgressTracker
 from kvorum.node.proposals import Proposals
 from kvorum.node.quarantine import Quarantine
 from kvorum.node.snapshots import SnapshotSender
 from kvorum.node.watches.hub import IsolationMonitor
 from kvorum.raft.log import RaftLog
+from kvorum.raft.membership import Membership
+from kvorum.raft.messages import Ready
 from kvorum.raft.types import EntryKind, Role
 
 _log = logging.getLogger("kvorum.node")
@@ -236,7 +238,7 @@ class SelfIntroduction:
 
 
 class PeriodicWork(Struct, eq=False, kw_only=True):
-    """The components with periodic work, and the order in which the driver runs them."""
+    """The components with background work. The driver calls only the methods of this class."""
 
     empty_batches: EmptyBatches
     stall: StallDetector
@@ -254,7 +256,6 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
     token_uses: TokenUsage
     sender: SnapshotSender
     roles: RoleHistory
-    reports: Reports
     quarantine: Quarantine
     progress: ProgressTracker
     log_memory: LogMemory
@@ -281,6 +282,24 @@ class PeriodicWork(Struct, eq=False, kw_only=True):
         self.token_uses.tick()
         self.log_memory.tick()
         self.roles.update()
+
+    def on_ready(self, ready: Ready) -> None:
+        """Pass on the core's output that concerns roles, membership changes and snapshots."""
+        if ready.events:
+            self.roles.update()
+        for receipt in ready.receipts:
+            self.changes.on_receipt(receipt)
+        for wanted in ready.chunks_wanted:
+            self.sender.want(wanted)
+
+    def on_membership(self, membership: Membership) -> None:
+        self.progress.forget_removed(membership.members)
+
+    def settle(self) -> None:
+        """Respond to the membership changes and the leadership transfer that have ended."""
+        if self.changes.pending or self.handover.waiting:
+            self.changes.settle()
+            self.handover.settle()
 
     def close(self) -> None:
         self.changes.close()

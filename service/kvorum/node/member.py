@@ -222,6 +222,7 @@ class Member:
         )
 
         self.periodic = self._periodic_work()
+        self.reports = self._reports()
         self.auth = Authenticator(context, self._components(), self.periodic.token_uses)
         self.service = self.auth.anonymous
         self.driver = self._driver()
@@ -229,8 +230,7 @@ class Member:
         self.fence.when_lowered(self._on_fence_lowered)
         self.quarantine.recall()
         self.state_check.recall()
-        newest = ports.snapshots.newest
-        if newest is not None:
+        if (newest := ports.snapshots.newest) is not None:
             self._offer(newest)
 
     # --- Lifecycle ---------------------------------------------------------------------
@@ -334,12 +334,11 @@ class Member:
         self.proposals.writes.admission = monitor.writes
         return monitor
 
-    def _periodic_work(self) -> PeriodicWork:
+    def _reports(self) -> Reports:
         context = self._context
-        roles = RoleHistory(context.core.state, context.clock)
         own_report = OwnReport(
             context,
-            roles,
+            self.periodic.roles,
             self.stall,
             self.state_check,
             self._ports.host,
@@ -347,6 +346,11 @@ class Member:
             self.suspects,
             self.limits.issues,
         )
+        load = LoadExchange(context, Accounts(context, self.hub.watches))
+        return Reports(context, own_report, load)
+
+    def _periodic_work(self) -> PeriodicWork:
+        context = self._context
         uid_writes = InternalWrites("cluster-uid", self.options, self.proposals)
         return PeriodicWork(
             empty_batches=EmptyBatches(context, stamps=self.stamps),
@@ -364,12 +368,9 @@ class Member:
             cluster_uid=ClusterUid(context, propose=uid_writes.write),
             full_store=FullStore(context),
             sender=SnapshotSender(context, request_snapshot=self._taker.request_snapshot),
-            roles=roles,
+            roles=RoleHistory(context.core.state, context.clock),
             log_memory=self._log_memory,
             limits=self.limits,
-            reports=Reports(
-                context, own_report, LoadExchange(context, Accounts(context, self.hub.watches))
-            ),
             quarantine=self.quarantine,
             progress=self.progress,
         )
@@ -413,9 +414,9 @@ class Member:
             backups=self._backups,
             drain=drain,
             readiness=readiness,
-            reports=self.periodic.reports,
+            reports=self.reports,
             limits=self.limits,
-            accounts=self.periodic.reports.load.accounts,
+            accounts=self.reports.load.accounts,
             new_request_id=self._new_request_id,
             audit=self._ports.audit,
         )
@@ -433,7 +434,11 @@ class Member:
             reads=self.reads,
             receiver=self._receiver,
             state_check=self.state_check,
+            reports=self.reports,
             periodic=self.periodic,
+            empty_batches=empty_batches,
+            monitor=self._monitor,
+            stall=self.stall,
             observer=NodeObserver(context.metrics.raft, context.name_of),
             timing=WaitTimes(context),
             stamps=self.stamps,
