@@ -6,8 +6,8 @@ from base64 import b64decode, b64encode
 from itertools import chain
 from pathlib import Path
 
-from kvorum.cli.migration import KvorumStore
 from kvorum.client import AsyncClient
+from kvorum.migration.kvorum_store import KvorumStore
 from tests.etcd import moves, servers
 from tests.support.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess

@@ -2,64 +2,33 @@
 
 Control characters in stored text are escaped before they reach a terminal.
 """
+# ruff: noqa: PLC0414  # Commands import all formatting helpers from here.
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from importlib.util import find_spec
-from itertools import accumulate, takewhile
 from math import inf
 from queue import Empty, SimpleQueue
 from time import monotonic
 from typing import Final, TypeVar
-from unicodedata import category, east_asian_width
 
 import msgspec
 
+from kvorum.bulk.ports import Progress as Progress
+from kvorum.bulk.writers import value_fields as value_fields
 from kvorum.cli.console import Console
 from kvorum.client.model import KeyValue
-
-ELLIPSIS = "…"
-
-
-def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
-    r"""Replace control characters, line separators and surrogates with escapes such as ``\x1b``."""
-    if text.isprintable():
-        return text
-    return "".join(
-        char
-        if char in keep or char.isprintable() or category(char) == "Zs"
-        else char.encode("unicode_escape", "backslashreplace").decode("ascii")
-        for char in text
-    )
+from kvorum.text import counted as counted
+from kvorum.text import json_line as json_line
+from kvorum.text import on_one_line
+from kvorum.text import printable as printable
+from kvorum.text import shortened as shortened
+from kvorum.text import width_of as width_of
 
 
 def printable_lines(text: str) -> str:
     """Escape unprintable characters, but keep newlines and tabs."""
     return printable(text, keep=frozenset("\n\t"))
-
-
-def counted(count: int, noun: str, nouns: str = "") -> str:
-    """Format a count with its noun, such as ``1 key`` or ``2 keys``."""
-    return f"{count} {noun if count == 1 else nouns or f'{noun}s'}"
-
-
-def width_of(text: str) -> int:
-    """Return the width in terminal cells. Wide characters take two, combining marks none."""
-    return len(text) if text.isascii() else sum(map(_cells, text))
-
-
-def _cells(char: str) -> int:
-    if east_asian_width(char) in "WF":
-        return 2
-    return 0 if category(char) in {"Mn", "Me"} else 1
-
-
-def shortened(text: str, width: int) -> str:
-    """Truncate text to ``width`` terminal cells, ending with an ellipsis if it is cut."""
-    if width_of(text) <= width:
-        return text
-    ends = accumulate(map(_cells, text))
-    return text[: sum(1 for _ in takewhile(lambda end: end < width, ends))] + ELLIPSIS
 
 
 def columns(rows: Iterable[Sequence[str]], widths: Sequence[int] = ()) -> list[str]:
@@ -76,30 +45,9 @@ def _padded(cell: str, width: int) -> str:
     return cell + " " * (width - width_of(cell))
 
 
-def json_line(value: object) -> str:
-    """Encode a value as one line of JSON, even if it contains stored multi-line JSON."""
-    return _on_one_line(msgspec.json.encode(value)).decode()
-
-
-def _on_one_line(raw: bytes) -> bytes:
-    """Remove the whitespace between the tokens of multi-line JSON."""
-    return msgspec.json.format(raw, indent=-1) if b"\n" in raw or b"\r" in raw else raw
-
-
 def json_block(value: object) -> str:
     """Encode a value as indented JSON."""
     return msgspec.json.format(msgspec.json.encode(value), indent=2).decode()
-
-
-def value_fields(item: KeyValue) -> dict[str, object]:
-    """Return the JSON fields for a value: ``value``, or ``valueBase64`` and ``contentType``.
-
-    The result is empty for a keys-only read. JSON is passed through unparsed, so numbers keep all
-    their digits.
-    """
-    if item.is_json:
-        return {"value": msgspec.Raw(item.raw)} if item.raw else {}
-    return {"valueBase64": item.raw, "contentType": item.content_type}
 
 
 def as_fields(item: KeyValue) -> dict[str, object]:
@@ -118,7 +66,7 @@ def as_fields(item: KeyValue) -> dict[str, object]:
 def value_text(item: KeyValue) -> str:
     """Return a value as text: JSON on one line, UTF-8 as it is, or a summary of binary data."""
     if item.is_json:
-        return _on_one_line(item.raw).decode(errors="replace")
+        return on_one_line(item.raw).decode(errors="replace")
     try:
         return item.raw.decode()
     except UnicodeDecodeError:
@@ -167,10 +115,6 @@ LINES_EVERY_S = 5.0
 FAILURES_SHOWN_MAX = 100
 
 T = TypeVar("T")
-
-
-Progress = Callable[[int], None]
-"""A callback that receives the total amount of work done so far."""
 
 
 @contextmanager

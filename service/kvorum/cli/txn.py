@@ -12,17 +12,19 @@ from typing import Any
 import msgspec
 from msgspec import Raw
 
+from kvorum.bulk.ports import STANDARD_INPUT
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import usage_error
 from kvorum.cli.output import as_fields, json_block, printable, value_text
 from kvorum.cli.parsers.common import duration_s
 from kvorum.cli.session import warn_of_replay, with_client
-from kvorum.cli.values import STANDARD_INPUT, as_string, json_text, lenient, read_file, warn_of_file
+from kvorum.cli.values import as_string, lenient, read_file, warn_of_file
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.model import OpResult, TxnResult
 from kvorum.client.txn import Comparison, Delete, Get, Operation, Put
 from kvorum.saved_text import decoded, with_home
+from kvorum.text import json_text
 
 # --- Line-based syntax -----------------------------------------------------------------------
 #

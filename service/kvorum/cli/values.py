@@ -11,15 +11,13 @@ from typing import NamedTuple
 
 import msgspec
 
+from kvorum.bulk.ports import STANDARD_INPUT
 from kvorum.cli.console import Console
 from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.client.model import JSON_TYPE
+from kvorum.client.request import RAW_TYPE
 from kvorum.saved_text import decoded, with_home
-
-BYTES_TYPE = "application/octet-stream"
-STANDARD_INPUT = "-"
-
-_check = msgspec.json.Decoder(msgspec.Raw).decode
+from kvorum.text import json_text
 
 
 class Value(NamedTuple):
@@ -27,16 +25,6 @@ class Value(NamedTuple):
 
     raw: bytes
     content_type: str = JSON_TYPE
-
-
-def json_text(text: str) -> bytes:
-    """Return the text as bytes. Raise ValueError unless it is one JSON value (NaN is invalid)."""
-    try:
-        raw = text.strip().encode()
-        _check(raw)
-    except (msgspec.DecodeError, RecursionError) as error:
-        raise ValueError(str(error)) from error
-    return raw
 
 
 def lenient(text: str) -> bytes:
@@ -135,7 +123,7 @@ def _from_bytes(raw: bytes, arguments: Namespace) -> Value:
     """Convert the bytes of a file or stdin to a value to store: binary unless options say JSON."""
     is_json = arguments.json or arguments.content_type == JSON_TYPE
     if not arguments.string and not is_json:
-        return Value(raw, arguments.content_type or BYTES_TYPE)
+        return Value(raw, arguments.content_type or RAW_TYPE)
     if arguments.content_type not in (None, JSON_TYPE):
         raise usage_error(
             "--content-type applies to bytes and cannot be combined with --string or --json"

@@ -18,7 +18,8 @@ import sys
 from importlib.abc import MetaPathFinder
 
 OURS = ("kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.saved_text", "kvorum.addresses",
-    "kvorum.health_issues", "kvorum.load_report", "kvorum.member_status", "kvorum.sizes")
+    "kvorum.health_issues", "kvorum.load_report", "kvorum.member_status", "kvorum.sizes",
+    "kvorum.bulk", "kvorum.text")
 LIBRARIES = {"httptools", "httpx", "httpx_sse", "msgspec", "httpcore", "h11", "anyio", "idna",
     "certifi", "typing_extensions", "sniffio"}
 

@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 from pydantic import AliasChoices, AliasPath, BaseModel, Field, Json, RootModel, SecretStr
 from pydantic_settings import BaseSettings, NoDecode
 
-from kvorum.cli.file_formats import Entry, flattened, read_entries
+from kvorum.bulk.readers import Entry, flattened, read_entries
 from kvorum.client import TypeMismatch
 from kvorum.client.fields import Fields
 from kvorum.client.model import KeyValue

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from msgspec import Struct
 
-from kvorum.cli.importing import SUFFIX
+from kvorum.bulk.importer import SUFFIX
 from tests.support.command_line import TIMEOUT_S, CommandLine
 
 pytestmark = pytest.mark.deploy

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from kvorum.cli.errors import CommandFailed
-from kvorum.cli.file_formats import Entry
-from kvorum.cli.replacing import Replacement
+from kvorum.bulk.errors import BulkError
+from kvorum.bulk.readers import Entry
+from kvorum.bulk.replacing import Replacement
 from kvorum.client import Client
 from tests.support.command_line import CommandLine
 from tests.support.nodes import NodeProcess
@@ -154,7 +154,7 @@ class TestReplace:
         monkeypatch.setattr(client, "txn", interfere)
         entries = {own + name: Entry(1, own + name, b"1") for name in ("same", "new")}
         if interference == "put forever":
-            with pytest.raises(CommandFailed, match="another client keeps changing"):
+            with pytest.raises(BulkError, match="another client keeps changing"):
                 Replacement(client, own, entries).run()
         else:
             Replacement(client, own, entries).run()

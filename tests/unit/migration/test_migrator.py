@@ -6,7 +6,6 @@ from contextlib import asynccontextmanager, nullcontext
 
 import pytest
 
-from kvorum.cli.migrator import Callbacks, Migrator
 from kvorum.etcd.remote import (
     Entry,
     Mark,
@@ -15,9 +14,10 @@ from kvorum.etcd.remote import (
     Unreachable,
     WriteRejected,
 )
+from kvorum.migration.migrator import Callbacks, Migrator
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
-from tests.unit.cli.migration.memory_store import MemoryStore
+from tests.unit.migration.memory_store import MemoryStore
 
 MARK = b"_moves/old/"
 

@@ -5,13 +5,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from kvorum.cli.batching import OPERATIONS_MAX, batches
-from kvorum.cli.errors import failed, partial_failure
-from kvorum.cli.file_formats import LOCK_PREFIXES, Entry
-from kvorum.cli.output import counted, printable, shortened
+from kvorum.bulk.batching import OPERATIONS_MAX, batches
+from kvorum.bulk.errors import BulkError, PartlyApplied
+from kvorum.bulk.readers import LOCK_PREFIXES, Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, TooLarge
 from kvorum.client.txn import Write, delete, keys, put
+from kvorum.text import counted, printable, shortened
 
 ATTEMPTS_MAX = 5
 _POSITION = re.compile(r"then\[(\d+)\]\.put\.(.*)")
@@ -76,7 +76,7 @@ def difference(client: Client, prefix: str, entries: Entries) -> Difference:
     for item in items:
         entry = entries.get(item.key)
         if item.key_bytes is not None:
-            raise failed(
+            raise BulkError(
                 f"the key {printable(item.key)} is not UTF-8; delete it with etcdctl, or delete "
                 "the whole prefix with `kvorum del --prefix`"
             )
@@ -101,7 +101,7 @@ class Replacement:
     """The revisions of its writes."""
 
     def run(self) -> int:
-        """Return a revision at which the keys equal the entries. Raises ``CommandFailed``."""
+        """Return a revision at which the keys equal the entries. Raises ``BulkError``."""
         hint = "Run the same command again to finish."
         try:
             for _ in range(ATTEMPTS_MAX):
@@ -111,8 +111,8 @@ class Replacement:
             if not self.revisions:
                 raise
             done = f"{self.prefix} was partly replaced, in {counted(len(self.revisions), 'write')}"
-            raise partial_failure(error, done, hint=hint) from error
-        raise failed(f"another client keeps changing the keys below {self.prefix}", hint=hint)
+            raise PartlyApplied(done, error, hint=hint) from error
+        raise BulkError(f"another client keeps changing the keys below {self.prefix}", hint=hint)
 
     def _attempt(self) -> int | None:
         """Write the difference. Return None if another client has interfered."""
@@ -132,7 +132,7 @@ class Replacement:
             if position := _POSITION.match(str(error)):
                 entry = changes[int(position[1])]
                 reason = f"{shortened(printable(entry.key), 80)}: the {position[2]}"
-                raise failed(f"line {entry.line}: {reason}; nothing was changed") from error
+                raise BulkError(f"line {entry.line}: {reason}; nothing was changed") from error
             self._write_batches(changes)
             return self._confirmed()
         if not result.succeeded:

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from kvorum.cli.file_formats import Entry
+from kvorum.bulk.readers import Entry
 
 OPERATIONS_MAX = 512
 """The most operations and comparisons in a transaction."""

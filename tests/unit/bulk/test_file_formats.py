@@ -10,9 +10,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.cli.errors import CommandFailed
-from kvorum.cli.exporting import lines_of
-from kvorum.cli.file_formats import (
+from kvorum.bulk.errors import BulkError
+from kvorum.bulk.readers import (
     Content,
     Entry,
     InvalidEntry,
@@ -21,6 +20,7 @@ from kvorum.cli.file_formats import (
     format_of,
     read_entries,
 )
+from kvorum.bulk.writers import lines_of
 from kvorum.client.model import KeyValue
 
 
@@ -200,7 +200,7 @@ class TestLines:
         assert read(line, "jsonl") == [Entry(1, "a", b"1")]
 
     def test_a_line_without_an_end_is_bounded(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr("kvorum.cli.file_formats.LINE_CHARS_MAX", 100)
+        monkeypatch.setattr("kvorum.bulk.readers.LINE_CHARS_MAX", 100)
         with pytest.raises(Unreadable, match="line 2: the entry is longer"):
             read('{"key": "b", "value": 2}\n' + "x" * 200, "jsonl")
         with pytest.raises(Unreadable, match="line 2: the entry is longer"):
@@ -435,7 +435,7 @@ class TestYaml:
 
     def test_without_pyyaml(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setitem(sys.modules, "yaml", None)
-        with pytest.raises(CommandFailed, match="pip install pyyaml"):
+        with pytest.raises(BulkError, match="pip install pyyaml"):
             read("a: 1", "yaml")
 
 
@@ -541,7 +541,7 @@ class TestWhatAFormatCannotSay:
         ],
     )
     def test_is_refused_by_name(self, one: KeyValue, form: str, words: str) -> None:
-        with pytest.raises(CommandFailed) as caught:
+        with pytest.raises(BulkError) as caught:
             list(lines_of([one], form))
         assert str(caught.value).startswith(words)
 

@@ -9,10 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.cli.batching import BATCH_BYTES_MAX, Batch, batches
-from kvorum.cli.errors import CommandFailed
-from kvorum.cli.file_formats import Entry
-from kvorum.cli.importing import (
+from kvorum.bulk.batching import BATCH_BYTES_MAX, Batch, batches
+from kvorum.bulk.errors import BulkError
+from kvorum.bulk.importer import (
     Failure,
     Importer,
     ImportState,
@@ -20,6 +19,7 @@ from kvorum.cli.importing import (
     load_state,
     save_state,
 )
+from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Full, InvalidRequest, NotSignedIn, Unavailable
 from kvorum.client.txn import Put
@@ -198,5 +198,5 @@ class TestState:
     )
     def test_of_another_import(self, tmp_path: Path, other: Job, words: str) -> None:
         save_state(tmp_path / "s", ImportState(JOB, done=3))
-        with pytest.raises(CommandFailed, match=words):
+        with pytest.raises(BulkError, match=words):
             load_state(tmp_path / "s", other)

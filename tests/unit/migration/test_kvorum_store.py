@@ -3,9 +3,9 @@
 import httpx
 import pytest
 
-from kvorum.cli.migration import KvorumStore
 from kvorum.client.errors import NotSignedIn
 from kvorum.etcd.remote import Entry, Mark, WriteRejected
+from kvorum.migration.kvorum_store import KvorumStore
 from tests.unit.client.scripted import make_client, refusal
 
 

@@ -9,14 +9,14 @@ from collections.abc import Iterator, Sequence
 from secrets import token_urlsafe
 from typing import Final
 
-from kvorum.cli.file_formats import LOCK_PREFIXES
-from kvorum.cli.output import counted
+from kvorum.bulk.readers import LOCK_PREFIXES
 from kvorum.client import AsyncClient
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Permission, Role, User
 from kvorum.etcd.remote import ALL, StoreFailed, Unreachable
 from kvorum.etcd.remote_auth import EtcdAuth, Grant
 from kvorum.mvcc.types import prefix_range
+from kvorum.text import counted
 
 ROOT: Final = "root"
 NAMES_SHOWN: Final = 20

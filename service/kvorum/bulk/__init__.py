@@ -1,0 +1,9 @@
+"""Importing keys from files and exporting them. The `kvorum` command only parses and prints.
+
+- ``readers``, ``writers``: the file formats.
+- ``source``: the input of an import, with its encoding, format and conversions.
+- ``importing``: the steps of an import, which ``importer`` or ``replacing`` then writes.
+- ``exporting``: the selection of keys, and the output file.
+
+This package is part of kvorum-client, so it must not import the server's dependencies.
+"""

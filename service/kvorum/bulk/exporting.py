@@ -1,0 +1,134 @@
+"""An export: read keys at one revision, select them, and write them to a file."""
+
+import os
+import re
+import stat
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import chain
+from pathlib import Path
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from kvorum.bulk.errors import BulkError
+from kvorum.bulk.ports import Progress, Reporter
+from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, Skipped
+from kvorum.bulk.writers import lines_of
+from kvorum.client import Client
+from kvorum.client.model import KeyValue
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.new_file import resolve_links, write_advice, written
+
+_ETCD_LEASE = re.compile("[0-9a-f]{16}")
+
+
+@dataclass(frozen=True, kw_only=True)
+class ExportOptions:
+    """What to write. ``strip`` removes the prefix, and ``leased`` includes keys with a lease."""
+
+    form: str
+    prefix: str = ""
+    strip: bool = False
+    leased: bool = False
+
+
+class Listing(NamedTuple):
+    """The keys to export. ``revision`` is 0 if it is known only once ``items`` were read."""
+
+    revision: int
+    total: int
+    items: Iterable[KeyValue]
+
+
+def list_prefix(client: Client, prefix: str, revision: int, timeout_s: float) -> Listing:
+    """List the keys with a prefix at a revision (0 for the latest). The timeout is per page."""
+    total = client.count(prefix=prefix, revision=revision)
+    return Listing(
+        revision, total, client.range(prefix=prefix, revision=revision, timeout_s=timeout_s)
+    )
+
+
+def list_ranges(
+    client: Client, ranges: Sequence[tuple[str | None, str | None]], revision: int, timeout_s: float
+) -> Listing:
+    """List several ranges, each given by its start and end, at the same revision."""
+    first = client.range(start=ranges[0][0], end=ranges[0][1], limit=1, keys_only=True)
+    list(first)  # Its revision is known after it was read.
+    revision = revision or first.revision or 0
+    total = sum(client.count(start=start, end=end, revision=revision) for start, end in ranges)
+    parts = (
+        client.range(start=start, end=end, revision=revision, timeout_s=timeout_s)
+        for start, end in ranges
+    )
+    return Listing(revision, total, chain.from_iterable(parts))
+
+
+class FileExport:
+    """One export. It counts the keys that it writes and skips."""
+
+    def __init__(self, options: ExportOptions, reporter: Reporter) -> None:
+        self.exported = 0
+        self.skipped = Skipped()
+        self._options = options
+        self._reporter = reporter
+
+    def run(self, listing: Listing, write: Callable[[Iterable[bytes]], None]) -> int:
+        """Pass the file's lines to ``write``, and return the revision of the keys."""
+        with self._reporter.progress("exporting", listing.total) as on_progress:
+            selected = self._selected(listing.items, on_progress)
+            write(map(str.encode, lines_of(selected, self._options.form)))
+        return getattr(listing.items, "revision", 0) or listing.revision
+
+    def _selected(self, items: Iterable[KeyValue], on_progress: Progress) -> Iterator[KeyValue]:
+        prefix, leased = self._options.prefix, self._options.leased
+        strip = len(prefix) if self._options.strip else 0
+        internal = () if prefix.startswith(INTERNAL_PREFIXES) else INTERNAL_PREFIXES
+        for number, item in enumerate(items, 1):
+            if _is_lock_key(item) or (item.lease and not leased):
+                self.skipped.leased += 1
+            elif item.key.startswith(internal):
+                self.skipped.records += 1
+            elif item.key_bytes is not None:
+                self.skipped.not_utf8 += 1
+                self._reporter.failure(item.key, "the key is not UTF-8")
+            else:
+                self.exported += 1
+                yield replace(item, key=item.key[strip:]) if strip else item
+            on_progress(number)
+
+
+def _is_lock_key(item: KeyValue) -> bool:
+    """Return whether a key belongs to a lock or election, in kvorum's or etcd's key layout."""
+    of_etcd = _ETCD_LEASE.fullmatch(item.lease) and item.key.endswith(f"/{item.lease.lstrip('0')}")
+    return bool(of_etcd) or item.key.startswith(LOCK_PREFIXES)
+
+
+def write_file(path: Path, parts: Iterable[bytes]) -> None:
+    """Replace a file atomically, or write to a pipe. Raises :class:`BulkError`."""
+    try:
+        if path.exists() and not path.is_file():  # a pipe or terminal cannot be replaced
+            with path.open("wb") as out:
+                out.writelines(parts)
+            return
+        target = resolve_links(path)
+        with written(OsFileSystem(), target, parts) as unfinished:
+            _copy_owner_and_mode(unfinished, target)
+    except OSError as error:
+        text = f"{path} cannot be written: {error.strerror or error}"
+        raise BulkError(text, hint=write_advice(path, error)) from error
+
+
+def _copy_owner_and_mode(new: Path, old: Path) -> None:
+    """Copy the owner and mode of the file being replaced, or apply the umask if there is none."""
+    try:
+        status = old.stat()
+    except FileNotFoundError:
+        mask = os.umask(0o077)
+        os.umask(mask)
+        new.chmod(0o666 & ~mask)
+        return
+    with suppress(PermissionError):  # an unprivileged user keeps ownership
+        os.chown(new, status.st_uid, status.st_gid)
+    new.chmod(stat.S_IMODE(status.st_mode))

@@ -1,0 +1,285 @@
+"""An import: validate a file, write it in batches, and resume if interrupted."""
+
+import os
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager
+from dataclasses import dataclass
+from itertools import islice
+from pathlib import Path
+from typing import NamedTuple
+
+from kvorum.bulk.batching import OPERATIONS_MAX, batches
+from kvorum.bulk.errors import BulkError, InvalidOption
+from kvorum.bulk.importer import (
+    SUFFIX,
+    Failure,
+    Importer,
+    ImportState,
+    Job,
+    job_of,
+    load_state,
+    save_state,
+)
+from kvorum.bulk.ports import Reporter
+from kvorum.bulk.readers import (
+    Entry,
+    InvalidEntry,
+    Skipped,
+)
+from kvorum.bulk.replacing import Entries, Replacement, difference, overlaps
+from kvorum.bulk.source import Source
+from kvorum.client import Client
+from kvorum.client.errors import (
+    ClientError,
+    InvalidRequest,
+    PermissionDenied,
+    Refused,
+)
+from kvorum.client.txn import key
+from kvorum.storage.new_file import with_ending
+from kvorum.text import printable
+
+PARALLEL_MAX = 64
+LAST_KEYS = 100
+"""How many keys before the saved position are checked. If all are gone, the import restarts."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class ImportOptions:
+    """How to write the entries. ``again`` ignores the position of an interrupted import."""
+
+    batch: int
+    parallel: int
+    replace: bool = False
+    dry_run: bool = False
+    again: bool = False
+
+
+class Replaced(NamedTuple):
+    """The effect of ``replace``. ``pending`` counts the keys that a dry run would write."""
+
+    revision: int
+    deleted: int
+    transactions: int = 0
+    pending: int = 0
+
+
+class ImportResult(NamedTuple):
+    imported: int
+    skipped: Skipped
+    failed: int = 0
+    failures: Sequence[Failure] = ()
+    replaced: Replaced | None = None
+
+
+class FileImport:
+    """One import. It calls ``connect`` only once the file is validated, and only if needed."""
+
+    def __init__(
+        self,
+        source: Source,
+        options: ImportOptions,
+        connect: Callable[[], AbstractContextManager[Client]],
+        reporter: Reporter,
+    ) -> None:
+        self._source = source
+        self._options = options
+        self._connect = connect
+        self._reporter = reporter
+        folder, name = os.path.split(source.path)
+        self._state_file = Path(folder, with_ending(name, SUFFIX))
+        self._skipped = Skipped()
+        self._saved_position = 0
+        self._has_warned_of_state_file = False
+
+    def run(self) -> ImportResult:
+        """Import the file. Raises :class:`BulkError` or the client's errors."""
+        source, options = self._source, self._options
+        if options.replace and (not source.prefix or source.prefix[-1].isalnum()):
+            raise InvalidOption(
+                "--replace deletes all other keys that start with the prefix, so it requires a "
+                "--prefix that ends in a separator, such as app/"
+            )
+        if options.batch > OPERATIONS_MAX or options.parallel > PARALLEL_MAX:
+            raise InvalidOption(
+                f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
+            )
+        if options.replace:
+            return self._replace()
+        if options.dry_run:
+            return self._check()
+        if source.is_stream and source.form != "jsonl":
+            source.keep()
+        # Read the whole file first, so that nothing is written if it has a fatal error.
+        total = None if source.is_stream else sum(1 for _ in source.entries())
+        with self._connect() as client:
+            if source.is_settings and (source.flattens or source.prefix):
+                self._check_overlaps(client)
+            return self._load(client, total)
+
+    def _check_overlaps(self, client: Client) -> None:
+        """Look for keys of an earlier import that a mirror would show instead of the new ones.
+
+        Keys may be nested on purpose, so this is an error only with --flatten.
+        """
+        entries = {one.key: one for one in self._source.entries() if isinstance(one, Entry)}
+        try:
+            found = next(overlaps(client, self._source.prefix, entries), None)
+        except Refused:  # an invalid key, which the import reports, or a write-only user
+            return
+        if found is None:
+            return
+        text = printable(
+            f"the stored key {found.stored} conflicts with {found.imported}, so a mirror would "
+            "fail or show old values"
+        )
+        hint = "Delete the key, or use --replace to make the --prefix equal to the file."
+        if self._source.flattens:
+            raise BulkError(f"{text}. Nothing was imported", hint=hint)
+        self._source.warnings.add((entries[found.imported].line, f"{text}. {hint}"))
+
+    def _replace(self) -> ImportResult:
+        entries, prefix = self._complete_entries(), self._source.prefix
+        with self._connect() as client:
+            if self._options.dry_run:
+                found = difference(client, prefix, entries)
+                replaced = Replaced(found.revision, len(found.deletes), pending=len(found.puts))
+            else:
+                replacement = Replacement(client, prefix, entries)
+                revision = replacement.run()
+                replaced = Replaced(revision, replacement.deleted, len(replacement.revisions))
+        return ImportResult(len(entries), self._skipped, replaced=replaced)
+
+    def _complete_entries(self) -> Entries:
+        """Read the file for --replace, which would delete the key of any line that is lost."""
+        entries: dict[str, Entry] = {}
+        invalid = 0
+        for entry in self._source.entries():
+            if isinstance(entry, InvalidEntry):
+                invalid += 1
+                self._report_failure(Failure(entry.line, entry.reason))
+            elif not self._should_skip(entry):
+                entries[entry.key] = entry
+        name = printable(self._source.name)
+        if invalid:
+            hint = self._source.format_hint(all_invalid=not entries)
+            raise BulkError(f"{name} has invalid entries; nothing was changed", hint=hint)
+        if not entries:
+            hint = "To delete all keys of a prefix, use `kvorum del --prefix`."
+            raise BulkError(f"{name} has no keys; nothing was changed", hint=hint)
+        return entries
+
+    def _check(self) -> ImportResult:
+        good = failed = 0
+        for entry in self._source.entries():
+            if isinstance(entry, InvalidEntry):
+                failed += 1
+                self._report_failure(Failure(entry.line, entry.reason))
+            elif not self._should_skip(entry):
+                good += 1
+        return ImportResult(good, self._skipped, failed)
+
+    def _load(self, client: Client, total: int | None) -> ImportResult:
+        state = self._state(client)
+        if state.done:
+            self._reporter.warn(f"continuing after the first {state.done} entries")
+        parallel = self._options.parallel
+        importer = Importer(client, state, parallel, self._report_failure, self._save)
+        try:
+            with self._reporter.progress("importing", total) as on_progress:
+                importer.run(batches(self._remaining(importer), self._options.batch), on_progress)
+        except (ClientError, KeyboardInterrupt):
+            self._reporter.warn(f"stopped; {self._resume_hint(state)}")
+            raise
+        if not self._source.is_stream:
+            self._remove_state()
+        return ImportResult(state.imported, self._skipped, state.failed, state.failures)
+
+    def _remaining(self, importer: Importer) -> Iterator[tuple[int, Entry]]:
+        """Yield the valid entries not yet imported, with their positions. Report invalid ones."""
+        done = importer.state.done
+        for number, entry in enumerate(self._source.entries()):
+            if (isinstance(entry, Entry) and self._should_skip(entry)) or number < done:
+                continue
+            if isinstance(entry, InvalidEntry):
+                importer.fail(Failure(entry.line, entry.reason))
+            else:
+                yield number, entry
+
+    def _should_skip(self, entry: Entry) -> bool:
+        """Return whether to skip an entry as leased or internal, and count it if so."""
+        self._skipped.leased += entry.had_lease
+        self._skipped.records += entry.is_record
+        return entry.had_lease or entry.is_record
+
+    def _state(self, client: Client) -> ImportState:
+        source = self._source
+        if source.is_stream:
+            return ImportState(Job(0, 0, source.prefix, source.form, ""))
+        cluster = client.cluster.members().cluster_id
+        job = job_of(source.path, prefix=source.prefix, form=source.conversion, cluster_id=cluster)
+        if self._options.again:
+            self._remove_state()
+            return ImportState(job)
+        state = load_state(self._state_file, job)
+        if self._is_deleted(client, state):
+            self._reporter.warn(
+                f"the last keys of the first {state.done} entries have been deleted since; "
+                "starting over"
+            )
+            self._remove_state()
+            return ImportState(job)
+        self._saved_position = state.done
+        return state
+
+    def _is_deleted(self, client: Client, state: ImportState) -> bool:
+        """Return whether all of the most recently imported keys have been deleted.
+
+        A few missing keys are normal, because other clients may delete them.
+        """
+        rejected = {failure.key for failure in state.failures}
+        put = (
+            entry.key
+            for entry in islice(self._source.entries(), state.done)
+            if isinstance(entry, Entry) and not (entry.had_lease or entry.is_record)
+        )
+        last = deque((name for name in put if name not in rejected), LAST_KEYS)
+        try:
+            return bool(last) and client.txn(when=[key(name).is_missing for name in last]).succeeded
+        except (InvalidRequest, PermissionDenied):  # a write-only user cannot check
+            return False
+
+    def _save(self, state: ImportState) -> None:
+        if self._source.is_stream:
+            return
+        try:
+            save_state(self._state_file, state)
+            self._saved_position = state.done
+        except OSError as error:
+            self._warn_of_state_file("written", error)
+
+    def _remove_state(self) -> None:
+        try:
+            self._state_file.unlink(missing_ok=True)
+        except OSError as error:
+            self._warn_of_state_file("removed", error)
+
+    def _warn_of_state_file(self, verb: str, error: OSError) -> None:
+        """Warn once about a state file error. The import continues."""
+        if not self._has_warned_of_state_file:
+            self._reporter.warn(
+                f"{self._state_file}, which stores the position of the import, cannot be "
+                f"{verb}: {error.strerror}"
+            )
+        self._has_warned_of_state_file = True
+
+    def _resume_hint(self, state: ImportState) -> str:
+        if self._source.is_stream:
+            return f"{state.imported} keys were imported"
+        if not self._saved_position:
+            return f"{state.imported} keys were imported; the same command starts over"
+        return f"the same command continues after the first {self._saved_position} entries"
+
+    def _report_failure(self, failure: Failure) -> None:
+        self._reporter.failure(failure.key, failure.error, failure.line)

@@ -1,0 +1,134 @@
+"""One run of a migration: connect to both clusters, copy, follow, and check the result."""
+
+import asyncio
+import ssl
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Final
+
+from kvorum.bulk.ports import Reporter
+from kvorum.client import AsyncClient
+from kvorum.etcd.remote import (
+    EtcdStore,
+    FailoverClient,
+    Store,
+    StoreFailed,
+    Unreachable,
+)
+from kvorum.etcd.remote_auth import EtcdAuth
+from kvorum.migration.handover import Handover, revision_advice
+from kvorum.migration.kvorum_store import KvorumStore
+from kvorum.migration.migrator import MARKER_PREFIX, Callbacks, Migrator
+from kvorum.text import counted
+
+REPORT_EVERY_S: Final = 5.0
+FINAL_CHECK_S: Final = 2.0
+"""The timeout of the final check of both stores after an interrupt."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class MigrationOptions:
+    """What to copy, and how to reach etcd. ``is_import`` means from etcd to kvorum."""
+
+    is_import: bool
+    addresses: Sequence[tuple[str, int]]
+    timeout_s: float
+    tls: ssl.SSLContext | None = None
+    credentials: tuple[str, str] | None = field(default=None, repr=False)
+    prefix: str = ""
+    once: bool = False
+    replace: bool = False
+
+
+class Migration:
+    """A migration whose attributes describe its progress, also after it failed or was cancelled."""
+
+    def __init__(self, options: MigrationOptions, reporter: Reporter) -> None:
+        self.names = ("etcd", "kvorum") if options.is_import else ("kvorum", "etcd")
+        """The names of the source and the target."""
+        self.migrator: Migrator | None = None
+        self.handover: Handover | None = None
+        self.source_revision = 0
+        """The revision of the source when the migration was cancelled, or 0 if it is unknown."""
+        self._options = options
+        self._reporter = reporter
+        self._reported_s = 0.0
+        self._revision_advice = "revisions: etcd counts its own, so resumed watches may hang"
+
+    async def run(self, client: AsyncClient) -> None:
+        """Copy the keys. Unless ``once`` is set, then mirror changes until cancelled."""
+        options = self._options
+        calls = FailoverClient(
+            options.addresses, options.timeout_s, options.tls, options.credentials
+        )
+        try:
+            etcd = EtcdStore(calls, options.prefix.encode(), self._reporter.warn)
+            ours = KvorumStore(client, options.prefix)
+            if not options.is_import:
+                self.handover = Handover(client, EtcdAuth(calls), options.prefix)
+            await self._migrate(*((etcd, ours) if options.is_import else (ours, etcd)))
+        finally:
+            await calls.close()
+
+    async def _migrate(self, source: Store, target: Store) -> None:
+        cluster_id = await source.cluster_id()
+        if cluster_id == await target.cluster_id():
+            raise StoreFailed("both addresses belong to the same cluster")
+        mark = f"{cluster_id}/{self._options.prefix}".encode()
+        callbacks = Callbacks(
+            note=self._reporter.warn,
+            failure=lambda key, reason: self._reporter.failure(key_text(key), reason),
+            copying=partial(self._reporter.progress, "copying"),
+            copied=self._report_copied,
+            reached=self._report_reached,
+            after_first_copy=partial(self._hand_over, source, target),
+        )
+        self.migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks)
+        follows, replaces = not self._options.once, self._options.replace
+        try:
+            await self.migrator.run(follows=follows, replaces=replaces)
+        except asyncio.CancelledError:
+            with suppress(Unreachable, StoreFailed, TimeoutError):
+                async with asyncio.timeout(FINAL_CHECK_S):
+                    await self.migrator.confirm()
+                    self.source_revision = await source.revision()
+                    await self._compare_revisions(source, target)
+            raise
+
+    async def _hand_over(self, source: Store, target: Store) -> None:
+        if self.handover is not None:
+            await self.handover.run()
+            with suppress(Unreachable):  # The migration itself deals with an outage.
+                await self._compare_revisions(source, target)
+
+    async def _compare_revisions(self, source: Store, target: Store) -> None:
+        if self.handover is not None:
+            ours, theirs = await source.revision(), await target.revision()
+            self._revision_advice = revision_advice(ours, theirs)
+
+    def not_copied(self) -> list[str]:
+        """Describe what an export to etcd has left behind."""
+        if self.handover is None:
+            return []
+        return [*self.handover.left, self._revision_advice]
+
+    def _report_copied(self) -> None:
+        assert self.migrator is not None
+        self._reported_s = time.monotonic()
+        keys, revision = counted(self.migrator.keys, "key"), self.migrator.revision
+        source = self.names[0]
+        self._reporter.warn(
+            f"copied {keys} of {source} at revision {revision}; following until Ctrl-C"
+        )
+
+    def _report_reached(self, revision: int) -> None:
+        if time.monotonic() - self._reported_s >= REPORT_EVERY_S:
+            self._reported_s = time.monotonic()
+            self._reporter.warn(f"following {self.names[0]}, up to revision {revision}")
+
+
+def key_text(key: bytes) -> str:
+    return key.decode(errors="backslashreplace")

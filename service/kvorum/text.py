@@ -1,0 +1,65 @@
+"""Helpers for text in messages and files: escaping, truncation, counts and JSON."""
+
+from itertools import accumulate, takewhile
+from unicodedata import category, east_asian_width
+
+import msgspec
+
+_check = msgspec.json.Decoder(msgspec.Raw).decode
+ELLIPSIS = "…"
+
+
+def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
+    r"""Replace control characters, line separators and surrogates with escapes such as ``\x1b``."""
+    if text.isprintable():
+        return text
+    return "".join(
+        char
+        if char in keep or char.isprintable() or category(char) == "Zs"
+        else char.encode("unicode_escape", "backslashreplace").decode("ascii")
+        for char in text
+    )
+
+
+def counted(count: int, noun: str, nouns: str = "") -> str:
+    """Format a count with its noun, such as ``1 key`` or ``2 keys``."""
+    return f"{count} {noun if count == 1 else nouns or f'{noun}s'}"
+
+
+def width_of(text: str) -> int:
+    """Return the width in terminal cells. Wide characters take two, combining marks none."""
+    return len(text) if text.isascii() else sum(map(_cells, text))
+
+
+def _cells(char: str) -> int:
+    if east_asian_width(char) in "WF":
+        return 2
+    return 0 if category(char) in {"Mn", "Me"} else 1
+
+
+def shortened(text: str, width: int) -> str:
+    """Truncate text to ``width`` terminal cells, ending with an ellipsis if it is cut."""
+    if width_of(text) <= width:
+        return text
+    ends = accumulate(map(_cells, text))
+    return text[: sum(1 for _ in takewhile(lambda end: end < width, ends))] + ELLIPSIS
+
+
+def json_line(value: object) -> str:
+    """Encode a value as one line of JSON, even if it contains stored multi-line JSON."""
+    return on_one_line(msgspec.json.encode(value)).decode()
+
+
+def on_one_line(raw: bytes) -> bytes:
+    """Remove the whitespace between the tokens of multi-line JSON."""
+    return msgspec.json.format(raw, indent=-1) if b"\n" in raw or b"\r" in raw else raw
+
+
+def json_text(text: str) -> bytes:
+    """Return the text as bytes. Raise ValueError unless it is one JSON value (NaN is invalid)."""
+    try:
+        raw = text.strip().encode()
+        _check(raw)
+    except (msgspec.DecodeError, RecursionError) as error:
+        raise ValueError(str(error)) from error
+    return raw
