@@ -117,8 +117,8 @@ test-compiled: compiled-package programs ## run the tests on a compiled kvorum (
 installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
 	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/installs/every_way.py $(ARGS)
 
-kind: ## start three nodes with Prometheus and Grafana on Kubernetes in Docker (kind)
-	@PATH="$$PATH:$(CURDIR)/$(BIN)" deploy/kind/up.sh
+kind: ## start three nodes with Prometheus and Grafana on kind (BUILD="--build-arg COMPILED=0" is quicker)
+	@PATH="$$PATH:$(CURDIR)/$(BIN)" deploy/kind/up.sh $(BUILD)
 
 kind-down: ## delete the cluster that `make kind` created
 	@deploy/kind/down.sh

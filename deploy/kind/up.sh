@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Deploy three kvorum nodes with Prometheus and Grafana on kind. Running it again updates the
-# existing cluster. Requires kind, kubectl, helm, and docker or podman.
+# existing cluster. Requires kind, kubectl, helm, and docker or podman. Arguments are passed to the
+# image build.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -45,7 +46,37 @@ check_programs() {
     echo "  $engine is not responding. Check that it is running and that you have permission to use it: $engine info" >&2
     exit 1
   }
-  [ "$engine" != podman ] || export KIND_EXPERIMENTAL_PROVIDER=podman
+  export KIND_EXPERIMENTAL_PROVIDER=${engine##*/}
+}
+
+# Start nodes that a reboot has stopped, and restore the context without making it the current one.
+resume_cluster() {
+  local nodes node context
+  nodes=$(kind get nodes --name "$cluster")
+  for node in $nodes; do
+    case $("$engine" container inspect --format '{{.State.Status}}' "$node") in
+      running) ;;
+      paused) "$engine" unpause "$node" ;;
+      *) "$engine" start "$node" ;;
+    esac
+  done
+  context=$(kubectl config current-context 2>/dev/null) || context=
+  kind export kubeconfig --name "$cluster"
+  [ -z "$context" ] || kubectl config use-context "$context" >/dev/null
+  # The stored status of a node is stale after a restart, so ask its kubelet.
+  for node in $nodes; do
+    retry kubectl_here get --raw "/api/v1/nodes/$node/proxy/healthz"
+  done
+}
+
+# Repeat a command for up to three minutes. Show only its last error.
+retry() {
+  local deadline=$((SECONDS + 180))
+  while [ "$SECONDS" -lt "$deadline" ]; do
+    ! "$@" >/dev/null 2>&1 || return 0
+    sleep 2
+  done
+  "$@" >/dev/null
 }
 
 create_cluster() {
@@ -53,14 +84,17 @@ create_cluster() {
   clusters=$(kind get clusters)
   if grep -qx "$cluster" <<<"$clusters"; then
     echo "  $cluster already exists" >&2
+    resume_cluster
     return
   fi
   kind create cluster --name "$cluster" --config "$here/cluster.yaml" --wait "$wait"
 }
 
-# Tag the image by its content, so that pods are replaced only if it has changed.
+# Tag the image by its content, so that pods are replaced only if it has changed. With a fixed
+# timestamp, cached layers stay valid across commits.
 build_image() {
-  IMAGE=localhost/kvorum:kind ENGINE=$engine "$root/deploy/image/build.sh"
+  IMAGE=localhost/kvorum:kind ENGINE=$engine SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-0} \
+    "$root/deploy/image/build.sh" "$@"
   local id
   id=$("$engine" image inspect --format '{{.Id}}' localhost/kvorum:kind)
   id=${id#sha256:}
@@ -111,11 +145,15 @@ check_programs
 step "2/8 creating the Kubernetes cluster $cluster: one control plane, three workers (a minute or two)"
 create_cluster
 step "3/8 building the image with $engine"
-build_image
+build_image "$@"
 step "4/8 loading localhost/kvorum:$tag into the cluster"
 load_image
 step "5/8 creating namespaces with restricted pod security"
 apply "$here/namespaces.yaml"
+if [ "${INSTALL:-1}" = 0 ]; then
+  echo "localhost/kvorum:$tag"
+  exit
+fi
 step "6/8 installing the chart: three nodes (waits until they are ready, at most $wait)"
 install_chart
 step "7/8 installing Prometheus and Grafana (at most $wait each)"
@@ -128,11 +166,11 @@ cat <<END
 
 Three nodes are running. To connect, run each command in its own terminal:
 
-  kubectl --context kind-$cluster --namespace kvorum port-forward service/kvorum 8081:8081
+  kubectl --context kind-$cluster --namespace kvorum port-forward pod/kvorum-0 8081:8081
   kubectl --context kind-$cluster --namespace monitoring port-forward service/grafana 3000:3000
   kubectl --context kind-$cluster --namespace monitoring port-forward service/prometheus 9090:9090
 
-  http://localhost:8081   the API and its documentation
+  http://localhost:8081   the console; the API's documentation is at /swagger
   http://localhost:3000   Grafana, with the Overview dashboard
   http://localhost:9090   Prometheus; alerts are at /alerts
 
@@ -141,7 +179,7 @@ Try these commands:
   kubectl --context kind-$cluster --namespace kvorum exec kvorum-0 -- kvorum put greeting hello
   kubectl --context kind-$cluster --namespace kvorum exec kvorum-1 -- kvorum get greeting
   kubectl --context kind-$cluster --namespace kvorum exec kvorum-0 -- kvorum member list
-  kubectl --context kind-$cluster --namespace kvorum delete pod kvorum-0    # then watch Grafana
+  kubectl --context kind-$cluster --namespace kvorum delete pod kvorum-2    # then watch Grafana
   helm --kube-context kind-$cluster --namespace kvorum upgrade kvorum $chart --reuse-values --set replicaCount=5 --wait
 
 To delete the cluster: make kind-down

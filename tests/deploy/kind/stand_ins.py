@@ -19,11 +19,14 @@ echo "$call" >>"$CALLS"
 [ -z "${{FAIL:-}}" ] || ! [[ $call =~ $FAIL ]] || {{ echo "stand-in: refused" >&2; exit 7; }}
 case $call in
   "kind get clusters") echo "${{CLUSTERS:-}}" ;;
+  "kind get nodes "*) echo node-running node-exited node-paused ;;
+  *" container inspect "*) echo "${{call##*node-}}" ;;
+  "kubectl config current-context") echo "${{CONTEXT:-}}" ;;
   *" image inspect "*) echo "sha256:{IMAGE_ID}" ;;
   *" apply "*"--filename -") cat >>"$APPLIED"; echo "---" >>"$APPLIED" ;;
   *" create configmap "*) echo "configmap: $call" ;;
 esac
-env | grep '^KIND_' >>"$CALLS" || true
+[[ $call != "kind "* ]] || echo "$KIND_EXPERIMENTAL_PROVIDER" >"$CALLS.provider"
 """
 
 
@@ -44,7 +47,7 @@ class StandIns:
             program.write_text(SCRIPT)
             program.chmod(0o755)
 
-    def run(self, script: str, **environ: str) -> subprocess.CompletedProcess[str]:
+    def run(self, script: str, *arguments: str, **environ: str) -> subprocess.CompletedProcess[str]:
         self._calls.write_text("")
         self._applied.write_text("")
         told = {
@@ -56,12 +59,22 @@ class StandIns:
             **environ,
         }
         return subprocess.run(
-            [KIND / script], env=told, capture_output=True, text=True, check=False, timeout=60
+            [KIND / script, *arguments],
+            env=told,
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=60,
         )
 
     @property
     def calls(self) -> list[str]:
         return self._calls.read_text().splitlines()
+
+    @property
+    def provider(self) -> str:
+        """Return the container engine that kind was told to use."""
+        return self._calls.with_suffix(".provider").read_text().strip()
 
     @property
     def applied(self) -> str:

@@ -258,7 +258,7 @@ def test_printed_ways_in_lead_to_services(chart: list[Manifest]) -> None:
     script = (KIND / "up.sh").read_text()
     pattern = r"--namespace (\S+) port-forward service/(\S+) \d+:(\d+)"
     found = re.findall(pattern, script)
-    assert len(found) == 3
+    assert len(found) == 2
     for namespace, name, port in found:
         service = one([*MANIFESTS, *chart], "Service", name)
         assert service["metadata"]["namespace"] == namespace

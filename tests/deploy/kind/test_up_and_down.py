@@ -97,6 +97,37 @@ def test_a_second_run_keeps_the_cluster(machine: StandIns) -> None:
     assert [call for call in machine.calls if call.startswith("helm ")]
 
 
+def test_a_second_run_starts_stopped_nodes_and_restores_the_context(machine: StandIns) -> None:
+    machine.run("up.sh", CLUSTERS="kvorum", CONTEXT="production")
+    changes = [call for call in machine.calls if re.search(" (start|unpause|export|use-)", call)]
+    assert changes == [
+        "docker start node-exited",
+        "docker unpause node-paused",
+        "kind export kubeconfig --name kvorum",
+        "kubectl config use-context production",
+    ]
+
+
+def test_arguments_are_passed_to_the_build(machine: StandIns) -> None:
+    machine.run("up.sh", "--build-arg", "COMPILED=0")
+    (build,) = (call for call in machine.calls if call.startswith("docker build"))
+    assert build.endswith(" --build-arg COMPILED=0 .")
+
+
+def test_the_examples_do_not_delete_the_forwarded_pod(machine: StandIns) -> None:
+    printed = machine.run("up.sh").stdout
+    (forwarded,) = re.findall(r"port-forward pod/(\S+) 8081", printed)
+    assert forwarded not in re.findall(r"delete pod (\S+)", printed)
+
+
+@pytest.mark.parametrize("script", ["up.sh", "down.sh"])
+@pytest.mark.parametrize(("engine", "used"), [("", "docker"), ("podman", "podman")])
+def test_engine_selects_kinds_provider(tmp_path: Path, script: str, engine: str, used: str) -> None:
+    machine = StandIns(tmp_path, *PROGRAMS, "podman")
+    machine.run(script, ENGINE=engine)
+    assert machine.provider == used
+
+
 def test_a_cluster_whose_name_merely_contains_ours_is_another(machine: StandIns) -> None:
     machine.run("up.sh", CLUSTERS="kvorum-old")
     assert [call for call in machine.calls if call.startswith("kind create")]
@@ -162,7 +193,7 @@ def test_podman_does_as_well(tmp_path: Path) -> None:
     machine = StandIns(tmp_path, "kind", "kubectl", "helm", "podman")
     done = machine.run("up.sh")
     assert done.returncode == 0, done.stderr
-    assert "KIND_EXPERIMENTAL_PROVIDER=podman" in machine.calls
+    assert machine.provider == "podman"
     assert [call for call in machine.calls if call.startswith("podman build --format docker")]
 
 
