@@ -242,7 +242,10 @@ def _is_script(headers: dict[bytes, bytes]) -> bool:
 
 
 class BrowserMiddleware(Struct):
-    """Enforce the :class:`~kvorum.rest.browser.BrowserRules`, and do CORS for allowed origins."""
+    """Enforce the :class:`~kvorum.rest.browser.BrowserRules`, and do CORS for allowed origins.
+
+    A browser that opens ``/`` is redirected to the console, which needs no credentials to load.
+    """
 
     app: HttpApp
 
@@ -253,7 +256,7 @@ class BrowserMiddleware(Struct):
         except InvalidRequest as error:
             await error_response(scope, error)(scope, receive, send)
             return
-        app: HttpApp = self.app
+        app: HttpApp = _TO_CONSOLE if scope["path"] == "/" and _opens_page(scope) else self.app
         headers = dict(reversed(list(scope["headers"]))) if rules.origins else {}
         if rules.allows(origin := headers.get(b"origin", b"")):
             cors = (
@@ -268,6 +271,19 @@ class BrowserMiddleware(Struct):
             if scope["method"] == "OPTIONS" and b"access-control-request-method" in headers:
                 app = _preflight(headers.get(b"access-control-request-headers", b""))
         await app(scope, receive, send)
+
+
+# The location is relative, since a proxy may add a prefix.
+_TO_CONSOLE: Final = EncodedResponse(302, b"", headers=((b"location", b"console/"),))
+
+
+def _opens_page(scope: HTTPScope) -> bool:
+    """Return whether a browser wants a page. Some HTTP libraries also accept HTML by default."""
+    return (
+        scope["method"] == "GET"
+        and _header(scope, b"user-agent").startswith("Mozilla/")
+        and "text/html" in _header(scope, b"accept")
+    )
 
 
 def _preflight(requested_headers: bytes) -> EncodedResponse:

@@ -204,3 +204,20 @@ def test_the_browsers_scheme_counts_and_not_the_proxys(
     cookie = login_cookie(scope, ID, "kvt_new")
     name = b"kvorum-login-https-" if is_secure else b"kvorum-login-http-"
     assert (cookie.startswith(name), cookie.endswith(b"; Secure")) == (True, is_secure)
+
+
+@pytest.mark.parametrize(
+    ("agent", "accept", "location"),
+    [
+        ("Mozilla/5.0", "text/html,application/xhtml+xml,*/*;q=0.8", "console/"),
+        ("Mozilla/5.0", "*/*", None),
+        ("Java/17", "text/html, image/gif, */*; q=.2", None),
+    ],
+)
+async def test_only_a_browser_is_redirected_to_the_console(
+    agent: str, accept: str, location: str | None
+) -> None:
+    async with client(LOCAL) as http:
+        response = await http.get("/", headers={"user-agent": agent, "accept": accept})
+    assert response.status_code == (302 if location else 200)
+    assert response.headers.get("location") == location
