@@ -181,6 +181,7 @@ class Network:
         self._holding: Wanted | None = None
         self.held: list[Message] = []
         self.delay_s = (0.0002, 0.002)
+        self.extra_delay_s: dict[NodeId, float] = {}  # For messages to these nodes.
         self.loss = 0.0
 
     def join(self, node: NodeId, member: Member) -> None:
@@ -242,6 +243,7 @@ class Network:
             if receiver is None or link in self._cut or self._random.random() < self.loss:
                 continue
             at_s = loop.time() + self._random.uniform(*self.delay_s)
+            at_s += self.extra_delay_s.get(message.to, 0.0)
             at_s = max(at_s, self._arrivals_s.get(link, 0.0) + 1e-6)
             self._arrivals_s[link] = at_s
             loop.call_at(at_s, self._arrive, message, receiver, self._notes_of(message))

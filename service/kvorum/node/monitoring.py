@@ -24,6 +24,9 @@ from kvorum.telemetry.metrics.raft import (
 
 # --- Commit latency and round trips ---------------------------------------------------
 
+_SAMPLE_WEIGHT = 1 / 8
+"""The weight of a new sample in the moving average of a round trip, as in TCP (RFC 6298)."""
+
 
 class WaitTimes:
     """Measures commit latency and peer round trips while this node is the leader."""
@@ -38,7 +41,9 @@ class WaitTimes:
     def heard(self, response: AppendResponse) -> None:
         """Measure a peer's round trip if ``response`` is for the term that this node leads."""
         if response.term == self._led_term and self._state.role is Role.LEADER:
-            self._round_trips.on_response(response, self._clock.monotonic_s())
+            seconds = self._round_trips.on_response(response, self._clock.monotonic_s())
+            if seconds is not None and (progress := self._state.progress.get(response.sender)):
+                progress.round_trip_s += _SAMPLE_WEIGHT * (seconds - progress.round_trip_s)
 
     def update(self, sent: Sequence[Message]) -> None:
         """Time new entries and commits, and start timing the round trips of the ``sent`` messages.
@@ -157,17 +162,21 @@ class RoundTrips:
         peer.sent_match = max(peer.sent_match, end)
         peer.sent_round, peer.is_quiet = append.round, False
 
-    def on_response(self, response: AppendResponse, now_s: float) -> None:
+    def on_response(self, response: AppendResponse, now_s: float) -> float | None:
+        """Record and return the round trip in seconds, if ``response`` completes one."""
         peer = self._peers.get(response.sender)
         if peer is None:
-            return
+            return None
+        seconds = None
         if response.success:  # Otherwise entries must be resent, which would distort the sample.
             peer.is_quiet = response.match >= peer.sent_match
             if response.match < peer.match or response.round < peer.round:
-                return
+                return None
             if peer.sent_s != _NEVER:
-                peer.durations.observe(now_s - peer.sent_s)
+                seconds = now_s - peer.sent_s
+                peer.durations.observe(seconds)
         peer.sent_s, peer.match, peer.round = _NOT_TIMED
+        return seconds
 
 
 # --- Events ---------------------------------------------------------------------------

@@ -53,6 +53,7 @@ class Progress:
         "recent_active",
         "round_acked",
         "round_sent",
+        "round_trip_s",
         "silent_ticks",
         "snapshot",
         "state",
@@ -68,6 +69,7 @@ class Progress:
         self.recent_active = True  # has responded since the last quorum check (§6.2)
         self.has_responded = False  # has responded in this term
         self.silent_ticks = 0  # since its last response, or since tracking started
+        self.round_trip_s = 0.0  # a moving average, which the node measures for voters
         self.commit_sent = Index(0)  # the commit index in the last message
         self.awaits = Index(0)  # the follower is notified of every commit up to this index
         self.round_sent = 0  # ReadIndex rounds (§6.4)

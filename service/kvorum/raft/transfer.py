@@ -11,6 +11,8 @@ from kvorum.raft.types import NodeId, Role
 
 ATTEMPTS_MAX = 2
 """How many times TimeoutNow is sent, in case a message is lost."""
+DISTANCE_STEP_S = 0.005
+"""Round trips are compared in steps of this size, since smaller differences are mostly noise."""
 
 
 def start(state: State, target: NodeId | None) -> str:
@@ -50,7 +52,8 @@ def _check_target(state: State, target: NodeId | None) -> str:
 def best_successor(state: State) -> NodeId | None:
     """Return the active voter with the highest match index, or None if no other voter is active.
 
-    Voters to which a transfer has already failed in this term are chosen last.
+    Among equals it is the nearest, which keeps leadership away from a remote site. Voters to which
+    a transfer has already failed in this term are chosen last.
     """
     timeout = state.options.election_ticks_max
     active = [
@@ -58,11 +61,13 @@ def best_successor(state: State) -> NodeId | None:
         for voter in state.membership.voters
         if voter != state.node and state.progress[voter].is_active(timeout)
     ]
-    return max(
-        active,
-        key=lambda voter: (voter not in state.failed_successors, state.progress[voter].match),
-        default=None,
-    )
+
+    def rank(voter: NodeId) -> tuple[bool, int, int]:
+        progress = state.progress[voter]
+        distance = int(progress.round_trip_s / DISTANCE_STEP_S)
+        return voter not in state.failed_successors, progress.match, -distance
+
+    return max(active, key=rank, default=None)
 
 
 def tick(state: State) -> None:

@@ -1,5 +1,6 @@
-"""The member state that a metrics scrape reads."""
+"""The member state that a metrics scrape reads, and the choice of a successor."""
 
+import asyncio
 import json
 
 import pytest
@@ -85,3 +86,16 @@ async def test_the_margin_falls_with_each_voter_that_is_lost() -> None:
         await cluster.until(lambda: node.sample("kvorum_has_leader") == 0)
         assert margin() is None
         assert node.sample("kvorum_leader", leader=leader) is None
+
+
+@pytest.mark.parametrize("position", [0, 1])
+@in_virtual_time
+async def test_a_transfer_without_a_target_prefers_the_near_voter(position: int) -> None:
+    async with cluster_of(3) as cluster:
+        leader = await cluster.leader()
+        others = cluster.others(leader)
+        near, far = others[position], others[1 - position]
+        cluster.network.extra_delay_s[far] = 0.03
+        await asyncio.sleep(2)  # Virtual time, in which heartbeats measure the round trips.
+        await cluster[leader].member.hand_over()
+        assert await cluster.leader() == near
