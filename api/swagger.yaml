@@ -4382,6 +4382,8 @@ paths:
                   name: Node-6
                   address: localhost:8006
                   url: https://node1.kv.example/
+                  machine: worker-1
+                  zone: eu-west-1a
                   role: voter
                   state: leader
                   answers: true
@@ -7232,7 +7234,7 @@ components:
       description: 'The status of a member. Fields that it has not reported recently are null.
 
 
-        `recent` and `release` keep their last known values.'
+        `recent`, `release`, `machine` and `zone` keep their last known values.'
       type: object
       properties:
         id:
@@ -7254,6 +7256,20 @@ components:
           description: Its REST_URL, if set.
           examples:
           - https://node1.kv.example/
+          anyOf:
+          - type: string
+          - type: 'null'
+        machine:
+          description: The machine it runs on, if known.
+          examples:
+          - worker-1
+          anyOf:
+          - type: string
+          - type: 'null'
+        zone:
+          description: Its SELF_ZONE, if set.
+          examples:
+          - eu-west-1a
           anyOf:
           - type: string
           - type: 'null'
@@ -7392,6 +7408,8 @@ components:
       - name
       - address
       - url
+      - machine
+      - zone
       - role
       - state
       - answers

@@ -103,6 +103,13 @@ def is_wildcard(host: str) -> bool:
     return host in ("0.0.0.0", "::")  # noqa: S104 - compared with, not bound to
 
 
+def is_loopback(host: str) -> bool:
+    try:
+        return ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
 def rest_url(rest_address: str, *, by_tls: bool = False) -> str:
     """Return the URL at which a local client reaches a listen address, even a wildcard one."""
     host, port = split_address(rest_address)

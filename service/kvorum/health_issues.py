@@ -3,6 +3,7 @@
 ``GET /cluster/status`` and ``kvorum status`` apply the same rules, each to what it can observe.
 """
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import StrEnum
 from typing import Final, Literal, Self
@@ -41,6 +42,7 @@ class Kind(StrEnum):
     DISK_STALLED = "disk-stalled", "warning", "slow-disk"
     LAGGING = "lagging", "warning", "lagging-follower"
     NO_MARGIN = "no-margin", "critical", "member-down"
+    PLACEMENT = "placement", "warning", "placement"
     VERSIONS = "versions-differ", "warning", "version-skew"
     OPEN_PEERS = "open-peers", "warning", "open-peers"
     ANONYMOUS_ACCESS = "anonymous-access", "warning", "anonymous-access"
@@ -114,7 +116,8 @@ class MemberHealth(Struct, frozen=True, kw_only=True):
     """The observed state of a member or an endpoint.
 
     ``why`` explains why it is unreachable or not serving. ``mismatches`` counts the state checks in
-    which it found a difference, since all voters last agreed.
+    which it found a difference, since all voters last agreed. ``machine`` and ``zone`` are "" if
+    they are unknown.
     """
 
     name: str
@@ -123,6 +126,12 @@ class MemberHealth(Struct, frozen=True, kw_only=True):
     lag: int | None = None
     why: str = ""
     mismatches: int = 0
+    machine: str = ""
+    zone: str = ""
+
+    @property
+    def is_healthy_voter(self) -> bool:
+        return self.is_voter and self.health in (Health.OK, Health.LAGGING)
 
 
 class StoreUsage(Struct, frozen=True):
@@ -233,8 +242,29 @@ def check_margin(seen: Sequence[MemberHealth]) -> Iterator[HealthIssue]:
         yield HealthIssue(Kind.NO_MARGIN, f"{text}: no write can be committed")
 
 
+def check_placement(seen: Sequence[MemberHealth]) -> Iterator[HealthIssue]:
+    """Report each machine or zone that holds more healthy voters than the cluster can lose.
+
+    A lone voter is left to :func:`check_margin`, and a zone is left out if all its voters are on
+    one machine.
+    """
+    voters, healthy = margin(seen)
+    spare = healthy - (voters // 2 + 1)
+    if spare < 0:
+        return
+    reported = []
+    for domain in ("machine", "zone"):
+        groups = defaultdict[str, list[str]](list)
+        for each in seen:
+            if each.is_healthy_voter and (place := getattr(each, domain)):
+                groups[place].append(each.name)
+        for place, names in groups.items():
+            if len(names) > max(spare, 1) and names not in reported:
+                reported.append(names)
+                text = f"losing {domain} {place} would stop the cluster: it runs {', '.join(names)}"
+                yield HealthIssue(Kind.PLACEMENT, text)
+
+
 def margin(seen: Sequence[MemberHealth]) -> tuple[int, int]:
     """Return the number of voters, and how many of them are healthy."""
-    voters = [each for each in seen if each.is_voter]
-    healthy = sum(each.health in (Health.OK, Health.LAGGING) for each in voters)
-    return len(voters), healthy
+    return sum(each.is_voter for each in seen), sum(each.is_healthy_voter for each in seen)

@@ -63,13 +63,15 @@ class MemberStoreItem(Struct, frozen=True, gc=False, rename="camel"):
 class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=True):
     """The status of a member. Fields that it has not reported recently are null.
 
-    `recent` and `release` keep their last known values.
+    `recent`, `release`, `machine` and `zone` keep their last known values.
     """
 
     id: MemberId
     name: MemberName
     address: PeerAddress
     url: Annotated[str | None, _doc("Its REST_URL, if set.", "https://node1.kv.example/")] = None
+    machine: Annotated[str | None, _doc("The machine it runs on, if known.", "worker-1")] = None
+    zone: Annotated[str | None, _doc("Its SELF_ZONE, if set.", "eu-west-1a")] = None
     role: MemberRole
     state: Annotated[
         str, _doc("`leader`, `follower`, `pre-candidate`, `candidate` or `unknown`.", "leader")

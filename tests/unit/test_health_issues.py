@@ -12,6 +12,7 @@ from kvorum.health_issues import (
     StoreUsage,
     check_margin,
     check_peers,
+    check_placement,
     check_releases,
     check_stores,
     worst_first,
@@ -87,3 +88,35 @@ def test_releases_are_named() -> None:
     assert list(check_releases(["0.3.0", "0.3.0"])) == []
     [finding] = check_releases(["0.4.0", "0.3.0", "0.4.0"])
     assert finding.text == "nodes run different releases: 0.3.0, 0.4.0"
+
+
+@pytest.mark.parametrize(
+    ("places", "expected"),
+    [
+        ("m1/a m2/b m3/c", []),
+        ("m1/a m1/a m2/b", ["machine m1"]),
+        ("m1/a m2/a m3/b", ["zone a"]),
+        ("m1/a m1/a m2/a", ["machine m1", "zone a"]),
+        ("/ / m1/a", []),
+        ("m1/a", []),
+        ("m1/a m1/a m2/b m2/b m3/c", []),
+        ("m1/a m1/a m2/b m2/b m3/c/silent", ["machine m1", "machine m2"]),
+        ("m1/a m2/b m3/c/silent", []),  # reported as a lack of margin
+        ("m1/a m1/a m2/b/silent m2/b/silent", []),  # already stopped
+        ("m1/a m2/b m3/c m1/a/learner", []),
+    ],
+)
+def test_a_machine_or_zone_that_can_cost_the_quorum_is_reported(
+    places: str, expected: list[str]
+) -> None:
+    seen = [
+        MemberHealth(
+            name=str(number),
+            health=Health.SILENT if "silent" in rest else Health.OK,
+            is_voter="learner" not in rest,
+            machine=machine,
+            zone=zone,
+        )
+        for number, (machine, zone, *rest) in enumerate(each.split("/") for each in places.split())
+    ]
+    assert [" ".join(issue.text.split()[1:3]) for issue in check_placement(seen)] == expected

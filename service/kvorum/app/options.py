@@ -7,7 +7,7 @@ import socket
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from kvorum.addresses import is_wildcard, split_address
+from kvorum.addresses import is_loopback, is_wildcard, split_address
 from kvorum.node.log_time import RETRY_WINDOW_MS
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.raft.types import NodeId
@@ -167,6 +167,12 @@ def listener_rules(settings: Settings, address: str) -> BrowserRules:
     own = (split_address(settings.self_address)[0], socket.gethostname())
     listens_on = split_address(address)[0]
     return build_rules(listens_on, own, settings.allowed_hosts, settings.allowed_origins)
+
+
+def machine_name(settings: Settings) -> str:
+    """Return the name of this node's machine, or "" if it is unknown, as in a local cluster."""
+    host, _ = split_address(settings.self_address)
+    return settings.self_machine or ("" if is_loopback(host) else host)
 
 
 def rest_options(settings: Settings, version: str, *, has_open_peers: bool) -> RestOptions:

@@ -29,6 +29,7 @@ from kvorum.app.connected_node import Node
 from kvorum.app.etcd import EtcdServer
 from kvorum.app.options import (
     bootstrap_cluster_id,
+    machine_name,
     node_options,
     open_tracing,
     rest_options,
@@ -106,6 +107,8 @@ def host_sample(settings: Settings, directory: DataDirectory, metrics: DiskMetri
     return HostSample(
         release=_RELEASE,
         url=settings.rest_url,
+        machine=machine_name(settings),
+        zone=settings.self_zone,
         sync_ms=None if sync_s is None else round(sync_s * 1000, 3),
         memory_bytes=resident_bytes(),
         disk_free_bytes=_space(directory.path)[0],
@@ -225,6 +228,7 @@ class _Process:
         self._sockets = sockets
         self._registry = EtcdAliasRegistry() if sockets.etcd else CollectorRegistry()
         self._metrics = ServiceMetrics(self._registry, version=_RELEASE)
+        self._metrics.process.set_placement(machine_name(settings), settings.self_zone)
         self._tls = NodeTls(settings, self._metrics.tls)
         self._terminal = Terminal()
         self._tracing: Tracing | None = None

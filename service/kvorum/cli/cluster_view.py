@@ -275,7 +275,7 @@ def samples_of(status: ClusterStatus, endpoint: str) -> list[NodeSample]:
 
 
 def _reported(status: ClusterStatus) -> tuple[HealthIssue, ...]:
-    kinds = (Kind.DUPLICATE, *LIMIT_KINDS)
+    kinds = (Kind.DUPLICATE, Kind.PLACEMENT, *LIMIT_KINDS)
     return tuple(HealthIssue(kind, text) for kind in kinds for text in status.issues_of(kind))
 
 

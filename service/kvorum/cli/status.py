@@ -234,6 +234,8 @@ def headline(overview: Overview) -> str:
         return f"cluster {cluster}: {leader}, {term}; {healthy} of {voters} voters responding"
     spare = max(0, healthy - (voters // 2 + 1))
     health = f"{healthy} of {voters} voters healthy, {spare} may fail"
+    if spare and any(alarm.kind is Kind.PLACEMENT for alarm in overview.alarms):
+        health += ", but several can fail together"
     return f"cluster {cluster}: {leader}, {term}; {health}"
 
 

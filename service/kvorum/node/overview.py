@@ -110,6 +110,8 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     mismatches: int = 0
     release: str = ""
     url: str = ""
+    machine: str = ""
+    zone: str = ""
     sync_ms: float | None = None
     memory_bytes: int | None = None
     disk_free_bytes: int | None = None
@@ -159,6 +161,8 @@ class OwnReport:
             mismatches=self._state_check.mismatches,
             release=host.release,
             url=host.url,
+            machine=host.machine,
+            zone=host.zone,
             sync_ms=host.sync_ms,
             memory_bytes=host.memory_bytes,
             disk_free_bytes=host.disk_free_bytes,
@@ -382,6 +386,7 @@ class Overviews:
         )
         yield from health_issues.check_members(health)
         yield from health_issues.check_margin(health)
+        yield from health_issues.check_placement(health)
         open_peers = [each.name or each.id for each, report in reports if report.has_open_peers]
         anonymous = [each.name or each.id for each, report in reports if report.allows_anonymous]
         duplicates = {member for _, report in reports for member in report.duplicates}
@@ -434,9 +439,16 @@ def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) 
 def _with_last_known(
     status: MemberStatusItem, report: MemberReport, age_ms: int
 ) -> MemberStatusItem:
-    """Return ``status`` with the role changes, release and URL from a member's outdated report."""
+    """Return ``status`` with those parts of a member's report that stay useful when outdated."""
     recent = tuple(replace(each, age_ms=each.age_ms + age_ms) for each in report.recent)
-    return replace(status, recent=recent, release=report.release or None, url=report.url or None)
+    return replace(
+        status,
+        recent=recent,
+        release=report.release or None,
+        url=report.url or None,
+        machine=report.machine or None,
+        zone=report.zone or None,
+    )
 
 
 def _member_health(member: MemberStatusItem) -> MemberHealth:
@@ -455,4 +467,6 @@ def _member_health(member: MemberStatusItem) -> MemberHealth:
         lag=member.lag,
         why=member.refusal or "",
         mismatches=member.mismatches or 0,
+        machine=member.machine or "",
+        zone=member.zone or "",
     )

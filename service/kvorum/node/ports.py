@@ -236,11 +236,13 @@ class HostSample(Struct, frozen=True, kw_only=True):
     """Facts about the host and the process for status reports. None means unknown.
 
     ``sync_ms`` is the recent duration of a log sync. ``url`` is this node's public URL, or "" if
-    none is configured.
+    none is configured. ``machine`` and ``zone`` are "" if they are unknown.
     """
 
     release: str = ""
     url: str = ""
+    machine: str = ""
+    zone: str = ""
     sync_ms: float | None = None
     memory_bytes: int | None = None
     disk_free_bytes: int | None = None

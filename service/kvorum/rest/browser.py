@@ -12,6 +12,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from kvorum.addresses import is_loopback
 from kvorum.asgi import HTTPScope
 from kvorum.errors import InvalidRequest
 from kvorum.rest.errors import ForeignPage, UnknownHost
@@ -103,13 +104,10 @@ def build_rules(
     ``own`` are the node's own host names. ``hosts`` and ``origins`` are the configured ones.
     """
     hosts = frozenset(hosts)
-    is_loopback = listens_on == "localhost" or (
-        _is_ip_address(listens_on) and ip_address(listens_on).is_loopback
-    )
     return BrowserRules(
         names=hosts | frozenset(name.lower() for name in own),
         origins=frozenset(origins),
-        only_known=is_loopback or bool(hosts),
+        only_known=is_loopback(listens_on) or bool(hosts),
     )
 
 

@@ -120,6 +120,11 @@ class Settings(BaseSettings):
     self_id: NodeName = Field(examples=["Node-1"])
     """Name of this node, unique in the cluster. A standalone node defaults to the name stored in
     DATA_DIR, or at its first start to the host name."""
+    self_machine: str = Field("", max_length=253, examples=["worker-1"])
+    """Machine that this node runs on, used to report voters that would fail together. Empty: the
+    host of SELF_ADDRESS, or unknown if that is a loopback address."""
+    self_zone: str = Field("", max_length=253, examples=["eu-west-1a"])
+    """Zone or rack of that machine, used in the same way. Empty: unknown."""
     other_nodes: PeerAddresses = Field((), examples=["localhost:8002,localhost:8003"])
     """Comma-separated SELF_ADDRESS of the other nodes, used at the first start. Empty for a single
     node."""

@@ -69,6 +69,17 @@ def test_every_pod_can_have_an_address_for_people() -> None:
     assert "REST_URL" not in settings(made), "a ConfigMap knows no pods"
 
 
+def test_pods_report_their_machine_and_zone_unless_config_sets_them(
+    default: list[Manifest],
+) -> None:
+    variables = environment(node(default))
+    assert variables["SELF_MACHINE"] == "$(NODE_NAME)"
+    assert "SELF_ZONE" in variables
+
+    overridden = render({"config": {"SELF_MACHINE": "", "SELF_ZONE": ""}})
+    assert not {"SELF_MACHINE", "SELF_ZONE"} & environment(node(overridden)).keys()
+
+
 def test_programs_made_for_etcd_are_served_on_a_port_of_their_own(
     renders: dict[str, list[Manifest]], default: list[Manifest]
 ) -> None:

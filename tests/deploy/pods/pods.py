@@ -27,7 +27,6 @@ from tests.deploy.pods.sandbox import Box, Security
 from tests.deploy.pods.volumes import Claims, mounts
 
 _BACKOFF_S = 10.0
-_NODE = "node-1"
 
 
 class Surroundings(Struct, frozen=True):
@@ -249,7 +248,7 @@ class Pod:
             config_maps=around.tables["ConfigMap"],
             secrets=around.tables["Secret"],
             links=around.links() if spec.get("enableServiceLinks", True) else {},
-            field=fields(self.manifest, ip=self.ip, node=_NODE),
+            field=fields(self.manifest, ip=self.ip, node=f"machine-of-{self.name}"),
         )
         env = {**around.image.environment, "HOSTNAME": self.name}
         env |= environment(template, sources)

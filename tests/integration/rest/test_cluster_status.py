@@ -1,11 +1,17 @@
 """``/cluster/status`` of three real processes: member health, and the leader after a crash."""
 
 from collections.abc import Iterator
+from contextlib import closing
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import pytest
+from msgspec import convert
 
+from kvorum.cli.cluster_view import ClusterSample, samples_of
+from kvorum.cli.members import ClusterStatus
+from kvorum.cli.status import Overview, plain
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually
 
@@ -56,6 +62,24 @@ def _well(node: NodeProcess) -> dict[str, Any] | None:
         each["lag"] == 0 and each["ageMs"] < 1000 for each in told["members"]
     )
     return told if is_well and stores == [1, 1, 1] else None
+
+
+def test_voters_on_one_machine_raise_an_alarm(tmp_path: Path) -> None:
+    with closing(LocalCluster(tmp_path, SELF_MACHINE="m1", SELF_ZONE="a")) as cluster:
+        cluster.start_all()
+        node = cluster.leader()
+
+        def is_reported() -> bool:
+            found = samples_of(convert(status(node), ClusterStatus), node.url)
+            shown = plain(Overview.of(ClusterSample(tuple(found))))
+            return "1 may fail, but several can fail together" in shown and (
+                "ALARM losing machine m1 would stop the cluster: it runs Node-" in shown
+            )
+
+        eventually("the placement is reported", is_reported)
+        assert ("m1", "a") in {(each["machine"], each["zone"]) for each in status(node)["members"]}
+        metrics = node.request("GET", "/metrics").text
+        assert 'kvorum_placement_info{machine="m1",zone="a"} 1' in metrics
 
 
 def test_a_crash_shows_as_silence_and_an_election(nodes: LocalCluster) -> None:

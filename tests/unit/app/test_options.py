@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.app.options import node_options, transport_options
+from kvorum.app.options import machine_name, node_options, transport_options
 from kvorum.settings.load import load_settings
 from kvorum.storage.layout import Identity
 
@@ -86,3 +86,17 @@ def test_a_lowered_history_limit_is_strict_unless_a_minimum_age_is_set(
 ) -> None:
     settings = load_settings(None, {"SELF_ID": "Node-1", "OTHER_NODES": "", **environ})
     assert node_options(settings, IDENTITY, has_open_peers=False).history_age_s_min == age_s
+
+
+@pytest.mark.parametrize(
+    ("address", "setting", "machine"),
+    [
+        ("kv-0.kv:8001", "worker-1", "worker-1"),
+        ("kv-0.kv:8001", "", "kv-0.kv"),
+        ("localhost:8001", "", ""),
+        ("[::1]:8001", "", ""),
+    ],
+)
+def test_the_machine_defaults_to_the_peer_host(address: str, setting: str, machine: str) -> None:
+    environ = {"SELF_ID": "Node-1", "SELF_ADDRESS": address, "OTHER_NODES": ""}
+    assert machine_name(load_settings(None, {**environ, "SELF_MACHINE": setting})) == machine

@@ -91,6 +91,30 @@ groups:
             minutes. `kvorum member list` shows them as silent.
           runbook_url: docs/runbooks/member-down.md
 
+      - alert: KvorumVotersColocated
+        expr: |
+          (
+            count by (namespace, job, machine) (
+              kvorum_placement_info{machine!=""}
+                and on (namespace, job, instance) kvorum_is_serving - kvorum_is_learner == 1
+            )
+            or
+            count by (namespace, job, zone) (
+              kvorum_placement_info{zone!=""}
+                and on (namespace, job, instance) kvorum_is_serving - kvorum_is_learner == 1
+            )
+          )
+          > on (namespace, job) group_left () clamp_min(max by (namespace, job) (kvorum_quorum_margin), 1)
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }}: losing {{ or $labels.machine $labels.zone }} would stop all writes"
+          description: >-
+            {{ $value }} voters of {{ $labels.job }} share one {{ if $labels.machine }}machine{{ else }}zone{{ end }},
+            and the others are too few for a quorum. Move a voter elsewhere.
+          runbook_url: docs/runbooks/placement.md
+
       - alert: KvorumNodeWithoutLeader
         expr: |
           (kvorum_has_leader == 0 unless on (namespace, job, instance) kvorum_is_serving == 0)

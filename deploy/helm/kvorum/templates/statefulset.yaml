@@ -91,6 +91,17 @@ spec:
               value: $(POD_NAME)
             - name: SELF_ADDRESS
               value: $(POD_NAME).{{ include "kvorum.headless" . }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}:8001
+            {{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_MACHINE") }}
+            - name: SELF_MACHINE
+              value: $(NODE_NAME)
+            {{- end }}
+            {{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_ZONE") }}
+            # Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty.
+            - name: SELF_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            {{- end }}
             - name: OTEL_RESOURCE_ATTRIBUTES
               value: {{ include "kvorum.resourceAttributes" . | quote }}
             {{- $url := index (.Values.config | default dict) "REST_URL" }}

@@ -27,10 +27,14 @@ class ProcessMetrics(Topic):
 
     def __init__(self, registry: CollectorRegistry, *, version: str) -> None:
         self._version = version
+        self._placement = ("", "")
         ProcessCollector(registry=registry)
         PlatformCollector(registry=registry)
         GCCollector(registry=registry)
         super().__init__(registry)
+
+    def set_placement(self, machine: str, zone: str) -> None:
+        self._placement = (machine, zone)
 
     def _declare(self) -> None:
         self.add(
@@ -40,6 +44,15 @@ class ProcessMetrics(Topic):
             "that an upgrade is in progress or incomplete.",
             lambda: [((self._version,), 1)],
             Label("version", "the kvorum version"),
+        )
+        self.add(
+            "gauge",
+            "kvorum_placement_info",
+            "Always 1, labelled with where this node runs. Voters with the same machine or zone "
+            "can fail together.",
+            lambda: [(self._placement, 1)],
+            Label("machine", "`SELF_MACHINE` or its default; empty if unknown"),
+            Label("zone", "`SELF_ZONE`; empty if unknown"),
         )
         self.add(
             "counter",

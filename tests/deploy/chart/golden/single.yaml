@@ -193,6 +193,13 @@ spec:
               value: $(POD_NAME)
             - name: SELF_ADDRESS
               value: $(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.cluster.local:8001
+            - name: SELF_MACHINE
+              value: $(NODE_NAME)
+            # Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty.
+            - name: SELF_ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - name: OTEL_RESOURCE_ATTRIBUTES
               value: "k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum"
           envFrom:
