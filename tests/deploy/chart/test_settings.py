@@ -25,6 +25,7 @@ def expanded(manifests: list[Manifest], ordinal: int = 0) -> dict[str, str]:
     """Return a node's environment with references expanded, as the kubelet would."""
     name = one(manifests, "StatefulSet")["metadata"]["name"]
     facts = {"POD_NAME": f"{name}-{ordinal}", "POD_NAMESPACE": "data", "NODE_NAME": "worker"}
+    facts["SELF_ZONE"] = "zone-a"
     told = dict(settings(manifests))
     for name, value in environment(node(manifests)).items():
         text = facts.get(name, value)
