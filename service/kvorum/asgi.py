@@ -6,6 +6,7 @@ loads all of it.
 
 import asyncio
 import logging
+import re
 import time
 from asyncio import Future
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
@@ -78,13 +79,18 @@ class EncodedResponse(Struct, frozen=True, gc=False):
         await send({"type": "http.response.body", "body": self.body, "more_body": False})
 
 
+# etcd writes whole numbers without ".0", and scripts compare such lines as text.
+_WHOLE_ETCD_VALUE: Final = re.compile(rb"^((?:etcd|grpc_server)_.*)\.0$", re.MULTILINE)
+
+
 def metrics_response(registry: CollectorRegistry, accept: bytes) -> EncodedResponse:
     """Return all metrics in the Prometheus format, or as OpenMetrics if ``accept`` asks for it."""
     try:
         encoder, content_type = choose_encoder(accept.decode("latin-1"))
     except (TypeError, ValueError):  # The requested version cannot be parsed.
         encoder, content_type = choose_encoder("")
-    return EncodedResponse(200, encoder(registry), content_type.encode("latin-1"))
+    body = _WHOLE_ETCD_VALUE.sub(rb"\1", encoder(registry))
+    return EncodedResponse(200, body, content_type.encode("latin-1"))
 
 
 @asynccontextmanager

@@ -82,8 +82,6 @@ class EtcdServer:
             limits=RequestLimits(settings.etcd_max_txn_ops, settings.etcd_max_request_bytes),
         )
         self._calls = CallCounts(durations, CallLoad(auth))
-        if sockets:
-            registry.register(self._calls)
         handlers = self._calls.counted(handlers)
         if spans is not None:
             handlers = traced(handlers, spans)
@@ -97,6 +95,9 @@ class EtcdServer:
             allows=pages.allows,
             body_bytes_max=body_bytes_max,
         )
+        if sockets:
+            registry.register(self._calls)
+            registry.register(http.health_counts)
         self._is_draining = node.service.drain.is_on
         self._web = WebServer(
             cast("ASGIApp", http),

@@ -47,6 +47,7 @@ from kvorum.errors import InvalidRequest, KvorumError, Overloaded, TooLarge
 from kvorum.etcd.api import DUPLEX, METHODS, STREAMS, Callers, Method, failure
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.maintenance import PROBES, VERSION, health, probe
+from kvorum.etcd.metrics import HealthCounts
 from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.etcd.txn import ALL_OPERATIONS_MAX
 from kvorum.http2.calls import CallFailed, Handlers, Status
@@ -631,6 +632,7 @@ class EtcdHttp:
         self._gateway = Gateway(handlers, body_bytes_max)
         self._check = check
         self._allows = allows
+        self.health_counts = HealthCounts()
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
         if "subprotocols" in scope:
@@ -689,7 +691,9 @@ class EtcdHttp:
             return _VERSIONS
         query = parse_qs(scope["query_string"].decode("latin-1"), keep_blank_values=True)
         if path == "/health":
-            return await health(self._node, query)
+            response = await health(self._node, query)
+            self.health_counts.count(is_healthy=response.status == 200)
+            return response
         has_reasons = path.startswith("/readyz") and not await self._authentication_error(scope)
         return await probe(self._node, path, query, has_reasons=has_reasons)
 

@@ -15,6 +15,7 @@ from prometheus_client.metrics_core import (
     GaugeMetricFamily,
     HistogramMetricFamily,
     Metric,
+    UnknownMetricFamily,
 )
 from prometheus_client.registry import Collector
 
@@ -228,6 +229,22 @@ class _CountedStream(CallWrapper[StreamCall]):
         self._counts.sent_bytes += len(message)
         self.load.sent(message)
         await self._call.send(message)
+
+
+class HealthCounts(Collector):
+    """Counts the responses of ``/health`` on the etcd port."""
+
+    def __init__(self) -> None:
+        self._counts = {"success": 0, "failures": 0}
+
+    def count(self, *, is_healthy: bool) -> None:
+        self._counts["success" if is_healthy else "failures"] += 1
+
+    def collect(self) -> Iterator[Metric]:
+        # They are untyped, because the library would add `_total` to the name of a counter.
+        for result, count in self._counts.items():
+            text = f"Responses of /health on the etcd port: {result}."
+            yield UnknownMetricFamily(f"etcd_server_health_{result}", text, count)
 
 
 _BYTES = "etcd_mvcc_db_total_size_in"

@@ -7,6 +7,7 @@ from hashlib import sha256
 from pathlib import Path
 
 import grpc
+import httpx
 import pytest
 
 from kvorum.etcd.api import METHODS
@@ -39,13 +40,16 @@ def test_calls_count_where_the_node_is_scraped(node: NodeProcess) -> None:
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
     members(address)
+    assert httpx.get(f"http://{address}/health", timeout=30, trust_env=False).status_code == 200
     method = METHODS["MemberList"].path[1:]
     labels = 'grpc_method="MemberList",grpc_service="etcdserverpb.Cluster",grpc_type="unary"'
     assert {
         f'kvorum_grpc_requests_total{{code="OK",method="{method}"}} 1.0',
-        f"grpc_server_started_total{{{labels}}} 1.0",
+        f"grpc_server_started_total{{{labels}}} 1",
         f'kvorum_grpc_request_duration_seconds_count{{method="{method}"}} 1.0',
-        "etcd_server_has_leader 1.0",
+        "etcd_server_has_leader 1",
+        "etcd_server_health_success 1",
+        "etcd_server_health_failures 0",
     } <= set(node.request("GET", "/metrics").text.splitlines())
 
 

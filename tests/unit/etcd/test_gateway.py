@@ -217,6 +217,21 @@ async def test_health_needs_a_leader_free_space_and_a_read() -> None:
     assert (await ask(node, "GET", "/health", query=b"serializable=true")).status == 200
 
 
+async def test_health_responses_are_counted_by_result() -> None:
+    node = FakeService()
+    node.leads, node.leader_id = False, ""
+    serve = app(node)
+    for path, query in (
+        ("/health", b"serializable=true"),
+        *[("/health", b"")] * 2,
+        ("/livez", b""),
+    ):
+        client = Client("GET", path, query=query)
+        await serve(client.scope, client.receive, client.send)
+    counts = {each.name: each.samples[0].value for each in serve.health_counts.collect()}
+    assert counts == {"etcd_server_health_success": 1, "etcd_server_health_failures": 2}
+
+
 async def test_probes() -> None:
     node = FakeService()
     assert (await ask(node, "GET", "/livez")).body == b"ok\n"
@@ -258,7 +273,8 @@ async def test_metrics_have_the_names_that_dashboards_ask_for() -> None:
     serve = EtcdHttp(auth_disabled(node), node_services(node), registry, check=lambda _: None)
     await serve(client.scope, client.receive, client.send)
     text = client.body.decode()
-    assert 'etcd_server_proposals_failed_total{reason="overloaded"} 1.0' in text
+    assert 'etcd_server_proposals_failed_total{reason="overloaded"} 1\n' in text
+    assert 'kvorum_proposals_failed_total{reason="overloaded"} 1.0\n' in text
     assert "# TYPE etcd_disk_wal_fsync_duration_seconds histogram" in text
     known = {metric.name for metric in registry.collect()}
     assert set(NAMES) <= known
