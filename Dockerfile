@@ -60,11 +60,12 @@ RUN --mount=type=secret,id=pip.conf,target=/etc/pip.conf \
 COPY pyproject.toml setup.py README.md LICENSE ./
 COPY service service
 ARG SOURCE_DATE_EPOCH=0
+ARG REVISION=unknown
 # Install by name from a directory, so that the metadata records no path of this stage.
-RUN KVORUM_COMPILE=$COMPILED KVORUM_COMPILE_FOR=/opt/kvorum/bin/python \
+RUN KVORUM_COMPILE=$COMPILED KVORUM_COMPILE_FOR=/opt/kvorum/bin/python KVORUM_COMMIT=$REVISION \
     venv/bin/pip wheel --quiet --no-index --no-deps --no-build-isolation --wheel-dir dist . \
     && venv/bin/pip --python /opt/kvorum/bin/python install --quiet --no-index --no-deps \
-        --find-links dist kvorum
+        --pre --find-links dist kvorum
 # Keep only what a node needs at run time: remove other commands, type stubs, extension sources,
 # source maps, debug symbols and tests. The bytecode is unchecked, so file timestamps do not matter.
 WORKDIR /opt/kvorum

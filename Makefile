@@ -136,6 +136,7 @@ rules:
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports --no-logo
+	$(BIN)/python -m tools.generate_version --check
 	$(BIN)/python -m tools.generate_proto --check
 	$(BIN)/python -m tools.generate_openapi --check
 	$(BIN)/python -m tools.generate_client --check
@@ -156,7 +157,8 @@ fix: setup generate ## apply lint fixes, format the code and update generated fi
 	$(BIN)/ruff check --fix .
 	$(BIN)/ruff format .
 
-generate: setup ## regenerate the protobuf code, OpenAPI documents, sync client, reference docs and dashboards
+generate: setup ## regenerate the chart's version, protobuf code, OpenAPI documents, sync client, reference docs and dashboards
+	$(BIN)/python -m tools.generate_version
 	$(BIN)/python -m tools.generate_proto
 	$(BIN)/python -m tools.generate_openapi
 	$(BIN)/python -m tools.generate_client

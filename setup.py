@@ -1,10 +1,11 @@
-"""Compile the hot modules with mypyc if KVORUM_COMPILE=1. Everything else is in pyproject.toml.
+"""Add the commit to a development version, and compile the hot modules if KVORUM_COMPILE=1.
 
 ``make wheels`` sets the variable. Python imports a compiled extension in preference to the source
 file beside it. Other builds are pure Python, which behaves the same but is slower.
 """
 
 import os
+import runpy
 import sys
 import tomllib
 from pathlib import Path
@@ -45,4 +46,7 @@ def extensions() -> "list[Extension]":
     return made
 
 
-setup(ext_modules=extensions())
+setup(
+    ext_modules=extensions(),
+    options=runpy.run_path("service/kvorum/version.py")["build_options"](),
+)

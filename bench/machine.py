@@ -3,10 +3,10 @@
 import os
 import platform
 import subprocess
-from importlib.metadata import version
 from pathlib import Path
 
 from bench.results import Machine
+from kvorum.version import VERSION
 from tools.ensure_programs import ROOT
 
 
@@ -26,7 +26,7 @@ def describe_machine() -> Machine:
 def versions(etcd: Path) -> dict[str, str]:
     """Return the versions of kvorum and etcd."""
     printed = subprocess.run([etcd, "--version"], check=True, capture_output=True, text=True).stdout
-    return {"kvorum": version("kvorum"), "etcd": printed.split()[2]}
+    return {"kvorum": VERSION, "etcd": printed.split()[2]}
 
 
 def read_commit() -> str:

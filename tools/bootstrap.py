@@ -69,7 +69,7 @@ def fingerprint(lock: str = ALL) -> str:
     """Return two lines: a hash of the lock, project metadata and path, and the Python version."""
     digest = hashlib.sha256((ROOT / lock).read_bytes())
     project = (ROOT / "pyproject.toml").read_text(encoding="utf-8")
-    digest.update(project.partition("\n[tool.")[0].encode())  # Version and entry points.
+    digest.update(project.partition("\n[tool.")[0].encode())  # Includes the entry points.
     digest.update(str(ROOT).encode())
     return f"{digest.hexdigest()}\n{sys.version}\n"
 

@@ -1,8 +1,8 @@
 """Generate cross-platform lock files with hashes from pyproject.toml.
 
 ``requirements.lock`` has every extra, for developers and CI. ``requirements-runtime.lock`` has the
-runtime dependencies at the same versions, for the image. Neither names an index or a local path, so
-they work with any package index.
+runtime dependencies at the same versions, for the image. ``requirements-release.lock`` has the
+tools for a release. None names an index or a local path, so they work with any package index.
 """
 
 import re
@@ -16,14 +16,15 @@ COMPILE = (
     *("-m", "uv", "pip", "compile", "--quiet"),
     *("--universal", "--python-version", "3.11", "--generate-hashes"),
     *("--no-config", "--no-header", "--no-annotate", "--no-emit-index-url"),
-    *("--no-emit-find-links", "pyproject.toml"),
+    "--no-emit-find-links",
 )
 LOCKS = {
-    "requirements.lock": ("Every extra", ("--upgrade", "--all-extras")),
+    "requirements.lock": ("Every extra", ("pyproject.toml", "--upgrade", "--all-extras")),
     "requirements-runtime.lock": (
         "What a node needs",
-        ("--extra", "s3", "--extra", "age", "--constraint", "requirements.lock"),
+        ("pyproject.toml", "--extra=s3", "--extra=age", "--constraint=requirements.lock"),
     ),
+    "requirements-release.lock": ("The release tools", ("--group=release",)),
 }
 
 

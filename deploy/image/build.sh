@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-version=$(sed -n 's/^version = "\(.*\)"$/\1/p' pyproject.toml)
+version=$(sed -n 's/^VERSION: Final = "\(.*\)"$/\1/p' service/kvorum/version.py)
 image=${IMAGE:-kvorum:$version}
 revision=unknown
 epoch=${SOURCE_DATE_EPOCH:-}

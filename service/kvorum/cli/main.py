@@ -74,14 +74,10 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
 
 
 def run_version(_arguments: "Namespace", console: "Console") -> int:
-    from importlib.metadata import PackageNotFoundError, version
-
     from kvorum.cli.console import Exit
+    from kvorum.version import full_version
 
-    try:
-        console.say(f"kvorum {version('kvorum')}")
-    except PackageNotFoundError:
-        console.say(f"kvorum {version('kvorum-client')}")
+    console.say(f"kvorum {full_version()}")
     return Exit.DONE
 
 

@@ -7,7 +7,6 @@ puts the document into the form that client generators and released clients expe
 
 import json
 import re
-from importlib.metadata import version
 from inspect import cleandoc
 from typing import Any, cast
 
@@ -37,6 +36,7 @@ from kvorum.rest.errors import (
 )
 from kvorum.rest.framework import declarations
 from kvorum.rest.schemas import AcceptedResponse, Problem, RequestBody
+from kvorum.version import VERSION
 
 Json = dict[str, Any]
 
@@ -185,7 +185,7 @@ def openapi_config() -> OpenAPIConfig:
     rows = [f"| {each.status} | `{each.uri}` | {each.description} |\n" for each in types]
     return OpenAPIConfig(
         title="kvorum",
-        version=version("kvorum"),
+        version=VERSION,
         description=_DESCRIPTION + "".join(rows),
         license=License("Apache 2.0", "Apache-2.0"),
         servers=[Server("..", "The node that serves this document.")],

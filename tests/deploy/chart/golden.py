@@ -7,6 +7,7 @@ review the diff as an operator would.
 import re
 from pathlib import Path
 
+from kvorum.version import VERSION
 from tests.deploy.chart.helm import template
 from tests.deploy.chart.matrix import FILES
 
@@ -17,14 +18,17 @@ FOREIGN = {"monitoring.rules.enabled": False, "monitoring.dashboards.enabled": F
 
 
 def golden() -> dict[str, str]:
-    """Render the golden files by name, dropping the blank lines that some Helm releases add."""
+    """Render the golden files by name, without the version or blank lines that vary with Helm."""
     texts = {
         "default.yaml": template(),
         "full.yaml": template(FOREIGN, files=[FILES["full"]]),
         "volume-backup.yaml": template(files=[FILES["volume-backup"]]),
         "single.yaml": template(files=[FILES["single"]]),
     }
-    return {name: re.sub(r"\n+(---\n|\Z)", r"\n\1", text) for name, text in texts.items()}
+    return {
+        name: re.sub(r"\n+(---\n|\Z)", r"\n\1", text.replace(VERSION, "VERSION"))
+        for name, text in texts.items()
+    }
 
 
 def main() -> None:

@@ -2,14 +2,14 @@
 
 import gzip
 import json
-import tomllib
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 import pytest
 import yaml
 
-from tests.deploy.chart.helm import CHART, ROOT, Manifest, one, render, template
+from kvorum.version import VERSION
+from tests.deploy.chart.helm import CHART, Manifest, one, render, template
 from tests.deploy.chart.matrix import FILES
 from tools.generate_chart_docs import documented, table
 from tools.generate_chart_docs import render as generated
@@ -95,9 +95,8 @@ def test_the_schema_is_strict_everywhere() -> None:
 
 def test_the_chart_is_of_this_version_of_the_service() -> None:
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text(encoding="utf-8"))
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 
-    assert chart["appVersion"] == project["project"]["version"]
+    assert chart["version"] == chart["appVersion"] == VERSION
 
 
 def test_ci_values_are_in_no_package() -> None:

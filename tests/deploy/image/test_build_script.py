@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from kvorum.version import VERSION
+
 ROOT = Path(__file__).resolve().parents[3]
 SCRIPT = ROOT / "deploy/image/build.sh"
 NEEDED = ("bash", "dirname", "env", "sed")
@@ -52,7 +54,7 @@ def test_every_engine_gets_the_same_build(path: Path, name: str, starts: str) ->
     for part in (
         " --tag here:1 ",
         " SOURCE_DATE_EPOCH=1 ",
-        " VERSION=0.5.0 ",
+        f" VERSION={VERSION} ",
         " REVISION=unknown ",
     ):
         assert part in done.stdout

@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
+from kvorum.version import VERSION
 from tests.deploy.image.dockerfile import (
     copied_from_context,
     ignores,
@@ -62,8 +63,14 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
     directory = context(tmp_path_factory.mktemp("context"))
     script = "from setuptools import build_meta; print(build_meta.build_wheel('dist'))"
     (directory / "dist").mkdir()
+    environ = {**os.environ, "KVORUM_COMMIT": "0123abcd" * 5}
     built = subprocess.run(
-        [sys.executable, "-c", script], cwd=directory, capture_output=True, text=True, check=False
+        [sys.executable, "-c", script],
+        cwd=directory,
+        env=environ,
+        capture_output=True,
+        text=True,
+        check=False,
     )
     assert built.returncode == 0, built.stderr
     return directory / "dist" / built.stdout.splitlines()[-1]
@@ -155,8 +162,8 @@ def test_the_wheel_runs_by_itself(wheel: Path, tmp_path: Path) -> None:
     assert done.returncode == 0, done.stderr
     file, version = done.stdout.splitlines()
     assert Path(file).is_relative_to(tmp_path), "another kvorum than the wheel's was imported"
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    assert version == f"kvorum {project['version']}"
+    commit = "+g0123abcd" if VERSION.endswith("-dev") else ""
+    assert version == f"kvorum {VERSION}{commit}"
 
 
 def test_every_install_is_pinned_with_hashes_or_the_wheel_just_built() -> None:

@@ -17,7 +17,8 @@ ALONE = """
 import sys
 from importlib.abc import MetaPathFinder
 
-OURS = ("kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.saved_text", "kvorum.addresses",
+OURS = ("kvorum.version",
+    "kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.saved_text", "kvorum.addresses",
     "kvorum.health_issues", "kvorum.load_report", "kvorum.member_status", "kvorum.sizes",
     "kvorum.bulk", "kvorum.text")
 LIBRARIES = {"httptools", "httpx", "httpx_sse", "msgspec", "httpcore", "h11", "anyio", "idna",
@@ -131,7 +132,7 @@ def test_another_command_says_what_to_install(command: str) -> None:
 
 def test_both_projects_are_of_one_version() -> None:
     whole, client = (project(path) for path in ("pyproject.toml", "client/pyproject.toml"))
-    for same in ("version", "requires-python", "license", "scripts"):
+    for same in ("dynamic", "requires-python", "license", "scripts"):
         assert whole[same] == client[same], same
     assert set(client["dependencies"]) <= set(whole["dependencies"])
 

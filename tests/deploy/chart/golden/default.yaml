@@ -8,12 +8,12 @@ metadata:
   name: prod-kvorum
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -72,12 +72,12 @@ metadata:
   name: prod-kvorum-jobs
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: jobs
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -120,12 +120,12 @@ metadata:
   name: prod-kvorum
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
@@ -144,12 +144,12 @@ metadata:
   name: prod-kvorum
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -160,12 +160,12 @@ metadata:
   name: prod-kvorum
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 data:
   DATA_DIR: /var/lib/kvorum
@@ -182,12 +182,12 @@ metadata:
   name: prod-kvorum-cluster
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     helm.sh/resource-policy: keep
@@ -203,12 +203,12 @@ metadata:
   name: prod-kvorum-headless
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
     kvorum/scrape: prod-kvorum
 spec:
@@ -237,12 +237,12 @@ metadata:
   name: prod-kvorum-0-peer
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   publishNotReadyAddresses: true
@@ -265,12 +265,12 @@ metadata:
   name: prod-kvorum-1-peer
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   publishNotReadyAddresses: true
@@ -293,12 +293,12 @@ metadata:
   name: prod-kvorum-2-peer
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   publishNotReadyAddresses: true
@@ -321,12 +321,12 @@ metadata:
   name: prod-kvorum
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   type: ClusterIP
@@ -347,12 +347,12 @@ metadata:
   name: prod-kvorum
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     kvorum/founding-replicas: "3"
@@ -421,7 +421,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kvorum
-          image: "kvorum:0.5.0"
+          image: "kvorum:VERSION"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -551,7 +551,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: selftest
-      image: "kvorum:0.5.0"
+      image: "kvorum:VERSION"
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false
@@ -585,12 +585,12 @@ metadata:
   name: prod-kvorum-pre-upgrade
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     helm.sh/hook: pre-upgrade
@@ -620,7 +620,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rollout
-          image: "kvorum:0.5.0"
+          image: "kvorum:VERSION"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -661,12 +661,12 @@ metadata:
   name: prod-kvorum-pre-rollback
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     helm.sh/hook: pre-rollback
@@ -696,7 +696,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rollout
-          image: "kvorum:0.5.0"
+          image: "kvorum:VERSION"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -738,12 +738,12 @@ metadata:
   name: prod-kvorum-post-upgrade
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     helm.sh/hook: post-upgrade,post-rollback
@@ -774,7 +774,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rollout
-          image: "kvorum:0.5.0"
+          image: "kvorum:VERSION"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -9,12 +9,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -100,12 +100,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: jobs
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -155,12 +155,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: backup
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -186,12 +186,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -213,12 +213,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -233,12 +233,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -266,12 +266,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -289,12 +289,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
     kvorum/scrape: prod-kvorum
   annotations:
@@ -330,12 +330,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -365,12 +365,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -400,12 +400,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -435,12 +435,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -470,12 +470,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -506,12 +506,12 @@ metadata:
   labels:
     exposed: "yes"
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/internal: "true"
@@ -545,12 +545,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -811,12 +811,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: backup
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -943,12 +943,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -982,12 +982,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -1028,12 +1028,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -1090,12 +1090,12 @@ metadata:
   labels:
     release: prometheus
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: monitoring
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -1212,12 +1212,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -1310,12 +1310,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
@@ -1409,12 +1409,12 @@ metadata:
   namespace: data
   labels:
     team: storage
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage

@@ -6,12 +6,12 @@ metadata:
   name: prod-kvorum
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 data:
   DATA_DIR: /var/lib/kvorum
@@ -29,12 +29,12 @@ metadata:
   name: prod-kvorum-headless
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
     kvorum/scrape: prod-kvorum
 spec:
@@ -63,12 +63,12 @@ metadata:
   name: prod-kvorum-0-peer
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   publishNotReadyAddresses: true
@@ -91,12 +91,12 @@ metadata:
   name: prod-kvorum
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   type: ClusterIP
@@ -117,12 +117,12 @@ metadata:
   name: prod-kvorum
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     kvorum/founding-replicas: "1"
@@ -167,7 +167,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kvorum
-          image: "kvorum:0.5.0"
+          image: "kvorum:VERSION"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

@@ -8,12 +8,12 @@ metadata:
   name: store
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -72,12 +72,12 @@ metadata:
   name: store-jobs
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: jobs
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   podSelector:
@@ -120,12 +120,12 @@ metadata:
   name: store
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
@@ -144,12 +144,12 @@ metadata:
   name: store
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 automountServiceAccountToken: false
 ---
@@ -160,12 +160,12 @@ metadata:
   name: store
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 data:
   DATA_DIR: /var/lib/kvorum
@@ -182,12 +182,12 @@ metadata:
   name: store-cluster
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     helm.sh/resource-policy: keep
@@ -202,12 +202,12 @@ metadata:
   name: store-backup
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: backup
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/tier: cold
@@ -229,12 +229,12 @@ metadata:
   name: store-headless
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
     kvorum/scrape: store
 spec:
@@ -263,12 +263,12 @@ metadata:
   name: store-0-peer
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   publishNotReadyAddresses: true
@@ -291,12 +291,12 @@ metadata:
   name: store-1-peer
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   publishNotReadyAddresses: true
@@ -319,12 +319,12 @@ metadata:
   name: store-2-peer
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   publishNotReadyAddresses: true
@@ -347,12 +347,12 @@ metadata:
   name: store
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   type: NodePort
@@ -374,12 +374,12 @@ metadata:
   name: store
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: node
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     kvorum/founding-replicas: "3"
@@ -448,7 +448,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kvorum
-          image: "kvorum:0.5.0"
+          image: "kvorum:VERSION"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -562,12 +562,12 @@ metadata:
   name: store-backup
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: backup
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
 spec:
   schedule: "17 3 * * *"
@@ -607,7 +607,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
-              image: "kvorum:0.5.0"
+              image: "kvorum:VERSION"
               imagePullPolicy: IfNotPresent
               securityContext:
                 allowPrivilegeEscalation: false
@@ -674,7 +674,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: selftest
-      image: "kvorum:0.5.0"
+      image: "kvorum:VERSION"
       imagePullPolicy: IfNotPresent
       securityContext:
         allowPrivilegeEscalation: false
@@ -708,12 +708,12 @@ metadata:
   name: store-pre-upgrade
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     helm.sh/hook: pre-upgrade
@@ -743,7 +743,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rollout
-          image: "kvorum:0.5.0"
+          image: "kvorum:VERSION"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -784,12 +784,12 @@ metadata:
   name: store-pre-rollback
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     helm.sh/hook: pre-rollback
@@ -819,7 +819,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rollout
-          image: "kvorum:0.5.0"
+          image: "kvorum:VERSION"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -861,12 +861,12 @@ metadata:
   name: store-post-upgrade
   namespace: data
   labels:
-    helm.sh/chart: kvorum-0.5.0
+    helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
     app.kubernetes.io/component: rollout
     app.kubernetes.io/part-of: kvorum
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
     helm.sh/hook: post-upgrade,post-rollback
@@ -897,7 +897,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: rollout
-          image: "kvorum:0.5.0"
+          image: "kvorum:VERSION"
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

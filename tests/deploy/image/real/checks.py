@@ -58,7 +58,8 @@ def check_image(podman: Podman, image: str) -> Iterator[str]:
     inside("-c", "import grpc, minio, uvloop, kvorum.app.process", entrypoint="python")
     yield "extensions and modules load"
     version = inside("--version", entrypoint="kvorum")
-    assert version == f"kvorum {config['Labels']['org.opencontainers.image.version']}", version
+    labelled = config["Labels"]["org.opencontainers.image.version"]
+    assert version.partition("+")[0] == f"kvorum {labelled}", version
     yield version
 
 
