@@ -17,6 +17,7 @@ OPERATIONS = [
 PUT = {"put": {"key": "r/a", "value": 1}}
 COMPARE = {"key": "r/a", "target": "version", "op": ">", "value": 0}
 LARGE = bytes(100_000)
+RECENT_READS_MAX = 4096
 RAW = {"content-type": "application/octet-stream"}
 
 
@@ -75,6 +76,14 @@ async def repeat_rest(endpoint: Endpoint, unique: str, sent: set[tuple[str, str]
         for request in rest.replayable:
             await abandon(endpoint, request)
         await rest("DELETE /keys?prefix=r/")
+
+
+async def fill_recent_reads(endpoint: Endpoint) -> None:
+    """Fill a node's table of read results, which ordinary rounds would take an hour to fill."""
+    async with Http(endpoint) as http:
+        await http.call("PUT", "/key/r/a", {"value": 1})
+        for _ in range(RECENT_READS_MAX):
+            await http.call("GET", "/key/r/a?consistency=stale")
 
 
 async def _keys(rest: Rest, unique: str) -> None:

@@ -20,7 +20,7 @@ from tests.soak.etcd_requests import fill_tables, repeat_gateway, repeat_grpc, r
 from tests.soak.growth import SAMPLES_MIN, growth, leaks
 from tests.soak.node import BLOCKS
 from tests.soak.outages import abandon_writes, stop_during_requests
-from tests.soak.rest_requests import OPERATIONS, repeat_rest
+from tests.soak.rest_requests import OPERATIONS, fill_recent_reads, repeat_rest
 from tests.support.otlp_receiver import otlp_receiver
 from tests.support.tracebacks import tracebacks
 
@@ -67,6 +67,8 @@ class Soak:
         cluster, started_s, used_s = self._cluster, time.monotonic(), self._cluster.cpu_s()
         await asyncio.gather(*map(cluster.measure, cluster.nodes))  # This freezes what exists.
         await fill_tables(cluster.endpoint(cluster[1], "ETCD_ADDRESS"))
+        for node in cluster.nodes:
+            await fill_recent_reads(cluster.endpoint(node, "REST_ADDRESS"))
         warm_up = reports = 0
         while (elapsed_s := time.monotonic() - started_s) < seconds or (
             len(self.samples) < warm_up + SAMPLES_MIN
