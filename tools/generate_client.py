@@ -21,6 +21,7 @@ _REPLACEMENTS = (
     (r"\basync (def|with|for)\b", r"\1"),
     (r"\bawait ", ""),
     (r" \| Awaitable\[T\]", ""),
+    (r"\bAwaitable\[bool\]", "bool"),
     (r"\b__a(enter|exit|iter|next)__\b", r"__\1__"),
     (r"\bkvorum\.client\.aio\b", "kvorum.client.sync"),
     (r"\bAsyncClient\b", "Client"),

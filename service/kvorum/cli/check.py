@@ -223,12 +223,12 @@ class Scratch:
         async with self._client.watch(f"{self._prefix}/0") as changes:
             start = perf_counter()
             while (begun := perf_counter()) - start < seconds and len(samples) < _CHANGES_MAX:
-                heard = asyncio.ensure_future(anext(changes))
+                next_change = asyncio.ensure_future(anext(changes))
                 try:
                     await self.put(0)
-                    await heard
+                    await next_change
                 finally:
-                    heard.cancel()
+                    next_change.cancel()
                 samples.append(perf_counter() - begun)
         return Latencies.of(samples, perf_counter() - start)
 
@@ -550,14 +550,14 @@ def disk_text(report: DiskReport) -> str:
     what = f"synced writes of {RECORD_BYTES} bytes"
     kind = report.file_system or "file system unknown"
     table = columns([_HEADS, _row(what, report.latencies)])
-    return "\n".join([f"{report.directory} ({kind})", "", *table, "", *_judgement(report.ratings)])
+    return "\n".join([f"{report.directory} ({kind})", "", *table, "", *_verdict(report.ratings)])
 
 
 def cluster_text(report: ClusterReport, ratings: Sequence[Rating]) -> str:
     table = columns([_HEADS, *(_row(_label(name), step) for name, step in report.steps.items())])
     if report.busy > _BUSY:
         table += ["", "This client's CPU was the bottleneck. The cluster can handle more."]
-    lines = [*table, "", *_judgement(ratings, is_partial=bool(report.silent or report.missing))]
+    lines = [*table, "", *_verdict(ratings, is_partial=bool(report.silent or report.missing))]
     if report.missing:
         missing = printable(", ".join(report.missing))
         lines.append(f"Not measured: {missing}. List every member in --endpoint.")
@@ -569,7 +569,7 @@ def _row(name: str, latencies: Latencies) -> tuple[str, ...]:
     return (name, f"{latencies.rate:,.0f}", *quantiles)
 
 
-def _judgement(ratings: Sequence[Rating], *, is_partial: bool = False) -> list[str]:
+def _verdict(ratings: Sequence[Rating], *, is_partial: bool = False) -> list[str]:
     lines = [f"{each.level.upper():<6} {each.subject}: {printable(each.text)}" for each in ratings]
     verdict = {
         Level.FIT: "Everything that was measured is fit." if is_partial else "All checks passed.",
@@ -590,7 +590,7 @@ def disk_fields(report: DiskReport) -> dict[str, object]:
         "fileSystem": report.file_system,
         "writeBytes": RECORD_BYTES,
         "syncs": report.latencies.fields(),
-        **_judgement_fields(report.ratings),
+        **_verdict_fields(report.ratings),
     }
 
 
@@ -612,7 +612,7 @@ def cluster_fields(report: ClusterReport, ratings: Sequence[Rating]) -> dict[str
         "voters": report.voters,
         "leaderChanges": report.leader_changes,
         "clientBusy": round(report.busy, 2),
-        **_judgement_fields(ratings),
+        **_verdict_fields(ratings),
     }
 
 
@@ -621,7 +621,7 @@ def _ms(seconds: float | None) -> float | None:
     return None if seconds in (None, float("inf")) else round(seconds * 1000, 3)
 
 
-def _judgement_fields(ratings: Sequence[Rating]) -> dict[str, object]:
+def _verdict_fields(ratings: Sequence[Rating]) -> dict[str, object]:
     return {
         "level": _level(ratings),
         "findings": list(ratings),

@@ -144,7 +144,7 @@ UNKNOWN = "-"
 def member_table(response: Members) -> str:
     """Format the members as a table, followed by notes."""
     rows = [("ID", "NAME", "ROLE", "STATE", "LAG"), *map(_row, response.members)]
-    return "\n".join([*columns(rows), "", *_remarks(response)])
+    return "\n".join([*columns(rows), "", *_notes(response)])
 
 
 def _row(member: Member) -> tuple[str, ...]:
@@ -154,7 +154,7 @@ def _row(member: Member) -> tuple[str, ...]:
     return member.id, member.name or UNKNOWN, member.role, state, lag
 
 
-def _remarks(response: Members) -> list[str]:
+def _notes(response: Members) -> list[str]:
     remarks = [f"cluster {response.cluster_id}, members as of log entry {response.index}"]
     if response.is_joint:
         remarks.append("a membership change is in progress")

@@ -313,11 +313,11 @@ def _role(row: Row) -> str:
 
 def plain(overview: Overview) -> str:
     table = columns([_HEADS, *(cells(row) for row in overview.rows)]) if overview.rows else []
-    parts = [headline(overview), store_line(overview.sample), "", *table, "", *_remarks(overview)]
+    parts = [headline(overview), store_line(overview.sample), "", *table, "", *_notes(overview)]
     return "\n".join(parts).rstrip()
 
 
-def _remarks(overview: Overview) -> list[str]:
+def _notes(overview: Overview) -> list[str]:
     return [
         *(f"ALARM {printable(alarm.text)}" for alarm in overview.alarms),
         *(f"note: {printable(note)}" for note in notes(overview)),
@@ -396,7 +396,7 @@ def rich_overview(overview: Overview, width: int = 1 << 16) -> "RenderableType":
         table.add_row(*(texts[column] for column in shown))
     remarks = [
         Text(line, "bold red" if line.startswith("ALARM") else "yellow")
-        for line in _remarks(overview)
+        for line in _notes(overview)
     ]
     head = Text(headline(overview), "bold")
     store = Text(store_line(overview.sample))

@@ -393,12 +393,12 @@ class _RetryState(Generic[T]):
     deadline_s: float
     sent_s: float = 0.0  # When the last attempt was sent, by the outer clock.
     retry_until_s: float = math.inf  # End of the write retry window, by the outer clock.
-    is_unsure: bool = False
+    is_unknown: bool = False
     attempts: int = 0
     faults: int = 0
     reasons: dict[str, str] = field(default_factory=dict)
     failures: Counter[str] = field(default_factory=Counter)
-    hopeless: set[str] = field(default_factory=set)  # Endpoints with a permanent failure.
+    failed_permanently: set[str] = field(default_factory=set)  # endpoints
     foreign: dict[str, int] = field(default_factory=dict)  # Responses from other clusters.
     tag: str = ""  # The cluster that the attempts are meant for.
     after_index: int = 0
@@ -412,7 +412,7 @@ class _RetryState(Generic[T]):
         if cluster.tag == self.tag:
             return
         if self.tag and cluster_id_of(cluster.tag) != cluster_id_of(self.tag):
-            if self.is_unsure and self.call.is_write:
+            if self.is_unknown and self.call.is_write:
                 return
             self.after_index = 0
         self.tag = cluster.tag
@@ -430,13 +430,13 @@ class _RetryState(Generic[T]):
         return all(self.foreign.get(endpoint, 0) >= times for endpoint in self.router.endpoints)
 
     def failed(
-        self, endpoint: str, reason: str, *, is_unsure: bool, retry_after_s: float = 0.0
+        self, endpoint: str, reason: str, *, is_unknown: bool, retry_after_s: float = 0.0
     ) -> None:
         self.router.failed(endpoint, self.clock(), retry_after_s)
         self.reasons[endpoint] = reason
         self.failures[endpoint] += 1
-        if is_unsure and not self.is_unsure:
-            self.is_unsure = True
+        if is_unknown and not self.is_unknown:
+            self.is_unknown = True
             if self.call.is_write:
                 self.retry_until_s = self.sent_s + WRITE_RETRY_WINDOW_S
 
@@ -448,7 +448,7 @@ class _RetryState(Generic[T]):
 
     def cut_off(self, closed: errors.ClientClosed) -> ClientError:
         """Return the error for a call that was interrupted by closing the client."""
-        if not (self.is_unsure and self.call.is_write):
+        if not (self.is_unknown and self.call.is_write):
             return closed
         return errors.WriteCutOff(
             f"{closed.detail}, and its write may or may not be applied{self._advice()}",
@@ -472,12 +472,12 @@ class _RetryState(Generic[T]):
         return "; ".join(f"{', '.join(where)}: {reason}" for reason, where in by_reason.items())
 
     def _error(self, what: str) -> ClientError:
-        if self.is_unsure and self.call.is_write:
+        if self.is_unknown and self.call.is_write:
             return errors.WriteUnconfirmed(
                 f"{what}. It may or may not be applied{self._advice()}",
                 request_id=self.call.request_id,
             )
-        if self.is_unsure:
+        if self.is_unknown:
             return errors.DeadlineExceeded(what)
         kind = errors.WrongCluster if self.is_all_foreign(1) else errors.Unavailable
         return kind(f"{what}. Nothing was applied" if self.call.is_write else what)
@@ -538,9 +538,9 @@ def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], f
             _record_probe(state, endpoint, reply)
         elif _is_for_us(state, endpoint, reply) and _is_final(state, endpoint, reply):
             return _result(state, reply)
-        is_hopeless = state.hopeless.issuperset(router.endpoints)
+        have_all_failed = state.failed_permanently.issuperset(router.endpoints)
         is_late = clock() - state.started_s >= limits.unreached_s
-        is_unreached = not router.was_reached and (is_hopeless or is_late)
+        is_unreached = not router.was_reached and (have_all_failed or is_late)
         is_round_over = len(state.reasons) == len(router.endpoints)
         if (
             is_unreached
@@ -563,22 +563,22 @@ def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: i
 
 def _record_probe(state: _RetryState[Any], endpoint: str, response: Response) -> None:
     if "kvorum-cluster" in response.headers or classify(response, is_write=False) is Verdict.DONE:
-        _is_own_cluster(state, endpoint, response, is_unsure=False)
+        _is_own_cluster(state, endpoint, response, is_unknown=False)
     else:
         state.router.was_reached = True
         reason = f"{response.status} {parse_problem(response).detail}"
-        state.failed(endpoint, reason, is_unsure=False, retry_after_s=retry_after_s(response))
+        state.failed(endpoint, reason, is_unknown=False, retry_after_s=retry_after_s(response))
 
 
 def _is_own_cluster(
-    state: _RetryState[Any], endpoint: str, response: Response, *, is_unsure: bool
+    state: _RetryState[Any], endpoint: str, response: Response, *, is_unknown: bool
 ) -> bool:
     """Return whether the client's cluster responded. If not, record a failure of the endpoint."""
     state.router.was_reached = True
     mismatch = state.router.cluster.observe(endpoint, response.headers.get("kvorum-cluster", ""))
     if mismatch is None:
         return True
-    state.failed(endpoint, mismatch.reason, is_unsure=is_unsure)
+    state.failed(endpoint, mismatch.reason, is_unknown=is_unknown)
     if mismatch.is_foreign:
         state.foreign[endpoint] = state.foreign.get(endpoint, 0) + 1
     return False
@@ -591,9 +591,9 @@ def _is_for_us(state: _RetryState[Any], endpoint: str, response: Response) -> bo
         return True  # It may be from a proxy, and says nothing about the cluster.
     is_misdirected = response.status == 421 and bool(tag)
     # Only a write that was sent before any tag was known can have reached another cluster.
-    is_unsure = state.call.is_write and not is_misdirected
-    if not _is_own_cluster(state, endpoint, response, is_unsure=is_unsure):
-        if is_unsure:
+    is_unknown = state.call.is_write and not is_misdirected
+    if not _is_own_cluster(state, endpoint, response, is_unknown=is_unknown):
+        if is_unknown:
             detail = f"{endpoint} {state.reasons[endpoint]}, and may have applied the write"
             raise OutcomeUnknown(detail, request_id=state.call.request_id)
         return False
@@ -601,12 +601,12 @@ def _is_for_us(state: _RetryState[Any], endpoint: str, response: Response) -> bo
         sent = state.tag
         state.refresh_tag()
         if state.tag != tag or sent == tag:
-            state.failed(endpoint, f"its cluster is now {tag}", is_unsure=False)
+            state.failed(endpoint, f"its cluster is now {tag}", is_unknown=False)
         return False
     index = response.headers.get("kvorum-index", "")
     if response.status == 412 and index.isdecimal():
         if int(index) <= state.after_index:
-            state.failed(endpoint, parse_problem(response).detail, is_unsure=False)
+            state.failed(endpoint, parse_problem(response).detail, is_unknown=False)
         else:
             state.after_index = state.router.cluster.after_index = int(index)
         return False
@@ -622,11 +622,11 @@ def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> boo
         state.router.served(endpoint)
         return True
     problem = parse_problem(response)
-    is_unsure = verdict is Verdict.UNSURE
+    is_unknown = verdict is Verdict.UNSURE
     parsed = problem.detail.removesuffix(_NOT_APPLIED_SUFFIX)
     reason = f"{response.status} {parsed}"
-    state.failed(endpoint, reason, is_unsure=is_unsure, retry_after_s=retry_after_s(response))
-    if is_unsure and state.call.is_write and not state.call.is_repeatable:
+    state.failed(endpoint, reason, is_unknown=is_unknown, retry_after_s=retry_after_s(response))
+    if is_unknown and state.call.is_write and not state.call.is_repeatable:
         raise _unconfirmed(f"{endpoint} returned HTTP {response.status}: {problem.detail}", problem)
     if response.status == 500:
         state.faults += 1
@@ -638,9 +638,9 @@ def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> boo
 
 
 def _record_failure(state: _RetryState[Any], endpoint: str, failure: NoResponse) -> None:
-    state.failed(endpoint, failure.reason, is_unsure=failure.was_sent)
+    state.failed(endpoint, failure.reason, is_unknown=failure.was_sent)
     if failure.is_permanent:
-        state.hopeless.add(endpoint)
+        state.failed_permanently.add(endpoint)
     if not failure.no_server:
         state.router.was_reached = True
     call = state.call
@@ -665,7 +665,7 @@ def _result(state: _RetryState[T], response: Response) -> T:
         error = unexpected
     is_from_proxy = error.problem is None or not error.problem.kind
     is_unread = is_from_proxy or response.status in _REJECTED_BEFORE_LOOKUP
-    if state.is_unsure and call.is_write and is_unread and not response.is_replay:
+    if state.is_unknown and call.is_write and is_unread and not response.is_replay:
         raise OutcomeUnknown(
             f"{error.detail}. An earlier attempt may have been applied",
             request_id=call.request_id,

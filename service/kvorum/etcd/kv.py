@@ -91,15 +91,15 @@ def _evaluate(node: KvService, txn: EtcdTxn) -> Generator[None, None, tuple[Deci
 
 ATTEMPTS: Final = 64
 """How often a guarded transaction may retry before it fails with "too many requests"."""
-_Turns = MutableMapping[bytes, asyncio.Lock]
+_KeyLocks = MutableMapping[bytes, asyncio.Lock]
 
 
-async def _emulate(node: KvService, txn: EtcdTxn, turns: _Turns) -> Outcome:
+async def _emulate(node: KvService, txn: EtcdTxn, key_locks: _KeyLocks) -> Outcome:
     """Execute a transaction that may write in a cluster that is below format level 8.
 
     One that a ``Txn`` cannot express is evaluated locally. Its writes are submitted with guards:
     comparisons that the keys it depends on have not changed. If a guard fails, nothing was applied,
-    and it is evaluated again. Retries take turns per key, or they would defeat each other.
+    and it is evaluated again. Retries run one at a time per key, or they would defeat each other.
     """
     ops = (*txn.then, *txn.orelse)
     if all(map(is_native, txn.compares)) and all(isinstance(op, WriteOp) for op in ops):
@@ -108,7 +108,7 @@ async def _emulate(node: KvService, txn: EtcdTxn, turns: _Turns) -> Outcome:
     await node.catch_up()
     if (outcome := await _attempt(node, txn)) is not None:
         return outcome
-    async with turns.setdefault(next(parts_of(txn)).key, asyncio.Lock()):
+    async with key_locks.setdefault(next(parts_of(txn)).key, asyncio.Lock()):
         for _ in range(ATTEMPTS):
             if (outcome := await _attempt(node, txn)) is not None:
                 return outcome
@@ -157,7 +157,7 @@ class SharedState(NamedTuple):
     responses: CachedResponses
     own: LocalState  # without permission checks
     scheduler: Scheduler
-    turns: _Turns
+    key_locks: _KeyLocks
     leases: LeaseIndex
     counts: CountCache
     limits: RequestLimits
@@ -168,9 +168,9 @@ class SharedState(NamedTuple):
     ) -> "SharedState":
         """Create the shared state. ``own`` is the node's unrestricted service."""
         state, responses = LocalState(own, leases), CachedResponses(headers)
-        turns: _Turns = WeakValueDictionary()
+        key_locks: _KeyLocks = WeakValueDictionary()
         scheduler = Scheduler(min(TIME_SLICE_S, own.options.long_slice_s))
-        return cls(headers, responses, state, scheduler, turns, leases, CountCache(), limits)
+        return cls(headers, responses, state, scheduler, key_locks, leases, CountCache(), limits)
 
 
 # --- Request execution ----------------------------------------------------------------------------
@@ -204,7 +204,7 @@ class KeyRequests:
         self._responses = shared.responses
         self._state = LocalState(node, shared.leases)
         self._ranges = Ranges(self._state, shared.counts)
-        self._counts, self._turns = shared.counts, shared.turns
+        self._counts, self._key_locks = shared.counts, shared.key_locks
 
     def read(self, request: pb.RangeRequest) -> Steps:
         """Build the response to any ``Range`` request from local state."""
@@ -312,7 +312,7 @@ class KeyRequests:
         if self._node.format_level >= ETCD_TXN_LEVEL:
             self._write(call, txn, then)
         else:
-            then.wait_for(asyncio.ensure_future(_emulate(self._node, txn, self._turns)))
+            then.wait_for(asyncio.ensure_future(_emulate(self._node, txn, self._key_locks)))
 
     def _write(self, call: UnaryCall, write: WriteRequest, waiter: CallWaiter[Outcome]) -> None:
         """Submit a write, which is dropped if the client leaves while it is queued."""

@@ -304,11 +304,11 @@ class _TxnState(LocalState):
         """Split a key range into parts, each with the revision at which to read it."""
         parts, start = list[Part](), keys.start
         for key in sorted(key for key in self.put if key in keys):
-            parts += (*self._unput(KeyRange(start, key)), (single_key(key), _PUT))
+            parts += (*self._parts_without_puts(KeyRange(start, key)), (single_key(key), _PUT))
             start = key + b"\0"
-        return [*parts, *self._unput(KeyRange(start, keys.end))]
+        return [*parts, *self._parts_without_puts(KeyRange(start, keys.end))]
 
-    def _unput(self, keys: KeyRange) -> Iterator[Part]:
+    def _parts_without_puts(self, keys: KeyRange) -> Iterator[Part]:
         for part, is_deleted in split(keys, self._deleted) if keys.start != keys.end else ():
             yield part, _DELETED if is_deleted else self._before
 

@@ -42,7 +42,7 @@ class FormatWait:
         problem = f"{feature} requires format version {level}"
         while context.machine.level < level:
             context.fence.check()
-            older, absent = self._obstacles(level)
+            older, absent = self._blocking_members(level)
             waited_s = loop.time() - start_s
             if older:
                 raise Conflict(
@@ -60,7 +60,7 @@ class FormatWait:
                 )
             await asyncio.sleep(context.options.tick_s)
 
-    def _obstacles(self, level: int) -> tuple[str, str]:
+    def _blocking_members(self, level: int) -> tuple[str, str]:
         """Return the names of the members that do not support ``level``, and of the absent ones."""
         context = self._context
         levels = levels_of_peers(context.core, context.peers)

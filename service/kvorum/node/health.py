@@ -427,7 +427,7 @@ class StateComparison:
         if self._damage and is_sole_voter(self._core):
             _log.warning("the data was reloaded after damage", extra={"damage": self._damage})
             self._persist_mark(None)
-        self._fence_if_in_doubt()
+        self._fence_if_untrusted()
 
     def damaged(self, what: str) -> None:
         """Stop serving because this node found damage that it cannot repair by itself."""
@@ -438,14 +438,14 @@ class StateComparison:
         self.mismatches += 1
         if self._diverged_index is None:
             self._persist_mark(Index(self._machine.applied_index), what)
-            self._fence_if_in_doubt()
+            self._fence_if_untrusted()
 
     def memory_damaged(self, damage: StateDamaged) -> None:
         """Count damaged memory, and stop serving."""
         self._corruptions.inc("memory")
         self.damaged(str(damage))
 
-    def _fence_if_in_doubt(self) -> None:
+    def _fence_if_untrusted(self) -> None:
         if (doubt := self.doubt) is not None:
             # A backup is verified as it is written, and may be the last chance to save the data.
             is_last_copy = self._found_damage and is_sole_voter(self._core)
@@ -534,7 +534,7 @@ class StateComparison:
             self._has_differed = True
             if self._diverged_index is None:
                 self._persist_mark(index)
-                self._fence_if_in_doubt()
+                self._fence_if_untrusted()
 
     def _on_match(self, index: Index) -> None:
         """Clear a recorded divergence, now that this node's state hash at ``index`` matched.

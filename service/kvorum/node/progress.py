@@ -201,18 +201,18 @@ class ProgressTracker:
             is_gone = member != self._state.node and not self._peers.level_max_of(member)
             # One entry behind is up to date, or recording would itself be progress to record.
             if is_gone or is_interval_over:
-                is_due = is_due or self._has_news(member, ignored_entries=0 if is_gone else 1)
+                is_due = is_due or self._is_outdated(member, ignored_entries=0 if is_gone else 1)
         if not is_due:
             return
         self._written_s, self._is_entry_wanted = now_s, False
         news: dict[str, Records] = {
             member: self.known_progress(member)
             for member in tuple(self._observed)
-            if self._has_news(member, ignored_entries=0)
+            if self._is_outdated(member, ignored_entries=0)
         }
         self._write(partial(RecordProgress, progress=news))
 
-    def _has_news(self, member: NodeId, *, ignored_entries: int) -> bool:
+    def _is_outdated(self, member: NodeId, *, ignored_entries: int) -> bool:
         """Return whether the observations about a member would change its applied records."""
         known, recorded = self._machine.members.get(member), self._machine.progress_of(member)
         observed = [

@@ -149,7 +149,7 @@ def _log_failure(done: "Future[None]") -> None:
 
 REPORT_S: Final = 10.0
 """How long a handshake's finding is reported. A rejected peer retries every two seconds."""
-RIVALRY_S: Final = 8.0
+DUPLICATE_GRACE_S: Final = 8.0
 """A second process that is rejected for this long is a duplicate.
 
 A process that has merely restarted is accepted as soon as the link to its predecessor times out.
@@ -163,7 +163,7 @@ class SuspectPeers:
         self._clock = clock
         self._name_of = name_of
         self._quarantined: dict[NodeId, tuple[str, float]] = {}  # the reason, and when last heard
-        self._rivals: dict[NodeId, tuple[float, float]] = {}  # when first and last heard
+        self._suspects: dict[NodeId, tuple[float, float]] = {}  # when first and last heard
         self._duplicates: dict[NodeId, float] = {}  # when last heard
 
     def on_quarantined(self, member: NodeId, reason: str) -> None:
@@ -174,9 +174,9 @@ class SuspectPeers:
         """Record a call from a process of ``member`` while another one is connected."""
         self._expire()
         now_s = self._clock.monotonic_s()
-        first_s, _ = self._rivals.get(member, (now_s, now_s))
-        self._rivals[member] = first_s, now_s
-        if not is_quarantined and now_s - first_s < RIVALRY_S:
+        first_s, _ = self._suspects.get(member, (now_s, now_s))
+        self._suspects[member] = first_s, now_s
+        if not is_quarantined and now_s - first_s < DUPLICATE_GRACE_S:
             return
         if member not in self._duplicates:
             _log.critical(
@@ -189,7 +189,7 @@ class SuspectPeers:
     def on_accepted(self, member: NodeId) -> None:
         """Record an accepted call. An earlier second process may just have been a successor."""
         self._quarantined.pop(member, None)
-        self._rivals.pop(member, None)
+        self._suspects.pop(member, None)
 
     def quarantine_of(self, member: NodeId) -> str:
         """Return why a member is quarantined, or "" if it is not known to be."""
@@ -204,5 +204,5 @@ class SuspectPeers:
     def _expire(self) -> None:
         since_s = self._clock.monotonic_s() - REPORT_S
         self._quarantined = {k: v for k, v in self._quarantined.items() if v[1] > since_s}
-        self._rivals = {k: v for k, v in self._rivals.items() if v[1] > since_s}
+        self._suspects = {k: v for k, v in self._suspects.items() if v[1] > since_s}
         self._duplicates = {k: at_s for k, at_s in self._duplicates.items() if at_s > since_s}

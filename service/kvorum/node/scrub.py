@@ -112,7 +112,7 @@ class MemoryScrub(_Scrub):
                 self._start_step()
                 verified = lock.verified
                 with closing(machine.freeze(with_past=False)) as frozen:
-                    if await self._run_unless_in_the_way(frozen.verify_current(), lock):
+                    if await self._run_unless_preempted(frozen.verify_current(), lock):
                         return True
         except StateDamaged as damage:
             self._state_check.memory_damaged(damage)
@@ -120,7 +120,7 @@ class MemoryScrub(_Scrub):
         async with lock:  # Wait for the snapshot or backup that took over, if one did.
             return lock.verified > verified
 
-    async def _run_unless_in_the_way(self, steps: Iterator[object], lock: StateLock) -> bool:
+    async def _run_unless_preempted(self, steps: Iterator[object], lock: StateLock) -> bool:
         """Take all steps and return True, unless the frozen view must be closed before that."""
         options, machine = self._context.options, self._context.machine
         copied_bytes_max = max(options.snapshot_bytes, machine.size_bytes // COPIED_SHARE)

@@ -498,7 +498,7 @@ async def open_storage(
         except CorruptLog as corrupt:
             raise with_damage(corrupt, damage) from corrupt
         try:
-            await snapshots.tidy()
+            await snapshots.remove_stale_files()
         except BaseException:
             await log.close()
             raise

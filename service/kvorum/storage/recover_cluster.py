@@ -191,7 +191,7 @@ class _SurvivingData:
                 if snapshot is kept[-1]:
                     raise
                 files.mark_corrupt(snapshot)
-        files.tidy()
+        files.remove_stale_files()
         files.drop_others()
         self._fs.sync_directory(files.directory)
 

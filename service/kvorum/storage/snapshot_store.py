@@ -117,7 +117,7 @@ class SnapshotFiles:
         """Stop using a damaged snapshot. Its file is removed with the next old snapshots."""
         self.kept = tuple(kept for kept in self.kept if kept != snapshot)
 
-    def tidy(self) -> None:
+    def remove_stale_files(self) -> None:
         """Remove temporary files, surplus snapshots, and all but the newest partial download.
 
         Damaged files stay for inspection until the next snapshot is complete.
@@ -195,7 +195,7 @@ def open_snapshots(
     *,
     reclaimer: SpaceReclaimer | None = None,
 ) -> "Snapshots":
-    """Open the snapshot directory. Call ``tidy`` once it is certain that the node will start.
+    """Open the snapshot directory. Call ``remove_stale_files`` once the node is sure to start.
 
     This blocks. Raises ForeignFile for a snapshot of another cluster or format, or OSError.
     """
@@ -297,9 +297,9 @@ class Snapshots:
     def mark_corrupt(self, snapshot: Snapshot) -> "Future[None]":
         return self._worker.submit(partial(self._mark_corrupt, snapshot))
 
-    def tidy(self) -> "Future[None]":
+    def remove_stale_files(self) -> "Future[None]":
         """Remove the temporary and surplus snapshot files that a crash left behind."""
-        return self._worker.submit(self._files.tidy)
+        return self._worker.submit(self._files.remove_stale_files)
 
     async def close(self) -> None:
         """Finish the queued jobs and close all files."""

@@ -198,7 +198,7 @@ DELAY_S = 0.5
 """A batch that is not full is exported once no span has ended for this long."""
 DELAYS_MAX = 10
 """How many such delays a batch may take to fill. An export costs about as much as 200 spans."""
-COMPLAINT_INTERVAL_S = 300.0
+WARNING_INTERVAL_S = 300.0
 
 
 class SpanQueue:
@@ -286,15 +286,15 @@ class SpanQueue:
                 self._failure_logged_s = None
         else:
             self.counts["failed"] += len(batch)
-            self._complain(why)
+            self._log_failure(why)
         return succeeded
 
-    def _complain(self, why: str) -> None:
+    def _log_failure(self, why: str) -> None:
         """Log an export failure, at most once every few minutes."""
         now_s = self._clock_s()
         if self._stopping.is_set():
             return
-        if self._failure_logged_s is None or now_s - self._failure_logged_s >= COMPLAINT_INTERVAL_S:
+        if self._failure_logged_s is None or now_s - self._failure_logged_s >= WARNING_INTERVAL_S:
             self._failure_logged_s = now_s
             _log.warning(
                 "cannot export spans (OTEL_EXPORTER_OTLP_ENDPOINT); dropping them",

@@ -126,7 +126,7 @@ class _Ended(Exception):
     """The connection failed or the stream ended. The message gives the reason."""
 
 
-class _NotYet(_Ended):
+class _TransientRejection(_Ended):
     """The peer responded with a transient rejection."""
 
 
@@ -287,7 +287,7 @@ class OutgoingLink:
         try:
             async with self._dialled() as (call, client):
                 local = client.transport.get_extra_info("sockname")  # None if already closed
-                rejection = await self._shake_hands(call, local[0] if local else "")
+                rejection = await self._run_handshake(call, local[0] if local else "")
                 if rejection is None:
                     await self._serve(call, client.flush)
                     return False
@@ -320,7 +320,7 @@ class OutgoingLink:
     def _unreachable(self, error: Exception) -> None:
         """Count a failed dial. Warn only after several, as nodes never start at once."""
         self._failures += 1
-        self._dialler.learn(has_responded=isinstance(error, _NotYet))
+        self._dialler.learn(has_responded=isinstance(error, _TransientRejection))
         why = str(error) or "no response"
         self._logger.debug("cannot reach peer %s: %s", self._peer, why)
         if self._failures >= _FAILURES_BEFORE_WARNING and not self._is_expected_later():
@@ -356,7 +356,7 @@ class OutgoingLink:
             client.transport.abort()  # the peer may have stopped reading
             await client.close()
 
-    async def _shake_hands(self, call: ClientCall, local_host: str) -> Rejection | None:
+    async def _run_handshake(self, call: ClientCall, local_host: str) -> Rejection | None:
         """Return why either side rejects the handshake, or None. Raises _Ended or TimeoutError."""
         options = self._options
         hello = self._handshake.hello(self._peer, self._address)
@@ -383,7 +383,7 @@ class OutgoingLink:
             self._names.learn(self._peer, reply.node_id)
             self._on_member_hosts(reply.member_hosts)
         elif rejection.kind in _TRANSIENT:
-            raise _NotYet(rejection.text)
+            raise _TransientRejection(rejection.text)
         return rejection
 
     async def _serve(self, call: ClientCall, flush: Flush) -> None:
@@ -396,7 +396,7 @@ class OutgoingLink:
         where = f" at {self.hint}, without a DNS lookup" if self._dialler.is_hinted else ""
         self._logger.info("connected to peer %s%s", self._peer_name(), where)
         self._warn_if_untrusted()
-        self._warn_if_misplaced()
+        self._warn_if_fallback_address()
         self._retry.clear()
         self._outbox.open()
         self._observer.connected(self._peer, True)
@@ -422,7 +422,7 @@ class OutgoingLink:
         )
         self._warnings.warn(("plain", self._peer), text)
 
-    def _warn_if_misplaced(self) -> None:
+    def _warn_if_fallback_address(self) -> None:
         """Warn if the peer was reached at its fallback address instead of the membership's."""
         if self._uses_fallback:
             text = (

@@ -70,7 +70,7 @@ async def test_a_copy_of_the_same_bytes_as_a_snapshot_shares_its_file() -> None:
     store.release_snapshot(kept)
 
 
-async def test_a_copy_that_the_disk_refuses_leaves_nothing() -> None:
+async def test_a_failed_sync_of_a_copy_leaves_no_file() -> None:
     store = opened(fs := new_fs())
     sink = store.create(at(5), MEMBERSHIP, keep=False)
     await sink.write(b"block")
@@ -332,7 +332,7 @@ async def test_leftovers_go_when_it_is_tidied() -> None:
     before = snaps(fs)
     store = opened(fs)
     assert snaps(fs) == before, "looking changes nothing"
-    await store.tidy()
+    await store.remove_stale_files()
     assert snaps(fs) == sorted(set(before) - set(others))
     assert list(store.kept) == kept
 
@@ -347,7 +347,7 @@ async def test_a_third_one_goes_when_it_is_tidied() -> None:
     fs.replace(SNAPSHOTS / (snapshot_name(first) + ".snap"), content)
     store = opened(fs)
     assert list(store.kept) == kept
-    await store.tidy()
+    await store.remove_stale_files()
     assert len(snaps(fs)) == 2
 
 
@@ -416,7 +416,7 @@ async def test_files_with_other_names_are_left_alone() -> None:
     fs.replace(SNAPSHOTS / "README.snap", b"?")
     fs.replace(SNAPSHOTS / "notes.txt", b"?")
     store = opened(fs)
-    await store.tidy()
+    await store.remove_stale_files()
     for index in (1, 2, 3):
         await taken(store, at(index))
     assert {"README.snap", "notes.txt"} < set(snaps(fs))
@@ -433,7 +433,7 @@ async def test_tidying_after_the_next_snapshot_finds_nothing_to_do() -> None:
     fs.replace(SNAPSHOTS / (snapshot_name(first) + ".snap"), content)
     store = opened(fs)
     await taken(store, at(4))
-    await store.tidy()
+    await store.remove_stale_files()
     assert len(snaps(fs)) == 2
 
 
@@ -466,7 +466,7 @@ async def test_only_what_continues_is_stored() -> None:
     assert await file_of(store, snapshot) == content
 
 
-async def test_a_transfer_goes_on_after_a_restart_where_blocks_are_whole() -> None:
+async def test_a_transfer_resumes_at_the_last_complete_block_after_a_restart() -> None:
     snapshot, content = THEIRS
     fs = new_fs()
     store = opened(fs)
@@ -527,7 +527,7 @@ async def test_so_does_one_that_a_restart_finds() -> None:
     newer = await taken(store, at(51, term=3))
     await store.receive(snapshot, 0, content[:50])
     store = opened(fs)
-    await store.tidy()
+    await store.remove_stale_files()
     assert snaps(fs) == [snapshot_name(newer) + ".snap"]
 
 
@@ -630,7 +630,7 @@ async def test_what_was_received_goes_when_its_sync_fails() -> None:
     assert opened(fs.after_crash(lambda: False)).newest == snapshot
 
 
-async def test_a_killed_node_goes_on_receiving_with_what_is_on_the_disk() -> None:
+async def test_a_transfer_after_a_failed_sync_trusts_only_durable_data() -> None:
     """The node died after a failed sync, before it could remove the unwritten file."""
     snapshot, content = THEIRS
     store = opened(fs := new_fs())

@@ -16,8 +16,8 @@ from opentelemetry.sdk.trace.export import SpanExportResult
 
 from kvorum.telemetry.otel import (
     BATCH_MAX,
-    COMPLAINT_INTERVAL_S,
     DELAYS_MAX,
+    WARNING_INTERVAL_S,
     Exporter,
     ExportFailed,
     SpanConverter,
@@ -209,7 +209,7 @@ def test_links_are_bounded() -> None:
         assert len(span.links) == LINKS_MAX
 
 
-def test_what_is_told_after_the_end_is_ignored(caplog: pytest.LogCaptureFixture) -> None:
+def test_changes_to_an_ended_span_are_ignored(caplog: pytest.LogCaptureFixture) -> None:
     made = Traced()
     span = made.tracing.start("x", PARENT, 1)
     span.end(2)
@@ -429,7 +429,7 @@ def test_one_warning_then_silence_then_another(caplog: pytest.LogCaptureFixture)
         for count in (1, 2, 3):
             fail(count)
         assert [record.levelname for record in caplog.records] == ["WARNING"]
-        bench.clock.now_s += COMPLAINT_INTERVAL_S
+        bench.clock.now_s += WARNING_INTERVAL_S
         fail(4)
         assert [record.levelname for record in caplog.records] == ["WARNING", "WARNING"]
         bench.collector.works = True

@@ -50,7 +50,7 @@ class _Unreleased(Holding):
             return lease_clock() >= self._late_s
         return self.lost.validity.is_released or self.lost.is_set()
 
-    async def is_paid(self, due_s: float) -> bool:
+    async def retry_release(self, due_s: float) -> bool:
         try:
             for call in self._withdrawn.undo_calls():
                 await self._shell.run(call, due_s - lease_clock())
@@ -173,18 +173,18 @@ class _Held(Holding):
         Otherwise the lock would stay held for as long as that lease lives.
         """
         if self._shared_lease is not None and is_transient(error):
-            debt = _Unreleased(self._shell, plan, self._shared_lease.lost)
-            self._shell.places.leave(self._place(plan.lease), self, debt)
-            self._shared_lease.owe(debt)
+            pending = _Unreleased(self._shell, plan, self._shared_lease.lost)
+            self._shell.places.leave(self._place(plan.lease), self, pending)
+            self._shared_lease._retry_later(pending.retry_release)  # noqa: SLF001
 
     async def release(self) -> None:
         """Release the lock, or resign the leadership.
 
         Does nothing if it is not held, or if it was acquired before a fork by the parent.
         """
-        await self._let_go(is_exit=False)
+        await self._end_acquisition(is_exit=False)
 
-    async def _let_go(self, *, is_exit: bool) -> None:
+    async def _end_acquisition(self, *, is_exit: bool) -> None:
         if self._claim is None or self.lost.validity.is_inherited:
             self._claim = None
             return
@@ -203,7 +203,7 @@ class _Held(Holding):
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
         try:
-            await self._let_go(is_exit=True)
+            await self._end_acquisition(is_exit=True)
         except ClientError as error:  # The body of the block has already run.
             lives_on = self._given_lease_id and not isinstance(error, DeadlineExceeded)
             if lives_on and _kind is None:  # The caller's lease may keep it held for long.

@@ -1,7 +1,7 @@
 """A lease that is kept alive by a background task."""
 
 import logging
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
 from typing import Protocol, Self
@@ -21,7 +21,7 @@ _log = logging.getLogger("kvorum.client")
 
 
 class Debt(Protocol):
-    """A failed lock release, which is retried after each keep-alive of the lock's lease."""
+    """The argument of :meth:`Lease.owe`, which is kept for compatibility."""
 
     async def is_paid(self, due_s: float) -> bool:
         """Retry the lock release until the time ``due_s``, and return whether it is complete."""
@@ -82,7 +82,7 @@ class Lease(HidesInternals):
         self._shell = shell
         self._ttl_s = to_seconds(ttl_s)
         self._listeners = [] if on_lost is None else [on_lost]
-        self._debts: list[Debt] = []
+        self._pending_releases: list[Callable[[float], Awaitable[bool]]] = []
         self._keeper: Keeper | None = None
         self._renewing = Background()
 
@@ -166,13 +166,17 @@ class Lease(HidesInternals):
         self._listeners.remove(on_lost)
 
     def owe(self, debt: Debt) -> None:
-        """Retry a failed release after each keep-alive until it succeeds. For internal use."""
-        self._debts.append(debt)
+        """Retry a failed release. This name is kept for compatibility."""
+        self._retry_later(debt.is_paid)
 
-    async def _pay(self, due_s: float) -> None:
-        for debt in tuple(self._debts):
-            if await debt.is_paid(due_s):
-                self._debts.remove(debt)
+    def _retry_later(self, release: Callable[[float], Awaitable[bool]]) -> None:
+        """Call ``release`` with a deadline after each keep-alive, until it returns True."""
+        self._pending_releases.append(release)
+
+    async def _retry_pending(self, due_s: float) -> None:
+        for release in tuple(self._pending_releases):
+            if await release(due_s):
+                self._pending_releases.remove(release)
 
     async def _renew(self, keeper: Keeper) -> bool:
         """Send one keep-alive, and return whether the lease is still valid."""
@@ -190,7 +194,7 @@ class Lease(HidesInternals):
         keeper.renewed(sent_s, info.ttl_s)
         self.lost.refusal = None
         now_s = lease_clock()
-        await self._pay(now_s + keeper.pause_s(now_s))  # The next keep-alive has priority.
+        await self._retry_pending(now_s + keeper.pause_s(now_s))  # until the next keep-alive
         return True
 
     async def close(self) -> None:

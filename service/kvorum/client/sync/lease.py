@@ -22,7 +22,7 @@ _log = logging.getLogger("kvorum.client")
 
 
 class Debt(Protocol):
-    """A failed lock release, which is retried after each keep-alive of the lock's lease."""
+    """The argument of :meth:`Lease.owe`, which is kept for compatibility."""
 
     def is_paid(self, due_s: float) -> bool:
         """Retry the lock release until the time ``due_s``, and return whether it is complete."""
@@ -83,7 +83,7 @@ class Lease(HidesInternals):
         self._shell = shell
         self._ttl_s = to_seconds(ttl_s)
         self._listeners = [] if on_lost is None else [on_lost]
-        self._debts: list[Debt] = []
+        self._pending_releases: list[Callable[[float], bool]] = []
         self._keeper: Keeper | None = None
         self._renewing = Background()
 
@@ -167,13 +167,17 @@ class Lease(HidesInternals):
         self._listeners.remove(on_lost)
 
     def owe(self, debt: Debt) -> None:
-        """Retry a failed release after each keep-alive until it succeeds. For internal use."""
-        self._debts.append(debt)
+        """Retry a failed release. This name is kept for compatibility."""
+        self._retry_later(debt.is_paid)
 
-    def _pay(self, due_s: float) -> None:
-        for debt in tuple(self._debts):
-            if debt.is_paid(due_s):
-                self._debts.remove(debt)
+    def _retry_later(self, release: Callable[[float], bool]) -> None:
+        """Call ``release`` with a deadline after each keep-alive, until it returns True."""
+        self._pending_releases.append(release)
+
+    def _retry_pending(self, due_s: float) -> None:
+        for release in tuple(self._pending_releases):
+            if release(due_s):
+                self._pending_releases.remove(release)
 
     def _renew(self, keeper: Keeper) -> bool:
         """Send one keep-alive, and return whether the lease is still valid."""
@@ -191,7 +195,7 @@ class Lease(HidesInternals):
         keeper.renewed(sent_s, info.ttl_s)
         self.lost.refusal = None
         now_s = lease_clock()
-        self._pay(now_s + keeper.pause_s(now_s))  # The next keep-alive has priority.
+        self._retry_pending(now_s + keeper.pause_s(now_s))  # until the next keep-alive
         return True
 
     def close(self) -> None:

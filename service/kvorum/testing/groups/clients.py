@@ -51,7 +51,7 @@ class Crowd:
         self._random = random
         self._open: dict[Key, _Open] = {}
         self._versions: dict[Key, int] = {}
-        self._owed = 0.0
+        self._writes_due = 0.0
         self._now = 0
         self._places: list[tuple[Key, Group, Place]] = []  # Cached from the directory.
         self._leaders: dict[Group, str] = {}
@@ -64,9 +64,9 @@ class Crowd:
     def turn(self, now: int) -> None:
         self._now = now
         if self.load is not None:
-            self._owed += self.load.writes_per_s * TURN_MS / 1000
-            while self._owed >= 1:
-                self._owed -= 1
+            self._writes_due += self.load.writes_per_s * TURN_MS / 1000
+            while self._writes_due >= 1:
+                self._writes_due -= 1
                 self._begin(self.load, now)
         for one in [one for one in self._open.values() if one.due <= now]:
             self._try(one, now)

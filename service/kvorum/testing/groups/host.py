@@ -59,7 +59,7 @@ class Host:
         self._phase = random.randrange(TICK_TURNS)
         self._busy: dict[Group, None] = {}  # An ordered set of groups with work to do.
         self._tombstones: dict[Group, int] = {}  # The index that added the last removed member.
-        self._heard: dict[str, int] = {}
+        self._contact: dict[str, int] = {}
         self._out: defaultdict[str, list[Parcel]] = defaultdict(list)
         self._campaigns: dict[Group, int] = {}  # The turn of a new group's first election.
         self._line_free_turn = 0
@@ -116,7 +116,7 @@ class Host:
 
     def turn(self, now: int, frames: list[Frame]) -> None:
         for frame in frames:
-            self._heard[frame.sender] = now
+            self._contact[frame.sender] = now
             for parcel in frame.parcels:
                 self._receive(parcel)
         for group in [group for group, turn in self._campaigns.items() if turn <= now]:
@@ -178,7 +178,7 @@ class Host:
 
     def _silent(self, now: int) -> frozenset[str]:
         return frozenset(
-            other for other in self.others if now - self._heard.get(other, 0) > SILENCE_TURNS
+            other for other in self.others if now - self._contact.get(other, 0) > SILENCE_TURNS
         )
 
     # --- Replica processing ---

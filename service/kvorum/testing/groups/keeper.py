@@ -73,7 +73,7 @@ class Keeper:
         self.seen: dict[Group, Seen] = {}
         self._hosts = hosts
         self._timeout_turns = patience_turns
-        self._heard: dict[str, int] = {}
+        self._contact: dict[str, int] = {}
         self._rates: dict[Group, _Rate] = {}
 
     @property
@@ -109,8 +109,8 @@ class Keeper:
 
     def look(self, now: int, running: Sequence[Host]) -> None:
         """Run one placement round: propose splits, merges, replica moves and leader transfers."""
-        self._heard |= {host.name: now for host in running}
-        self.live = [n for n, turn in self._heard.items() if now - turn <= self._timeout_turns]
+        self._contact |= {host.name: now for host in running}
+        self.live = [n for n, turn in self._contact.items() if now - turn <= self._timeout_turns]
         leaders = _leaders(running)
         self.seen = {
             group: self._report(group, replica, now)
