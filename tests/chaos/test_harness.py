@@ -74,7 +74,7 @@ def test_lossy_links_lose_some(namespaces: Namespaces) -> None:
     assert 0 < len(heard(namespaces, 2, (1,), times=200)) < 200
 
 
-def test_an_unplugged_machine_hears_nobody(namespaces: Namespaces) -> None:
+def test_an_unplugged_machine_cannot_reach_its_peers(namespaces: Namespaces) -> None:
     namespaces.plug(1, in_=False)
     send = (*namespaces.inside(1), sys.executable, "-c", SEND, namespaces.peers[2][0])
     with pytest.raises(CommandFailed, match="unreachable"):

@@ -65,7 +65,7 @@ def test_a_refused_write_is_not_read_back(volume: Volume) -> None:
     assert path.read_bytes() == found
 
 
-def test_nor_is_it_while_somebody_keeps_it_in_memory(volume: Volume) -> None:
+def test_a_failed_write_is_not_read_while_its_page_is_memory_mapped(volume: Volume) -> None:
     path = refused(volume)
     fs = OsFileSystem()
     with path.open("rb") as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as used:

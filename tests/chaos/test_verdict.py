@@ -41,13 +41,13 @@ def test_a_stale_read_is_not_linearizable_and_its_revision_went_back() -> None:
     assert revisions_that_go_back(history)
 
 
-def test_a_read_of_what_was_never_answered_is_linearizable() -> None:
+def test_a_read_of_a_write_with_unknown_outcome_is_linearizable() -> None:
     unknown = Call("c2", "k", Kind.PUT, ("c",), "id-c", 6.5, None, Outcome.UNKNOWN)
     history = [*SOUND, unknown, get("c", 4, start=8, end=9)]
     assert check(call.operation() for call in history) is None
 
 
-def test_a_write_that_was_applied_twice_leaves_a_revision_that_nobody_made() -> None:
+def test_a_write_applied_twice_is_detected_by_its_unacknowledged_revision() -> None:
     (problem,) = revisions_not_made_once(SOUND, first=1, last=5)
     assert "no acknowledged write made: [4]" in problem
 

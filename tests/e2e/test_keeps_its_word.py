@@ -70,7 +70,9 @@ def test_nothing_acknowledged_is_lost_while_leaders_are_killed(cluster: ShippedC
     assert last["modRevision"] == before["modRevision"] + len(entries)
 
 
-def test_two_dead_of_five_is_fine_three_is_a_clear_refusal(cluster: ShippedCluster) -> None:
+def test_five_nodes_tolerate_two_failures_and_reject_writes_after_three(
+    cluster: ShippedCluster,
+) -> None:
     entries = {f"quorum/{n}": n for n in range(20)}
     leader = cluster.leader()
     followers = [node for node in NODES if node != leader]

@@ -51,7 +51,7 @@ def test_all_states_within_the_bounds_are_safe(bounds: Bounds) -> None:
     assert len(decided) > 1, "a search in which nothing is decided proves nothing"
 
 
-def test_a_vote_that_is_told_before_it_is_durable_is_found(
+def test_a_vote_sent_before_it_is_durable_is_detected(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def send_at_once(state: State, message: Message) -> None:

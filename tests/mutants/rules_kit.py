@@ -3,15 +3,17 @@
 import pytest
 
 from tests.integration.node.test_watches import (
-    test_a_watch_ends_at_a_snapshot_whose_history_begins_later,
+    test_a_watch_ends_as_compacted_when_a_snapshot_skips_its_revisions,
 )
-from tests.paper.test_lost_disk import test_a_node_without_a_past_elects_nobody_who_has_a_log
+from tests.paper.test_lost_disk import (
+    test_a_node_with_empty_state_rejects_candidates_that_have_a_log,
+)
 from tests.paper.test_membership import (
     test_a_membership_that_loses_its_place_is_no_longer_in_force,
 )
 from tests.paper.test_reads import (
-    test_a_follower_that_went_on_to_a_later_term_vouches_for_nothing,
     test_a_follower_vouches_for_nothing_but_its_own_reads,
+    test_a_read_request_from_a_later_term_confirms_nothing,
 )
 from tests.paper.test_snapshots import test_only_what_is_covered_applied_and_durable_is_compacted
 from tests.unit.transport.test_members import (
@@ -19,11 +21,11 @@ from tests.unit.transport.test_members import (
 )
 
 RULES = (
-    test_a_node_without_a_past_elects_nobody_who_has_a_log,
-    test_a_follower_that_went_on_to_a_later_term_vouches_for_nothing,
+    test_a_node_with_empty_state_rejects_candidates_that_have_a_log,
+    test_a_read_request_from_a_later_term_confirms_nothing,
     test_a_follower_vouches_for_nothing_but_its_own_reads,
     test_an_empty_caller_waits_while_another_registration_is_pending,
-    test_a_watch_ends_at_a_snapshot_whose_history_begins_later,
+    test_a_watch_ends_as_compacted_when_a_snapshot_skips_its_revisions,
     test_a_membership_that_loses_its_place_is_no_longer_in_force,
     test_only_what_is_covered_applied_and_durable_is_compacted,
 )

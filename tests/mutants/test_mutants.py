@@ -50,7 +50,7 @@ def test_every_mutant_changes_what_is_there(name: str) -> None:
     assert not set(map(id, before)) & set(map(id, during))
 
 
-def test_a_change_is_seen_by_whoever_imported_the_function() -> None:
+def test_a_mutant_also_patches_modules_that_imported_the_function() -> None:
     original = membership.quorums_of
     assert vars(state)["quorums_of"] is original
     with planted(MUTANTS["joint-counted-once"]):

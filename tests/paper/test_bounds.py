@@ -9,7 +9,7 @@ from kvorum.raft.types import Ticket
 from tests.support.raft_cores import ack, append_entries, drain, eid, feed, make_core, make_leader
 
 
-def test_a_leader_refuses_proposals_when_too_much_is_undecided() -> None:
+def test_a_leader_rejects_proposals_above_the_uncommitted_limit() -> None:
     """§3.5 lets a leader without followers append indefinitely, but memory is finite."""
     leader = make_leader(uncommitted_bytes_max=10)
     for number, size in enumerate((6, 4, 1), 1):
@@ -21,7 +21,7 @@ def test_a_leader_refuses_proposals_when_too_much_is_undecided() -> None:
     assert drain(leader).receipts[0].entry is not None
 
 
-def test_a_leader_refuses_proposals_when_its_own_disk_is_too_far_behind() -> None:
+def test_a_leader_rejects_proposals_when_its_own_disk_is_too_far_behind() -> None:
     """§10.2.1: the followers commit without it, so unsaved entries would fill its memory."""
     leader = make_leader(uncommitted_bytes_max=10)
     leader.propose(Ticket(1), b"x" * 10)

@@ -20,7 +20,7 @@ from tests.support.raft_cores import (
 )
 
 
-def test_a_term_begins_with_a_no_op() -> None:
+def test_a_term_starts_with_a_no_op() -> None:
     """§3.6.2, §6.4: so that entries of earlier terms commit without waiting for a client."""
     leader = make_leader(term=3, log=log_of(1, 2))
     entry = leader.state.log.page(Index(3), 1)[0]

@@ -151,7 +151,7 @@ def test_a_rejoining_node_does_not_depose_the_leader() -> None:
     assert cluster[3].data == [b"x"]
 
 
-def test_a_leader_behind_in_term_is_told() -> None:
+def test_a_stale_leader_steps_down_on_a_response_with_a_later_term() -> None:
     """§9.6: with pre-vote, a node in a later term deposes the leader through its responses."""
     core = make_core(2, term=5)
     leader = make_leader(term=3)
@@ -173,7 +173,7 @@ def test_a_leader_without_a_majority_steps_down() -> None:
 
 
 @pytest.mark.parametrize("answer", [ack(3, term=1, match=0), refusal(3, term=1, rejected=9)])
-def test_any_answer_of_a_majority_keeps_a_leader(answer: AppendResponse) -> None:
+def test_any_response_from_a_majority_keeps_a_leader(answer: AppendResponse) -> None:
     """§6.2: a follower that rejects an append is still alive."""
     leader = make_leader(voters=5)
     for _ in range(5 * ELECTION_TICKS_MAX):

@@ -101,7 +101,7 @@ def test_an_ack_does_not_swallow_what_it_does_not_cover() -> None:
     ]
 
 
-def test_a_heartbeat_is_answered_at_once_with_what_is_durable() -> None:
+def test_a_heartbeat_is_acknowledged_at_once_with_the_durable_index() -> None:
     """§3.8, §6.2: a slow disk must not make a follower look dead."""
     core = make_core(term=1, log=log_of(1))
     core.step(append_entries(2, 1, term=1, prev=eid(1, 1)))
@@ -119,7 +119,7 @@ def test_a_heartbeat_acknowledges_no_more_than_it_names() -> None:
     assert answer.match == 2
 
 
-def test_an_answer_in_a_new_term_waits_for_the_term() -> None:
+def test_a_response_in_a_new_term_waits_until_the_term_is_durable() -> None:
     """§3.8: a node that says "term 3" must still be in term 3 after a crash."""
     core = make_core(term=2, log=log_of(1))
     core.step(append_entries(2, term=3, prev=eid(1, 1)))

@@ -139,7 +139,7 @@ def test_a_minority_of_votes_does_not_elect() -> None:
     assert roles == [Role.CANDIDATE, Role.CANDIDATE, Role.LEADER], "a repeated vote counts once"
 
 
-def test_a_majority_of_refusals_ends_a_campaign() -> None:
+def test_a_majority_of_rejections_ends_a_campaign() -> None:
     """§3.4: the election cannot be won any more, so the node waits for its next timeout."""
     core = make_core()
     time_out(core)
@@ -345,7 +345,7 @@ def test_granting_a_vote_restarts_the_timer(term: int) -> None:
 
 
 @pytest.mark.parametrize("pre", [False, True])
-def test_neither_a_refusal_nor_a_pre_vote_restarts_the_timer(pre: bool) -> None:
+def test_neither_a_rejected_vote_nor_a_pre_vote_restarts_the_timer(pre: bool) -> None:
     """Figure 3.1, §9.6: a candidate that cannot win must not keep others from trying."""
     core = make_core(log=log_of(1), term=1)
     for _ in range(ELECTION_TICKS_MAX - 1):
@@ -389,7 +389,7 @@ def test_a_stale_term_is_refused_with_the_current_one() -> None:
     assert (core.state.term, core.state.leader, core.state.log.last_index) == (5, None, 1)
 
 
-def test_a_leader_refuses_a_rival_of_its_term() -> None:
+def test_a_leader_rejects_a_candidate_of_its_own_term() -> None:
     """§3.4: it voted for itself."""
     leader = make_leader(term=3)
     [answer] = feed(leader, vote_request(2, term=3, last=eid(9, 9))).of(VoteResponse)
@@ -422,7 +422,7 @@ def test_a_deposed_leader_can_be_elected_again() -> None:
     assert (leader.state.role, leader.state.term) == (Role.LEADER, 3)
 
 
-def test_a_stranger_gets_a_vote_but_has_none() -> None:
+def test_a_non_member_can_get_a_vote_but_its_own_does_not_count() -> None:
     """§4.1: a candidate may have a newer membership, but only votes of known voters count."""
     core = make_core()
     [answer] = feed(core, vote_request(9, term=5)).of(VoteResponse)

@@ -102,7 +102,7 @@ def test_unacknowledged_bytes_are_bounded() -> None:
     assert [len(a.entries) for a in to_2(leader) if a.entries] == [1]
 
 
-def test_a_refusal_returns_to_probing() -> None:
+def test_a_rejection_returns_to_probing() -> None:
     """§10.2.1: the pipeline is discarded, and a single probe finds the matching entry."""
     leader = replicating_leader()
     propose(leader, b"a", b"b", b"c")
@@ -116,7 +116,7 @@ def test_a_refusal_returns_to_probing() -> None:
     assert (progress.state, progress.next) == (ProgressState.REPLICATE, 5)
 
 
-def test_refusals_of_messages_sent_ahead_count_once() -> None:
+def test_rejections_of_pipelined_appends_cause_one_probe() -> None:
     """§10.2.1: every append after a lost one is rejected, but only the first rejection matters."""
     leader = replicating_leader()
     propose(leader, b"a", b"b", b"c", b"d")
@@ -127,7 +127,7 @@ def test_refusals_of_messages_sent_ahead_count_once() -> None:
         assert to_2(leader) == []
 
 
-def test_a_refusal_overtaken_by_an_ack_is_ignored() -> None:
+def test_a_rejection_overtaken_by_an_ack_is_ignored() -> None:
     """§3.5: the follower has caught up since."""
     leader = replicating_leader()
     propose(leader, b"a", b"b")
@@ -137,7 +137,7 @@ def test_a_refusal_overtaken_by_an_ack_is_ignored() -> None:
     assert progress_of(leader).state is ProgressState.REPLICATE
 
 
-def test_a_refusal_of_what_was_never_sent_is_ignored() -> None:
+def test_a_rejection_of_an_unsent_index_is_ignored() -> None:
     """The rejection does not correspond to any request."""
     leader = replicating_leader()
     feed(leader, refusal(2, term=1, rejected=50, conflict=eid(0, 40)))

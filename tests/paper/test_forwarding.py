@@ -34,7 +34,7 @@ def test_a_follower_passes_proposals_on() -> None:
     assert (out.receipts, core.state.log.last_index) == ([], 0)
 
 
-def test_a_leader_answers_where_it_appended() -> None:
+def test_a_leader_returns_the_entry_id_of_a_forwarded_proposal() -> None:
     """The proposer recognises its entry by index and term when it is applied."""
     leader = make_leader(term=2)
     proposal = Propose(to=node_id(1), sender=node_id(2), term=Term(2), ticket=Ticket(5), data=b"x")
@@ -44,7 +44,7 @@ def test_a_leader_answers_where_it_appended() -> None:
     assert feed(core, answer).receipts == [Receipt(Ticket(5), eid(2, 2))]
 
 
-def test_a_node_that_does_not_lead_refuses() -> None:
+def test_a_follower_rejects_forwarded_proposals_and_reads() -> None:
     """The proposal was definitely not appended, so the proposer can safely retry."""
     core = make_core(term=1)
     feed(core, append_entries(3, term=1))

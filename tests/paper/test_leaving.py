@@ -48,7 +48,7 @@ def test_a_leader_that_is_leaving_does_not_count_itself() -> None:
     assert leader.state.log.commit == 3
 
 
-def test_a_leader_that_has_left_tells_everyone_and_hands_over() -> None:
+def test_a_removed_leader_broadcasts_the_commit_and_transfers_leadership() -> None:
     """§4.2.2: it leads until the final membership is committed, and not longer."""
     leader = leader_of(voters_up_to(3), 2, 3)
     propose(leader, Remove(node_id(1)))
@@ -74,7 +74,7 @@ def test_a_leader_that_is_leaving_takes_no_proposals_behind_its_removal() -> Non
     assert Receipt(Ticket(7), None) in drain(leader).receipts
 
 
-def test_a_removed_follower_is_told_once_that_its_removal_is_decided() -> None:
+def test_a_removed_follower_is_sent_the_commit_of_its_removal_once() -> None:
     """It has no other way to find out, because the leader then stops sending to it."""
     leader = leader_of(voters_up_to(3), 2, 3)
     propose(leader, Remove(node_id(3)))

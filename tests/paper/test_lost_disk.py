@@ -75,7 +75,7 @@ def test_an_heir_waits_until_its_data_directory_is_known() -> None:
     assert LEARNER in leader.membership.voters
 
 
-def test_a_node_without_a_past_elects_nobody_who_has_a_log() -> None:
+def test_a_node_with_empty_state_rejects_candidates_that_have_a_log() -> None:
     """§3.8: it may have lost its disk, including entries that the candidate never received."""
     for pre in (True, False):
         core = make_core(voters=3)
@@ -102,7 +102,7 @@ def test_nodes_without_a_past_elect_each_other() -> None:
     assert answer.granted
 
 
-def test_a_node_that_took_part_in_an_election_elects_whoever_has_the_longer_log() -> None:
+def test_a_node_with_a_term_but_no_log_votes_for_a_longer_log() -> None:
     """Otherwise a cluster in which few nodes got the first entry might never elect a leader."""
     core = make_core(voters=3, term=1)
     ask = RequestVote(to=core.state.node, sender=node_id(2), term=Term(2), last=eid(1, 1))

@@ -130,7 +130,7 @@ def test_a_leader_that_is_no_member_is_followed() -> None:
     assert (core.state.leader, out.of(AppendResponse)[0].match) == ("9", 1)
 
 
-def test_answers_of_strangers_do_not_count() -> None:
+def test_responses_from_non_members_are_ignored() -> None:
     """§4.2.3: a removed node cannot depose the leader either."""
     leader = make_leader()
     feed(leader, ack(9, term=1, match=1), ack(9, term=7, match=1))
@@ -291,7 +291,7 @@ def test_one_change_at_a_time() -> None:
         (Replace(node_id(3)), "may be running"),
     ],
 )
-def test_a_change_that_makes_no_sense_is_refused_for_ever(change: Change, why: str) -> None:
+def test_an_invalid_change_is_rejected_without_an_entry(change: Change, why: str) -> None:
     leader = leader_of(voters_up_to(3), 2)
     receipt, _ = propose(leader, change)
     assert (receipt.entry, why in receipt.refusal) == (None, True), receipt
@@ -304,7 +304,7 @@ def test_the_last_voter_stays() -> None:
     assert "last voter" in receipt.refusal
 
 
-def test_a_change_that_nobody_could_decide_is_refused_with_those_missing() -> None:
+def test_a_change_that_would_lose_the_quorum_names_the_unresponsive_members() -> None:
     """Without node 2, the quorum would need node 3, which has not responded yet."""
     leader = leader_of(voters_up_to(3), 2)
     receipt, _ = propose(leader, Remove(node_id(2)))
@@ -334,7 +334,7 @@ def test_bytes_that_are_no_change_are_refused() -> None:
     assert (receipt.entry, "not a membership change" in receipt.refusal) == (None, True)
 
 
-def test_a_follower_forwards_a_change_and_the_refusal_comes_back() -> None:
+def test_a_follower_forwards_a_change_and_receives_its_rejection() -> None:
     """§6.2: a change is forwarded like any other proposal."""
     cluster = Cluster(3)
     cluster.elect(1)
@@ -346,7 +346,7 @@ def test_a_follower_forwards_a_change_and_the_refusal_comes_back() -> None:
     assert "address of member 2" in cluster[3].refusals[refused]
 
 
-def test_strangers_may_ask_for_nothing() -> None:
+def test_proposals_and_reads_from_non_members_are_rejected() -> None:
     """A removed node gets a definite rejection, so its requests can be retried elsewhere."""
     leader = leader_of(voters_up_to(3), 2)
     me, stranger, term, ticket = node_id(1), node_id(9), Term(1), Ticket(5)

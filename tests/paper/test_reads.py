@@ -48,7 +48,7 @@ def test_a_read_needs_a_majority_of_this_round() -> None:
     assert states == [ReadState(Ticket(7), Index(1))]
 
 
-def test_a_new_leader_answers_after_an_entry_of_its_own_term() -> None:
+def test_a_new_leader_serves_reads_only_after_committing_in_its_term() -> None:
     """§6.4 step 1: before that it does not know what is committed."""
     leader = make_leader(term=2, log=log_of(1))
     assert all(q.round == 0 for q in ask(leader, 7))
@@ -104,7 +104,7 @@ def test_an_ack_of_an_earlier_term_confirms_nothing() -> None:
     assert feed(leader, ack(2, term=2, match=1, read_round=1)).read_states == []
 
 
-def test_a_refusal_of_the_same_term_confirms() -> None:
+def test_a_rejected_append_of_the_same_term_confirms_leadership() -> None:
     """§6.4: the follower's log may differ, but it follows this leader."""
     leader = reading_leader()
     ask(leader, 1)
@@ -112,7 +112,7 @@ def test_a_refusal_of_the_same_term_confirms() -> None:
     assert [state.ticket for state in out.read_states] == [1]
 
 
-def test_the_index_is_the_commit_index_when_the_round_begins() -> None:
+def test_the_read_index_is_the_commit_index_at_the_start_of_the_round() -> None:
     """§6.4 step 2: what commits later does no harm, what committed before is included."""
     leader = reading_leader()
     leader.propose(Ticket(1), b"x")
@@ -143,7 +143,7 @@ def confirmed_leader(*witnesses: int) -> Core:
     return leader
 
 
-def test_later_rounds_ask_whoever_confirmed_an_earlier_one_first() -> None:
+def test_later_rounds_prefer_followers_that_confirmed_earlier_ones() -> None:
     """§6.4: any majority proves leadership; which one is the leader's choice."""
     leader = confirmed_leader(5, 3)
     assert [q.to for q in ask(leader, 2)] == ["3", "5"]
@@ -153,7 +153,7 @@ def test_later_rounds_ask_whoever_confirmed_an_earlier_one_first() -> None:
     assert [q.to for q in ask(leader, 3)] == ["3", "5"]
 
 
-def test_whoever_was_not_asked_confirms_as_well() -> None:
+def test_an_ack_from_any_follower_confirms_a_round() -> None:
     """§6.4: appends carry the round to all followers, and any response counts."""
     leader = confirmed_leader(5, 3)
     ask(leader, 2)
@@ -163,7 +163,7 @@ def test_whoever_was_not_asked_confirms_as_well() -> None:
     assert [state.ticket for state in states] == [2]
 
 
-def test_a_round_that_waits_asks_everybody() -> None:
+def test_a_delayed_round_is_sent_to_all_followers() -> None:
     """A slow or dead witness delays reads for two ticks and is then replaced."""
     leader = confirmed_leader(5, 3)
     ask(leader, 2)
@@ -175,7 +175,7 @@ def test_a_round_that_waits_asks_everybody() -> None:
     assert [q.to for q in ask(leader, 3)] == ["3", "4"], "whoever answered first"
 
 
-def test_a_round_begins_to_wait_when_it_begins() -> None:
+def test_each_round_has_its_own_timeout() -> None:
     """The previous round's waiting time does not count."""
     leader = confirmed_leader(5, 3)
     for ticket in (2, 3):
@@ -185,7 +185,7 @@ def test_a_round_begins_to_wait_when_it_begins() -> None:
         feed(leader, *(ack(n, term=1, match=1, read_round=ticket) for n in (3, 5)))
 
 
-def test_each_heartbeat_chooses_anew() -> None:
+def test_each_heartbeat_reselects_the_preferred_followers() -> None:
     """Otherwise a witness that is just fast enough would be used indefinitely."""
     leader = confirmed_leader(5, 3)
     for _ in range(5):
@@ -207,7 +207,7 @@ def test_a_follower_vouches_for_its_own_reads() -> None:
     assert out.of(AppendEntries) == [], "nobody is asked"
 
 
-def test_a_follower_hears_with_the_answer_that_the_log_is_committed_so_far() -> None:
+def test_a_follower_gets_the_commit_index_along_with_its_read_index() -> None:
     """§6.4: it must apply up to the read index, and should not need a heartbeat to learn it."""
     leader = reading_leader()
     leader.propose(Ticket(1), b"x")
@@ -253,21 +253,21 @@ def test_a_follower_vouches_for_nothing_but_its_own_reads() -> None:
     assert feed(leader, question).read_states == []
 
 
-def test_a_follower_that_went_on_to_a_later_term_vouches_for_nothing() -> None:
+def test_a_read_request_from_a_later_term_confirms_nothing() -> None:
     """§6.4: it may have helped to elect another leader in that term."""
     leader = reading_leader()
     question = ReadIndex(to=node_id(1), sender=node_id(3), term=Term(2), ticket=Ticket(8))
     assert feed(leader, question).of(ReadIndexResponse) == []
 
 
-def test_a_new_leader_answers_a_follower_after_an_entry_of_its_own_term() -> None:
+def test_a_new_leader_serves_follower_reads_only_after_committing_in_its_term() -> None:
     """§6.4 step 1: before that it does not know what is committed."""
     leader = make_leader(term=2, log=log_of(1))
     question = ReadIndex(to=node_id(1), sender=node_id(3), term=Term(2), ticket=Ticket(8))
     assert feed(leader, question).of(ReadIndexResponse) == []
 
 
-def test_a_deposed_leader_refuses_the_reads_that_wait() -> None:
+def test_a_deposed_leader_rejects_pending_reads() -> None:
     """§6.4: the reads must be retried on another node."""
     leader = reading_leader(voters=5)
     leader.step(ReadIndex(to=node_id(1), sender=node_id(3), term=Term(1), ticket=Ticket(8)))
@@ -294,7 +294,7 @@ def test_a_leader_that_is_cut_off_cannot_confirm() -> None:
     assert cluster[1].reads[ticket] is None
 
 
-def test_a_single_node_answers_at_once() -> None:
+def test_a_single_node_serves_reads_once_its_no_op_is_durable() -> None:
     """§6.4: it is a majority on its own, but must wait until its no-op is durable."""
     core = make_core(voters=1)
     time_out(core)
@@ -310,7 +310,7 @@ def test_a_single_node_answers_at_once() -> None:
 
 
 @pytest.mark.parametrize("reader", [1, 2, 3])
-def test_a_read_sees_every_write_answered_before_it(reader: int) -> None:
+def test_a_read_sees_every_previously_acknowledged_write(reader: int) -> None:
     """§6.4: on leaders and followers, the read index covers what any node has applied."""
     cluster = Cluster(3)
     cluster.elect(1)

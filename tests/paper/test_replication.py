@@ -61,7 +61,7 @@ def test_log_matching() -> None:
     assert {tuple(member.terms) for member in cluster.members.values()} == {(1, 1, 3, 4, 4)}
 
 
-def test_the_consistency_check_refuses_a_gap() -> None:
+def test_the_consistency_check_rejects_a_gap() -> None:
     """§3.5: entries are accepted only if the preceding entry matches."""
     core = make_core(term=1, log=log_of(1, 1))
     [answer] = feed(core, append_entries(2, 1, term=1, prev=eid(1, 5))).of(AppendResponse)
@@ -70,7 +70,7 @@ def test_the_consistency_check_refuses_a_gap() -> None:
     assert core.state.log.last_index == 2
 
 
-def test_the_consistency_check_refuses_another_term() -> None:
+def test_the_consistency_check_rejects_another_term() -> None:
     """§3.5: the rejection names the conflicting term and its first index."""
     core = make_core(term=2, log=log_of(1, 2, 2, 2))
     [answer] = feed(core, append_entries(2, 3, term=3, prev=eid(1, 4))).of(AppendResponse)
@@ -138,7 +138,7 @@ def test_the_commit_index_stays_within_what_is_known_to_agree() -> None:
     assert core.state.log.commit == 1, "and never goes back"
 
 
-def test_a_follower_refuses_to_replace_a_committed_entry() -> None:
+def test_replacing_a_committed_entry_fails_an_assertion() -> None:
     """§3.6.3: this cannot happen. If it does, the node must stop."""
     core = make_core(term=2, commit=2, log=log_of(1, 1))
     with pytest.raises(AssertionError, match="committed"):
@@ -201,7 +201,7 @@ def test_back_up_takes_one_round_trip_for_each_term() -> None:
     assert repair(leader, follower) <= 4
 
 
-def test_a_refusal_never_reaches_below_what_is_acknowledged() -> None:
+def test_a_rejection_never_moves_next_below_the_match_index() -> None:
     """§3.5: the match index is a floor for whatever a follower claims."""
     leader = make_leader(term=2, log=log_of(1, 1, 1))
     feed(leader, ack(2, term=2, match=3))
@@ -219,7 +219,7 @@ def test_a_leader_sends_everyone_what_is_new() -> None:
     assert {(a.prev, a.entries[0].data, a.term) for a in appends} == {(eid(2, 2), b"x", 2)}
 
 
-def test_a_silent_follower_hears_until_it_answers() -> None:
+def test_appends_are_retried_until_a_follower_responds() -> None:
     """§3.5: "retries indefinitely"."""
     cluster = Cluster(3)
     cluster.elect(1)

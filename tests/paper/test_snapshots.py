@@ -194,7 +194,7 @@ def test_a_follower_that_needs_what_is_gone_gets_a_snapshot() -> None:
     assert leader.state.progress[node_id(3)].state is ProgressState.SNAPSHOT
 
 
-def test_a_follower_that_refuses_what_is_left_gets_a_snapshot() -> None:
+def test_a_follower_that_rejects_the_oldest_entry_gets_a_snapshot() -> None:
     """§5.3: the follower's log ends before the leader's starts, or conflicts there."""
     for conflict in (eid(0, 2), eid(3, 3)):
         core = make_core(term=4, base=eid(4, 4), log=log_of(4, first=5))
@@ -204,7 +204,7 @@ def test_a_follower_that_refuses_what_is_left_gets_a_snapshot() -> None:
         assert wanted(feed(core, refused)) == [0]
 
 
-def test_chunks_follow_each_other_as_the_answers_say() -> None:
+def test_the_next_chunk_starts_at_the_acknowledged_offset() -> None:
     """§5.3: the follower may report more than was sent, if it kept an earlier partial transfer."""
     leader, _ = leader_that_compacted()
     asked = [wanted(feed(leader, has(3, TAKEN, offset))) for offset in (10, 60, 90)]
@@ -212,7 +212,7 @@ def test_chunks_follow_each_other_as_the_answers_say() -> None:
     assert wanted(feed(leader, has(3, TAKEN, SIZE_BYTES))) == [], "the rest is the follower's work"
 
 
-def test_chunks_grow_until_their_answers_take_a_quarter_of_an_election_timeout() -> None:
+def test_chunks_grow_until_a_round_trip_takes_a_quarter_of_an_election_timeout() -> None:
     """§5.3: chunks are sent one at a time, so a distant follower needs large ones.
 
     Heartbeats queue behind them, so they must shrink again when the bandwidth drops.
@@ -226,7 +226,7 @@ def test_chunks_grow_until_their_answers_take_a_quarter_of_an_election_timeout()
     assert parts == [2, 3, 1]
 
 
-def test_late_answers_do_not_multiply_the_chunks() -> None:
+def test_late_responses_do_not_trigger_extra_chunks() -> None:
     """Otherwise each late response would trigger another chunk, and so another response."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))
@@ -234,7 +234,7 @@ def test_late_answers_do_not_multiply_the_chunks() -> None:
     assert wanted(feed(leader, *late)) == []
 
 
-def test_a_chunk_without_an_answer_is_asked_for_again() -> None:
+def test_an_unacknowledged_chunk_is_resent() -> None:
     """The retry comes after an election timeout, and may find that the follower has lost data."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 50))
@@ -263,7 +263,7 @@ def test_a_follower_that_is_silent_costs_no_chunks() -> None:
     assert wanted(drain(leader)) == [0], "as soon as it is heard again"
 
 
-def test_heartbeats_go_on_while_a_snapshot_is_sent() -> None:
+def test_heartbeats_continue_while_a_snapshot_is_sent() -> None:
     """§5.3: they keep the follower from campaigning, and assume nothing about its log."""
     leader, _ = leader_that_compacted()
     [heartbeat] = [m for m in beat(leader).of(AppendEntries) if m.to == "3"]
@@ -282,7 +282,7 @@ def test_such_a_heartbeat_changes_nothing_in_the_follower() -> None:
     assert (core.state.log.last_index, core.state.log.commit) == (2, 0)
 
 
-def test_replication_goes_on_behind_the_snapshot() -> None:
+def test_replication_resumes_after_the_snapshot() -> None:
     """§5.3: it resumes as soon as the follower acknowledges the snapshot's last entry."""
     leader, _ = leader_that_compacted()
     out = feed(leader, ack(3, term=1, match=4))
@@ -299,7 +299,7 @@ def test_a_follower_may_get_there_without_the_snapshot() -> None:
     assert (progress.state, progress.match) == (ProgressState.REPLICATE, 5)
 
 
-def test_a_snapshot_that_was_begun_is_sent_to_its_end() -> None:
+def test_a_newer_snapshot_does_not_abort_a_transfer() -> None:
     """Frequent new snapshots must not keep a slow follower from ever completing one."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))
@@ -308,7 +308,7 @@ def test_a_snapshot_that_was_begun_is_sent_to_its_end() -> None:
     assert [one.snapshot for one in feed(leader, has(3, TAKEN, 20)).chunks_wanted] == [TAKEN]
 
 
-def test_the_log_behind_a_snapshot_on_its_way_stays_while_the_follower_answers() -> None:
+def test_entries_after_a_snapshot_in_transfer_are_not_compacted() -> None:
     """Otherwise a transfer that outlasts the snapshot interval would never be enough."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))

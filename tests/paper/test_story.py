@@ -16,7 +16,7 @@ from tests.support.raft_cores import (
 )
 
 
-def test_who_leads_is_told_once_a_term() -> None:
+def test_a_follow_event_is_emitted_once_per_term() -> None:
     """The event is not repeated for heartbeats, but is when the same node leads a later term."""
     core = make_core()
     told = feed(core, append_entries(2, 1, term=1), append_entries(2, term=1, prev=eid(1, 1)))
@@ -25,7 +25,7 @@ def test_who_leads_is_told_once_a_term() -> None:
     assert [(e.node, e.term) for e in told.told(EventKind.FOLLOW)] == [("2", 3)]
 
 
-def test_a_campaign_is_told() -> None:
+def test_a_campaign_emits_its_events() -> None:
     core = make_core(term=4)
     time_out(core)
     assert [e.kind for e in drain(core).events] == [EventKind.PRE_CAMPAIGN]
@@ -41,7 +41,7 @@ def refusal_of(request: RequestVote, **state: int) -> str:
     return event.reason
 
 
-def test_the_reason_of_a_refusal_is_the_real_one() -> None:
+def test_a_rejected_vote_gives_the_right_reason() -> None:
     assert "voted for 3" in refusal_of(vote_request(2, term=1, last=eid(1, 2)), term=1, vote=3)
     assert "log is behind" in refusal_of(vote_request(2, term=2, last=eid(1, 1)), term=1)
     assert "term is old" in refusal_of(vote_request(2, term=1, last=eid(1, 2)), term=2)

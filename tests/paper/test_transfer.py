@@ -47,7 +47,7 @@ def leader_heard_by(*numbers: int, match: int = 1) -> Core:
 # --- the leader's side -------------------------------------------------------------------
 
 
-def test_a_target_that_has_everything_is_told_at_once() -> None:
+def test_an_up_to_date_target_gets_timeout_now_at_once() -> None:
     """§3.10: TimeoutNow."""
     leader = leader_heard_by(2, 3)
     assert leader.transfer(node_id(2)) == ""
@@ -76,7 +76,7 @@ def test_nothing_is_proposed_meanwhile() -> None:
     assert leader.state.log.last_index == 1
 
 
-def test_reads_go_on_meanwhile() -> None:
+def test_reads_are_served_during_a_transfer() -> None:
     """§6.4: while a majority follows this leader, no other can have committed anything."""
     leader = leader_heard_by(2, 3)
     leader.transfer(node_id(2))
@@ -97,7 +97,7 @@ def test_a_lost_message_is_repeated_once() -> None:
     assert [tick for tick, count in enumerate(told) if count] == [0, HEARTBEAT_TICKS]
 
 
-def test_a_leader_gives_up_in_time_and_goes_on_leading() -> None:
+def test_a_transfer_times_out_and_the_leader_accepts_writes_again() -> None:
     """§3.10: the transfer is aborted after an election timeout."""
     leader = leader_heard_by(2, 3)
     leader.transfer(node_id(2))

@@ -43,7 +43,7 @@ def trim(core: Core, bytes_max: int) -> None:
     core.log_bytes_max = before
 
 
-def test_what_everybody_holds_goes_without_a_snapshot() -> None:
+def test_fully_replicated_entries_are_trimmed_without_a_snapshot() -> None:
     leader = leader_with(behind=9)
     all_bytes = leader.state.log.memory_bytes
     trim(leader, all_bytes)
@@ -98,7 +98,7 @@ def test_what_a_follower_lacks_goes_in_the_end_if_a_snapshot_covers_it() -> None
     assert (wanted(out), leader.lacks_snapshot) == ([0], False)
 
 
-def test_the_log_behind_a_snapshot_on_its_way_stays_while_the_follower_answers() -> None:
+def test_entries_after_a_snapshot_in_transfer_are_kept_until_the_follower_is_silent() -> None:
     leader, _ = leader_that_compacted()
     leader.offer(snapshot(1, 6), Index(5))
     trim(leader, 0)
@@ -110,7 +110,7 @@ def test_the_log_behind_a_snapshot_on_its_way_stays_while_the_follower_answers()
     assert leader.state.log.first_index == 7
 
 
-def test_whoever_needs_them_all_the_same_gets_a_new_snapshot() -> None:
+def test_a_follower_that_needs_trimmed_entries_gets_a_new_snapshot() -> None:
     """The newest snapshot would leave a gap before the log in memory."""
     leader = leader_with(behind=9)
     leader.offer(snapshot(1, 3), Index(1))

@@ -100,7 +100,7 @@ def test_a_new_leader_may_lack_one(conflict: EntryId) -> None:
     assert wanted(drain(core)) == [0]
 
 
-def test_one_of_before_the_log_began_is_no_replacement() -> None:
+def test_a_snapshot_older_than_the_log_does_not_replace_a_withdrawn_one() -> None:
     """It was being written when a later one was installed, which has since been withdrawn."""
     core = make_core(term=4, base=eid(4, 4), log=log_of(4, first=5))
     core.offer(snapshot(4, 4), Index(0))

@@ -128,7 +128,7 @@ def _bounds(found: list[Frame]) -> list[tuple[int, int]]:
         max_size=12,
     ),
 )
-def test_answers_keep_to_the_windows_and_arrive_whole(
+def test_responses_respect_flow_control_and_arrive_complete(
     messages: list[bytes], changes: list[tuple[str, int, int]]
 ) -> None:
     """Flow control windows grow and shrink in any order, and are finally opened wide."""

@@ -103,7 +103,7 @@ def test_a_snapshot_is_that_of_its_moment(log: list[Batch], later: list[Batch]) 
 
 @settings(max_examples=50)
 @given(LOGS, st.integers(0, 1000), LOGS)
-def test_a_rebased_state_keeps_keys_and_leases_and_goes_on(
+def test_a_rebased_state_keeps_keys_and_leases_and_stays_deterministic(
     log: list[Batch], bump: int, later: list[Batch]
 ) -> None:
     machine = StateMachine()

@@ -199,9 +199,7 @@ def assert_shared(machine: StateMachine) -> None:
 
 
 @given(LOGS, st.data())
-def test_frozen_anywhere_and_read_while_the_log_goes_on(
-    log: list[Step], data: st.DataObject
-) -> None:
+def test_a_frozen_view_is_unaffected_by_later_entries(log: list[Step], data: st.DataObject) -> None:
     start = data.draw(st.integers(0, len(log)), label="frozen after")
     machine = after(log[:start])
     frozen = machine.freeze()

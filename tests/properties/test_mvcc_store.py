@@ -212,7 +212,7 @@ def test_events_lead_from_state_to_state(log: list[Step], limit: int) -> None:
 
 
 @given(STEPS, RANGES)
-def test_what_is_forgotten_or_to_come_is_told(log: list[Step], keys: KeyRange) -> None:
+def test_compacted_and_future_revisions_raise_errors(log: list[Step], keys: KeyRange) -> None:
     store, model = after(log)
     oldest, newest = model.compacted_revision, model.revision
     for revision in {max(1, oldest - 1), newest + 1}:

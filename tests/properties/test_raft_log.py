@@ -169,7 +169,9 @@ def test_commit_rule_agrees_with_counting(match: list[Index]) -> None:
 
 
 @given(st.lists(st.sampled_from([True, False, None]), min_size=1, max_size=9))
-def test_votes_are_decided_when_no_answer_can_change_them(answers: list[bool | None]) -> None:
+def test_an_election_is_decided_when_no_further_vote_can_change_it(
+    answers: list[bool | None],
+) -> None:
     voters = [node_id(number) for number in range(len(answers))]
     votes = {voter: a for voter, a in zip(voters, answers, strict=True) if a is not None}
     granted, silent = answers.count(True), answers.count(None)
@@ -204,7 +206,7 @@ def test_majorities_agree_with_counting_heads(membership: Membership, agreeing: 
 
 
 @given(MEMBERSHIPS, st.dictionaries(st.integers(1, 9).map(node_id), st.booleans()))
-def test_an_election_is_lost_when_no_answer_can_win_it(
+def test_an_election_is_lost_when_the_remaining_votes_cannot_win_it(
     membership: Membership, votes: dict[NodeId, bool]
 ) -> None:
     silent = {voter for voters in membership.majorities for voter in voters} - votes.keys()

@@ -229,7 +229,7 @@ async def run(seed: int, steps: int) -> World:
 
 @settings(max_examples=150, deadline=None)
 @given(st.integers(0, 2**32), st.integers(1, 200))
-def test_every_watch_tells_exactly_what_happened(seed: int, steps: int) -> None:
+def test_every_watch_delivers_exactly_the_changes_in_its_range(seed: int, steps: int) -> None:
     asyncio.run(run(seed, steps))
 
 

@@ -76,7 +76,9 @@ def nodes(tmp_path: Path, first_release: Released) -> Iterator[PodCluster]:
 
 
 @pytest.mark.long
-def test_nobody_notices(nodes: PodCluster, tmp_path: Path) -> None:
+def test_tls_is_enabled_and_disabled_without_failing_a_write(
+    nodes: PodCluster, tmp_path: Path
+) -> None:
     authority = Authority(tmp_path)
     pair = authority.node(hosts=[nodes.host(number) for number in NODES])
     files = {

@@ -125,7 +125,7 @@ def test_every_member_has_its_id_name_and_role(kept: Kept, node: NodeProcess) ->
     assert described[0] == described[1]
 
 
-def test_every_lease_goes_on_where_the_log_had_it(kept: Kept, node: NodeProcess) -> None:
+def test_every_lease_keeps_its_remaining_ttl_and_keys(kept: Kept, node: NodeProcess) -> None:
     """Log time stops without a leader, so a one-day lease survives however old the data is."""
     then = {lease["id"]: lease for lease in kept.expected["leases"]["leases"]}
     now = {lease["id"]: lease for lease in ask(node, "/leases")["leases"]}
@@ -174,7 +174,7 @@ def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: NodePr
     assert there == {key: item["modRevision"] for key, item in kept.keys.items()}
 
 
-def test_it_goes_on_with_the_next_revision(kept: Kept, node: NodeProcess) -> None:
+def test_a_new_write_gets_the_next_revision(kept: Kept, node: NodeProcess) -> None:
     """The key is deleted again, because other tests share the cluster."""
     before = ask(node, "/key/idem")["revision"]
     written = node.put("today", 1)

@@ -45,7 +45,7 @@ async def test_jobs_are_done_in_order_and_take_time() -> None:
 
 
 @in_virtual_time
-async def test_a_stalled_disk_answers_when_it_is_over() -> None:
+async def test_a_stalled_disk_completes_work_after_the_stall() -> None:
     disk, gate, _ = new_disk()
     begin_s = asyncio.get_running_loop().time()
     disk.stalled_until_s = begin_s + 7
@@ -82,7 +82,7 @@ async def test_work_that_was_reported_survives_every_crash() -> None:
 
 
 @in_virtual_time
-async def test_a_full_disk_refuses_to_grow_and_is_counted() -> None:
+async def test_a_full_disk_raises_enospc_and_is_counted() -> None:
     disk, gate, trace = new_disk()
     disk.fails_with = errno.ENOSPC
     fs = disk.boot()

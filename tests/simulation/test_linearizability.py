@@ -124,11 +124,11 @@ def test_accepts(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NOT_LINEARIZABLE)
-def test_refuses(name: str) -> None:
+def test_rejects_a_history_that_is_not_linearizable(name: str) -> None:
     assert check(NOT_LINEARIZABLE[name]) is not None
 
 
-def test_explains_the_answer_that_does_not_fit() -> None:
+def test_a_violation_names_the_offending_operation() -> None:
     history = [put(b"1", 0, 1), put(b"2", 2, 3), put(b"9", 2.5, None), get(b"1", 4, 5)]
     violation = check(history)
     assert violation is not None

@@ -73,7 +73,7 @@ def test_notices_a_lost_write() -> None:
         check_answers(Oracle(LOG), history)
 
 
-def test_notices_an_answer_that_differs_from_the_log() -> None:
+def test_detects_a_response_that_differs_from_the_log() -> None:
     history = History()
     history.add_write("a", write(Answer.OK, 7))
     with pytest.raises(WrongAnswer, match="the client received"):

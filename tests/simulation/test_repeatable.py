@@ -26,5 +26,5 @@ def test_one_seed_in_two_processes(seed: int) -> None:
     assert one.count(b"\n") > 500
 
 
-def test_another_seed_tells_another_story() -> None:
+def test_another_seed_gives_another_trace() -> None:
     assert story(SEEDS[0], "1") != story(SEEDS[1], "1")

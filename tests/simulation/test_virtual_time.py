@@ -120,7 +120,7 @@ async def test_what_a_process_starts_belongs_to_it() -> None:
 
 
 @in_virtual_time
-async def test_a_gate_tells_after_every_callback() -> None:
+async def test_a_gate_calls_its_hook_after_every_callback() -> None:
     gate, count = new_gate(), list[int]()
     gate.after = lambda: count.append(1)
     gate.call_soon(lambda: None)

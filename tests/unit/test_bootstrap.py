@@ -69,7 +69,9 @@ def test_what_tests_need_is_added_to_what_runs(bootstrap: ModuleType, steps: lis
     assert steps[3:] == [bootstrap.ALL]
 
 
-def test_only_other_packages_of_nodes_make_it_anew(bootstrap: ModuleType, steps: list[str]) -> None:
+def test_only_changed_runtime_packages_recreate_the_venv(
+    bootstrap: ModuleType, steps: list[str]
+) -> None:
     bootstrap.ensure(everything=True)
     steps.clear()
     (bootstrap.ROOT / bootstrap.ALL).write_text("a==1\nb==2\n")
@@ -131,7 +133,7 @@ def test_a_python_that_is_gone_needs_a_new_one(bootstrap: ModuleType, steps: lis
     assert steps.count("new") == 2
 
 
-def test_its_own_python_can_make_it_anew(
+def test_the_venv_can_be_recreated_by_its_own_python(
     bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """It uses the resolved interpreter, because a symlink may change in a Python upgrade."""

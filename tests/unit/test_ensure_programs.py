@@ -38,9 +38,7 @@ def program(path: Path, name: str) -> Path:
     return file
 
 
-def test_helm_is_fetched_once_and_anew_for_another_version(
-    venv: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_helm_is_fetched_once_per_version(venv: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     fetched: list[Package] = []
 
     def fetch(wanted: Package, directory: Path) -> None:

@@ -7,7 +7,9 @@ import pytest
 from tools.generated_files import bring_up_to_date
 
 
-def test_drift_is_noticed_and_mended(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_outdated_files_are_detected_and_regenerated(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     file = tmp_path / "new" / "metrics.md"
     texts = {file: "as the code says\n"}
     assert bring_up_to_date(texts, ["--check"]) == 1

@@ -47,7 +47,7 @@ def test_the_worst_come_first_and_keep_their_order() -> None:
         (["ok", "ok"], True),
     ],
 )
-def test_a_margin_of_none_is_told(healths: list[str], is_told: bool) -> None:
+def test_a_quorum_margin_of_zero_is_reported(healths: list[str], is_told: bool) -> None:
     seen = [
         MemberHealth(name=str(number), health=Health(each)) for number, each in enumerate(healths)
     ]
@@ -61,7 +61,7 @@ def test_the_fullest_store_counts() -> None:
     assert [finding.kind for finding in check_stores([tight, full])] == [Kind.FULL]
 
 
-def test_who_refuses_to_serve_still_stores() -> None:
+def test_a_voter_that_is_not_serving_still_counts_toward_the_quorum() -> None:
     seen = [
         MemberHealth(name=each, health=Health(each))
         for each in ("ok", "disk stalled", "not serving")
@@ -73,7 +73,7 @@ def test_who_refuses_to_serve_still_stores() -> None:
 @pytest.mark.parametrize(
     ("size_bytes", "helps"), [(91, "delete keys"), (90, "etcdctl alarm disarm")]
 )
-def test_of_a_full_store_it_is_told_what_helps(size_bytes: int, helps: str) -> None:
+def test_a_full_store_issue_names_the_remedy(size_bytes: int, helps: str) -> None:
     [finding] = check_stores([StoreUsage(size_bytes, 100, is_full=True)])
     assert helps in finding.text
 

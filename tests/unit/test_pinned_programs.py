@@ -76,7 +76,7 @@ def test_the_program_runs_and_nothing_else_is_left(
     assert [file.name for file in target.iterdir()] == ["toy"]
 
 
-def test_what_is_not_there_is_told(tmp_path: Path) -> None:
+def test_a_missing_program_file_or_checksum_is_reported(tmp_path: Path) -> None:
     file, target = tmp_path / "toy_1_amd64.deb", tmp_path / "bin"
     wanted = package_in(file, deb(file))
     with pytest.raises(UnavailableError, match=r"^toy_1_amd64\.deb does not have usr/bin/other$"):

@@ -56,7 +56,7 @@ def test_other_credentials_are_nobodys(value: bytes) -> None:
     assert parse_authorization(value) is None
 
 
-def test_names_and_passwords_that_nobody_can_use_are_refused() -> None:
+def test_invalid_names_and_passwords_are_rejected() -> None:
     check_user_name("ann@example.org")
     check_password("correct horse")
     checks: tuple[Callable[[], None], ...] = (

@@ -103,7 +103,7 @@ class TestValues:
         settings = load_settings(path, CONTRACT | {"SELF_ID": "from-environment"})
         assert (settings.self_id, settings.log_level) == ("from-environment", "debug")
 
-    def test_what_the_environment_overrides_is_told(self, write_env: WriteEnv) -> None:
+    def test_an_environment_override_causes_a_warning(self, write_env: WriteEnv) -> None:
         path = write_env("DATA_DIR=/data\nREST_ADDRESS=localhost:8081\nLOG_FORMAT=json\n")
         environ = CONTRACT | {"DATA_DIR": "/var/lib/kvorum", "LOG_FORMAT": "human"}
         told = f"DATA_DIR in {path} is overridden by the environment: DATA_DIR=/var/lib/kvorum"
@@ -351,7 +351,7 @@ class TestProblems:
         assert "500 is less than twice BROADCAST_TIME_MS, 251" in text
         assert "1255 to 2510" in text
 
-    def test_a_read_replica_has_somebody_to_ask(self) -> None:
+    def test_a_read_replica_requires_other_nodes(self) -> None:
         assert load(READ_REPLICA="true").read_replica
         assert "READ_REPLICA" in complaint(READ_REPLICA="true", OTHER_NODES="")
 

@@ -8,7 +8,7 @@ from tests.deploy.chart.test_pods import environment, node
 from tests.deploy.chart.test_settings import settings
 
 
-def test_every_pod_runs_and_finds_names_as_told(full: list[Manifest]) -> None:
+def test_runtime_class_and_dns_settings_reach_every_pod(full: list[Manifest]) -> None:
     for name, pod in pod_templates(full):
         spec = pod["spec"]
         assert spec["runtimeClassName"] == "gvisor", name

@@ -126,7 +126,7 @@ def secret_of(name: str, certificate: str, *authorities: str) -> Manifest:
     }
 
 
-def test_another_authority_comes_after_both_are_trusted() -> None:
+def test_switching_to_another_ca_requires_a_bundle_with_both() -> None:
     """Old and new pods would reject each other, and the upgrade would stop halfway."""
     own: dict[str, object] = {"tls.mode": "existing", "certificates.existingSecret": "own"}
     before, peers = installed(TLS), {"tls.peers": "required"}
@@ -146,7 +146,7 @@ def test_another_authority_comes_after_both_are_trusted() -> None:
     assert live(own | optional, *installed(BOTH), *secrets), "they speak without TLS, too"
 
 
-def test_helm_and_cert_manager_have_an_authority_each() -> None:
+def test_switching_between_helm_and_cert_manager_is_treated_as_a_ca_change() -> None:
     """Both use the same Secret name."""
     issued = TLS | {"tls.mode": "cert-manager", "certificates.issuerRef.name": "internal"}
     optional = {"tls.stage": "optional", "tls.peers": "optional"}
@@ -183,7 +183,7 @@ def test_a_generated_certificate_gets_more_names() -> None:
     assert live(named | TLS | {"tls.stage": "required"}, *before, made)
 
 
-def test_a_lost_authority_is_not_replaced_at_once() -> None:
+def test_a_deleted_ca_secret_is_not_silently_regenerated() -> None:
     told = why(TLS, *[each for each in installed(TLS) if each["kind"] != "Secret"])
     assert "tls.mode=generated creates a new CA" in told
 

@@ -192,7 +192,7 @@ def test_patches_are_fields_of_a_stateful_set(default: list[Manifest]) -> None:
         Kubernetes("1.27").check(patched)
 
 
-def test_pods_are_told_of_others_as_the_chart_does_it() -> None:
+def test_the_documented_patch_sets_the_same_other_nodes_as_the_chart() -> None:
     (block,) = (block for block in blocks(PAGE) if "know()" in block)
     (words,) = told(block)
     found = render({"replicaCount": 3, "foundingReplicas": 1}, release="kvorum")
@@ -296,7 +296,7 @@ def test_users_get_the_passwords_of_the_secret(tmp_path: Path) -> None:
     ]
 
 
-def test_both_authorities_get_into_both_secrets() -> None:
+def test_the_documented_commands_put_both_cas_into_both_secrets() -> None:
     (block,) = (block for block in blocks(PAGE) if "authority()" in block)
     patches = told(block, 'if [ "$3" = get ]; then printf "by %s" "$5"; return; fi;')
     assert [words[4] for words in patches] == ["kvorum-tls", "kvorum-own"]

@@ -239,7 +239,9 @@ def test_what_does_not_fit_together_is_refused_with_the_reason(
 
 
 @pytest.mark.parametrize(("values", "where"), REFUSED_BY_SCHEMA)
-def test_the_schema_refuses_nonsense_and_says_where(values: dict[str, object], where: str) -> None:
+def test_the_schema_rejects_invalid_values_and_names_the_field(
+    values: dict[str, object], where: str
+) -> None:
     told = _why(values)
 
     assert "don't meet the specifications of the schema" in told
@@ -257,14 +259,14 @@ def test_volumes_may_have_names_that_the_chart_does_not_use() -> None:
     assert render({"extraVolumes": some, "backup.extraVolumes": some} | TO_S3 | public)
 
 
-def test_all_problems_are_told_at_once() -> None:
+def test_all_invalid_values_are_reported_at_once() -> None:
     told = _why({"replicaCount": 2, "ingress.enabled": True, "backup.enabled": True})
 
     assert told.count(" - ") >= 3
     assert all(each in told for each in ("replicaCount", "ingress.hosts", "backup.s3.bucket"))
 
 
-def test_what_is_refused_can_be_allowed_or_mended() -> None:
+def test_the_fix_that_each_error_suggests_renders() -> None:
     """The fix that each error message suggests works."""
     ways: list[dict[str, object]] = [
         {"replicaCount": 4, "allowEvenReplicas": True},

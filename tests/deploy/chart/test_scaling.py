@@ -248,5 +248,5 @@ def test_hooks_know_the_new_count(renders: dict[str, list[Manifest]]) -> None:
         assert arguments[2:4] == ["--replicas", "5"]
 
 
-def test_notes_tell_that_founders_are_missing() -> None:
+def test_notes_warn_if_there_are_fewer_replicas_than_founders() -> None:
     assert "foundingReplicas=5 is greater than replicaCount=3" in notes({"foundingReplicas": 5})

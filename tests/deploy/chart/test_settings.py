@@ -43,7 +43,7 @@ def test_the_schema_knows_exactly_the_settings() -> None:
     assert config["additionalProperties"] is False
 
 
-def test_a_node_starts_with_what_the_chart_tells_it(manifests: list[Manifest]) -> None:
+def test_the_settings_loader_accepts_the_rendered_environment(manifests: list[Manifest]) -> None:
     """The real settings loader accepts it and removes the node itself from OTHER_NODES."""
     told = expanded(manifests)
     found = load_settings(None, told)
@@ -67,7 +67,7 @@ def test_numbers_arrive_as_they_were_written(full: list[Manifest]) -> None:
     assert told["OTEL_TRACES_SAMPLER_ARG"] == "0.05"
 
 
-def test_nothing_is_told_twice(full: list[Manifest]) -> None:
+def test_no_setting_is_in_both_the_config_map_and_the_pod(full: list[Manifest]) -> None:
     assert not set(settings(full)) & set(environment(node(full)))
 
 

@@ -28,7 +28,7 @@ def node_of(found: list[Manifest]) -> Manifest:
     return container
 
 
-def test_where_it_is_required_everybody_speaks_it() -> None:
+def test_required_tls_applies_to_probes_hooks_and_scraping() -> None:
     found = render(ISSUED | SCRAPED)
     settings = one(found, "ConfigMap", "prod-kvorum")["data"]
     assert settings["TLS_MODE"] == "required"
@@ -53,7 +53,7 @@ def test_where_it_is_required_everybody_speaks_it() -> None:
     assert scraped["tlsConfig"]["serverName"] in names
 
 
-def test_while_both_are_served_nobody_has_to_change() -> None:
+def test_optional_tls_lets_hooks_use_both_schemes() -> None:
     """During the switch, a hook can meet both HTTPS-only and HTTP-only pods."""
     found = render(ISSUED | SCRAPED | {"tls.stage": "optional"})
     assert node_of(found)["livenessProbe"]["httpGet"]["scheme"] == "HTTPS", "it is no such client"
@@ -74,7 +74,9 @@ def test_production_closes_clients_and_nodes() -> None:
 @pytest.mark.parametrize(
     ("stage", "clients", "etcd"), [("required", "https", "https"), ("optional", "http", "tcp")]
 )
-def test_a_service_mesh_is_told_what_pods_speak(stage: str, clients: str, etcd: str) -> None:
+def test_services_declare_the_app_protocol_of_the_tls_stage(
+    stage: str, clients: str, etcd: str
+) -> None:
     """Every Service declares the same protocol, because a mesh uses only one per port.
 
     The etcd port is opaque, or the mesh would retry writes whose outcome is unknown.
@@ -105,7 +107,7 @@ def test_a_certificate_is_renewed_within_its_lifetime(duration: str, renewed: st
 
 
 @pytest.mark.parametrize("public", [True, False])
-def test_a_public_authority_is_known_to_all(public: bool) -> None:
+def test_a_public_ca_needs_no_cacert_variable(public: bool) -> None:
     found = render(ISSUED | {"tls.publicAuthority": public})
     assert ("KVORUM_CACERT" in environment(node_of(found))) is not public
 

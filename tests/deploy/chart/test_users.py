@@ -48,7 +48,7 @@ def test_passwords_can_come_from_elsewhere() -> None:
     assert b64decode(secret["data"][username["key"]]) == b"prometheus"
 
 
-def test_notes_tell_how_to_sign_in() -> None:
+def test_notes_explain_how_to_log_in() -> None:
     told = notes(CLOSED)
     assert "get secret prod-kvorum-users" in told
     assert "curl -u root " in told

@@ -60,7 +60,7 @@ def test_every_engine_gets_the_same_build(path: Path, name: str, starts: str) ->
         assert part in done.stdout
 
 
-def test_docker_comes_first_unless_told_otherwise(path: Path) -> None:
+def test_docker_is_preferred_unless_engine_is_set(path: Path) -> None:
     engine(path, "buildah")
     engine(path, "docker")
     assert build(path).stdout.startswith("docker ")

@@ -62,7 +62,7 @@ def test_a_node_that_lives_is_healthy(listening: str, rest_host: str) -> None:
     assert asked[0].endswith(b"\r\n\r\n")
 
 
-def test_another_answer_is_unhealthy_and_told() -> None:
+def test_an_error_status_is_unhealthy_and_printed() -> None:
     with answering("127.0.0.1", b"HTTP/1.1 503 Service Unavailable\r\n\r\n") as (port, _):
         done = check(f"0.0.0.0:{port}")
     assert done.returncode == 1
@@ -76,12 +76,12 @@ def test_a_node_that_asks_for_https_lives() -> None:
     assert done.returncode == 0, done.stderr
 
 
-def test_a_connection_that_ends_without_an_answer_is_unhealthy() -> None:
+def test_a_connection_closed_without_a_response_is_unhealthy() -> None:
     with answering("127.0.0.1", b"") as (port, _):
         assert check(f"0.0.0.0:{port}").returncode != 0
 
 
-def test_nobody_there_is_unhealthy() -> None:
+def test_a_refused_connection_is_unhealthy() -> None:
     with socket.create_server(("127.0.0.1", 0)) as server:
         port = server.getsockname()[1]
     done = check(f"0.0.0.0:{port}")

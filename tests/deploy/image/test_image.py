@@ -143,7 +143,7 @@ def test_the_wheel_made_of_what_is_copied_has_every_file_of_the_package(wheel: P
     assert inside == {name.removeprefix("service/") for name in sent("service/kvorum")}
 
 
-def test_the_wheel_runs_by_itself(wheel: Path, tmp_path: Path) -> None:
+def test_the_wheel_runs_outside_the_checkout(wheel: Path, tmp_path: Path) -> None:
     with zipfile.ZipFile(wheel) as archive:
         archive.extractall(tmp_path)
     script = (

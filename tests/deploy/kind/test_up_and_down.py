@@ -182,7 +182,7 @@ def test_a_missing_program_is_named_with_where_to_get_it(tmp_path: Path, missing
     assert machine.calls == []
 
 
-def test_an_engine_that_does_not_answer_is_said_so(machine: StandIns) -> None:
+def test_an_unresponsive_container_engine_is_reported(machine: StandIns) -> None:
     done = machine.run("up.sh", FAIL="^docker info")
     assert done.returncode == 1
     assert "docker is not responding" in done.stderr

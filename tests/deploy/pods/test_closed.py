@@ -51,7 +51,7 @@ async def test_a_pod_listens_where_it_should(stage: Stage) -> None:
         assert scan.ports(pod.container.pid) == {PEER_PORT, REST_PORT, ETCD_PORT}
 
 
-async def test_rest_answers_strangers_what_is_named(stage: Stage) -> None:
+async def test_rest_serves_only_the_public_routes_without_credentials(stage: Stage) -> None:
     pod = stage.pods()[0]
     told = await scan.ask_all(pod.ip, REST_PORT, scan.rest_requests(), scan.stranger())
     served = {asked for asked, (status, _) in told.items() if status != 401}
@@ -64,7 +64,9 @@ async def test_rest_answers_strangers_what_is_named(stage: Stage) -> None:
     assert not [text for text in texts if "kvorum-" in text], "who the nodes are"
 
 
-async def test_etcds_port_answers_strangers_what_is_named(stage: Stage) -> None:
+async def test_the_etcd_port_serves_only_the_public_methods_without_credentials(
+    stage: Stage,
+) -> None:
     pod = stage.pods()[0]
     told = await scan.ask_all(pod.ip, ETCD_PORT, scan.etcd_requests(), scan.stranger())
     served = {path for (_, path), (status, _) in told.items() if status == 200}
@@ -85,7 +87,7 @@ async def test_nodes_listen_to_nodes_alone(stage: Stage) -> None:
         assert {status for status, _ in told.values()} <= {0, 400}
 
 
-async def test_plain_text_gets_nobody_anywhere(stage: Stage) -> None:
+async def test_plain_text_requests_are_rejected_on_all_ports(stage: Stage) -> None:
     pod = stage.pods()[0]
     for port, requests in (
         (REST_PORT, scan.rest_requests()),
@@ -97,7 +99,7 @@ async def test_plain_text_gets_nobody_anywhere(stage: Stage) -> None:
     assert not {path for path, each in said.items() if scan.is_served(path, each)}
 
 
-async def test_prometheus_is_let_in(stage: Stage) -> None:
+async def test_prometheus_can_scrape_with_its_credentials(stage: Stage) -> None:
     answers = await closed.scrape(stage.cluster, stage.release.rendered)
     assert len(answers) == 3
     for answer in answers:

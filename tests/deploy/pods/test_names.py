@@ -70,12 +70,12 @@ async def test_a_name_without_addresses_of_a_kind_exists_all_the_same(world: Wor
 
 
 @pytest.mark.parametrize("world", [60.0], indirect=True)
-async def test_answers_are_kept_also_negative_ones(world: World) -> None:
+async def test_negative_dns_responses_are_cached(world: World) -> None:
     assert await world.ask("kv-0.db.svc") == (NXDOMAIN, [])
     world.known["kv-0.db.svc"] = ["198.19.0.1"]
     assert await world.ask("kv-0.db.svc") == (NXDOMAIN, [])
 
 
-async def test_datagrams_get_the_same_answers() -> None:
+async def test_dns_queries_over_udp_are_resolved() -> None:
     server = Names(lambda name: ["198.19.0.9"], ttl_s=1.0)
     assert understood(server.answer(question("any.name", A))) == (0, ["198.19.0.9"])

@@ -108,7 +108,7 @@ def test_every_metric_of_a_rule_exists() -> None:
     assert not missing
 
 
-def test_what_is_counted_for_an_alert_begins_at_0() -> None:
+def test_counters_used_in_alerts_are_exported_from_zero() -> None:
     """``increase`` misses the first burst if the series does not exist before it."""
     counted = {name for rule in rules() for name in increases_in(rule.expr)}
     assert {"kvorum_watches_ended_total", "kvorum_stalls_total"} <= counted

@@ -34,7 +34,7 @@ def basic(user: str, password: str) -> dict[str, str]:
 
 
 @pytest.mark.parametrize("wanted", ["false", "true"])
-def test_reads_are_told_if_they_are_to_be(node: NodeProcess, tmp_path: Path, wanted: str) -> None:
+def test_reads_are_audited_only_if_enabled(node: NodeProcess, tmp_path: Path, wanted: str) -> None:
     """Audited reads carry their trace ID. Lease renewals count as reads."""
     file, etcd = tmp_path / "audit.jsonl", f"localhost:{free_port()}"
     with otlp_receiver() as collector:
@@ -86,7 +86,7 @@ def read_in_every_way(node: NodeProcess, etcd: str) -> None:
     assert httpx.post(f"http://{etcd}/v3/kv/range", json=keys).json()["count"] == "1"
 
 
-def test_secrets_are_told_nowhere(node: NodeProcess, tmp_path: Path) -> None:
+def test_secrets_never_appear_in_output_or_files(node: NodeProcess, tmp_path: Path) -> None:
     """Secrets appear in no response, log, trace, metric, file or process listing."""
     users, audit = tmp_path / "users", tmp_path / "audit.jsonl"
     users.mkdir()

@@ -229,7 +229,7 @@ def test_where_it_is_optional_both_are_served_and_counted(
     assert 'kvorum_certificate_lifetime_seconds{use="clients"} 2.59' in plain
 
 
-def test_a_new_certificate_is_taken_up_on_sighup(node: NodeProcess, authority: Authority) -> None:
+def test_sighup_reloads_the_certificate(node: NodeProcess, authority: Authority) -> None:
     start(node, authority)
     before = serial_number(node)
     with httpx.Client(verify=node.tls or False) as staying:
@@ -306,7 +306,7 @@ def test_a_certificate_for_another_use_is_refused_by_name(
     assert "is not valid for server use" in node.log
 
 
-def test_a_certificate_of_a_foreign_authority_is_refused_at_once(
+def test_a_certificate_from_an_untrusted_ca_fails_at_once(
     node: NodeProcess, authority: Authority, tmp_path: Path
 ) -> None:
     start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))

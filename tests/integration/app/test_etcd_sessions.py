@@ -69,7 +69,7 @@ def put(channel: grpc.Channel, number: int) -> int:
 
 
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
-def test_a_watch_goes_on_where_it_was(
+def test_a_watch_resumes_at_its_revision_after_a_restart(
     node: NodeProcess, channel: grpc.Channel, how: signal.Signals
 ) -> None:
     first = put(channel, 0)

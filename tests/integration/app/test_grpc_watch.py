@@ -34,7 +34,7 @@ def stub(node: NodeProcess) -> Iterator[Any]:
         yield kvorum_pb2_grpc.WatchStub(channel)
 
 
-def test_changes_come_and_the_end_is_told(node: NodeProcess, stub: Any) -> None:
+def test_a_watch_streams_changes_and_is_cancelled_on_shutdown(node: NodeProcess, stub: Any) -> None:
     node.start()
     call = stub.Watch(pb.WatchRequest(prefix=b""), timeout=DEADLINE_S)
     assert next(call).opened.revision == 0

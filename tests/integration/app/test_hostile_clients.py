@@ -73,7 +73,7 @@ def test_an_offer_of_another_protocol_is_ignored(node: NodeProcess, offer: bytes
     assert node.request("GET", "/key/k").json()["value"] == "Upgrade: h2c"
 
 
-def test_a_write_that_waits_when_the_node_stops_is_told_what_is_known(node: NodeProcess) -> None:
+def test_a_write_pending_at_shutdown_gets_503_or_504(node: NodeProcess) -> None:
     """The response is "unknown" or "not applied", and never a 500."""
     silent = socket.create_server(("localhost", 0))  # A member that accepts and never responds.
     node.launch(OTHER_NODES=f"localhost:{silent.getsockname()[1]}", **SLOW)

@@ -179,7 +179,7 @@ def test_the_number_of_series_is_bounded(nodes: LocalCluster) -> None:
     assert max(counts.values()) < SERIES_MAX
 
 
-def test_only_the_leader_tells_what_only_it_knows(nodes: LocalCluster) -> None:
+def test_only_the_leader_exports_quorum_and_peer_metrics(nodes: LocalCluster) -> None:
     leader = nodes.leader()
     name = leader.environ["SELF_ID"]
     peers = {node.environ["SELF_ID"] for node in nodes.nodes} - {name}

@@ -109,7 +109,7 @@ def test_a_drained_node_serves_and_ends_its_connections(node: NodeProcess) -> No
         assert "connection" not in client.get("/key/x").headers
 
 
-def test_a_node_whose_state_was_wrong_serves_nobody_after_a_restart(node: NodeProcess) -> None:
+def test_a_state_mismatch_keeps_a_node_from_serving_after_a_restart(node: NodeProcess) -> None:
     node.start()
     node.put("k", 1)
     node.stop()
@@ -204,7 +204,7 @@ def test_the_members_are_those_of_the_log_whatever_other_nodes_says(node: NodePr
     assert "OTHER_NODES" in node.log
 
 
-def test_a_correction_of_other_nodes_that_comes_too_late_is_told(node: NodeProcess) -> None:
+def test_changing_other_nodes_after_the_first_start_logs_a_warning(node: NodeProcess) -> None:
     """The data directory keeps the members of the first start."""
     wrong, right = (f"localhost:{free_port()}" for _ in range(2))
     for other in (wrong, right):
@@ -285,7 +285,7 @@ def _acknowledged_until_it_fails(node: NodeProcess) -> list[int]:
     return acknowledged
 
 
-def test_metrics_tell_the_state_of_the_node(node: NodeProcess) -> None:
+def test_metrics_report_the_state_of_the_node(node: NodeProcess) -> None:
     node.start()
     node.put("k", 1)
     shown = node.request("GET", "/metrics").text

@@ -81,7 +81,7 @@ async def storm(places: list[Place]) -> None:
     assert min(map(len, took_s)) >= ANSWERS_MIN
 
 
-def test_they_hold_up_nobody_else(tmp_path: Path) -> None:
+def test_failed_logins_do_not_delay_other_clients(tmp_path: Path) -> None:
     calm = {"MIN_ELECTION_TIMEOUT_MS": "1000", "MAX_ELECTION_TIMEOUT_MS": "1500"}
     nodes = LocalCluster(tmp_path, 3, **calm)
     try:

@@ -79,7 +79,7 @@ def test_leadership_is_transferred(endpoint: str, line: str, leader: str) -> Non
         ("transfer Node-9", "kvorum: no member has the id, address or name 'Node-9'"),
     ],
 )
-def test_what_the_cluster_refuses_is_said_in_its_words(
+def test_a_rejected_change_prints_the_error_of_the_cluster(
     endpoint: str, line: str, words: str
 ) -> None:
     run = kvorum(line, endpoint)
@@ -190,7 +190,7 @@ def answering(answer: bytes) -> Iterator[str]:
 
 
 class TestBrokenAnswers:
-    def test_a_change_whose_answer_is_lost_is_not_sent_again(
+    def test_a_change_whose_response_is_lost_is_not_retried(
         self, endpoint: str, service: FakeService
     ) -> None:
         with answering(b"") as broken:
@@ -240,7 +240,7 @@ class TestConventions:
         assert (told["kind"], told["exitCode"]) == ("failed", 1)
         assert told["error"].startswith("localhost:8001 is already a voter")
 
-    def test_the_answer_as_it_came(self, endpoint: str) -> None:
+    def test_raw_output_prints_the_response_unchanged(self, endpoint: str) -> None:
         assert kvorum("member list -o raw", endpoint).out.count("\n") == 1
 
     def test_a_time_limit(self) -> None:

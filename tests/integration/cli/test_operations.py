@@ -36,7 +36,7 @@ def told(done: subprocess.CompletedProcess[str]) -> Any:
     return json.loads(done.stdout)
 
 
-def test_status_tells_of_a_node_and_of_none(node: NodeProcess) -> None:
+def test_status_reports_a_running_node_and_an_unreachable_one(node: NodeProcess) -> None:
     assert node.put("colour", "green").status_code == 200
     done = at(node, "status", "-o", "json", "--timeout", "30s")
     assert (done.returncode, done.stderr) == (0, ""), done.stdout

@@ -21,7 +21,7 @@ def node(tmp_path: Path) -> Iterator[NodeProcess]:
         one.close()
 
 
-def test_a_survivor_goes_on_alone_with_everything_it_had(node: NodeProcess) -> None:
+def test_a_recovered_survivor_serves_all_its_data_alone(node: NodeProcess) -> None:
     node.start()
     assert node.put("colour", "green").status_code == 200
     data_dir = node.environ["DATA_DIR"]

@@ -130,7 +130,7 @@ def test_a_member_that_is_down_holds_an_upgrade_up_until_it_is_to_go(nodes: PodC
     rollout.members(3)
 
 
-def test_a_member_that_refuses_requests_holds_an_upgrade_up(nodes: PodCluster) -> None:
+def test_a_member_that_rejects_requests_blocks_an_upgrade(nodes: PodCluster) -> None:
     nodes[0].stop()
     mark = {"member_id": nodes.peer(0), "index": 3}
     (nodes.data(0) / "mismatch.json").write_text(json.dumps(mark))

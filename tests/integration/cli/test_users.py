@@ -164,7 +164,7 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
     assert "%2F" not in left
 
 
-def test_a_watch_takes_up_a_renewed_token(node: NodeProcess, tmp_path: Path) -> None:
+def test_a_watch_reloads_a_renewed_token_file(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
@@ -182,7 +182,7 @@ def test_a_watch_takes_up_a_renewed_token(node: NodeProcess, tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("command", ["lock", "elect"])
-def test_who_loses_a_claim_for_lack_of_rights_is_told(
+def test_a_lock_lost_through_a_revoked_role_is_reported(
     node: NodeProcess, tmp_path: Path, command: str
 ) -> None:
     node.start()
@@ -282,7 +282,7 @@ def test_a_password_file_of_windows_serves_both_ways(node: NodeProcess, tmp_path
     run("login", "ann", stdin=b"wrong\n", code=1)
 
 
-def test_refusals_say_what_is_wrong(node: NodeProcess, tmp_path: Path) -> None:
+def test_user_and_role_errors_name_the_cause(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
@@ -297,7 +297,9 @@ def test_refusals_say_what_is_wrong(node: NodeProcess, tmp_path: Path) -> None:
     assert '"kind":"not-found"' in run("user", "get", "nobody", "-o", "json", code=3).err
 
 
-def test_a_new_cluster_can_begin_closed(node: NodeProcess, tmp_path: Path) -> None:
+def test_a_new_cluster_can_start_with_authentication_enabled(
+    node: NodeProcess, tmp_path: Path
+) -> None:
     users = tmp_path / "users"
     users.mkdir()
     files = {name: secret(users, name, f"{name}, {ANN}") for name in ("root", "jobs", "prometheus")}
@@ -330,7 +332,7 @@ def test_a_new_cluster_can_begin_closed(node: NodeProcess, tmp_path: Path) -> No
     assert copy.json["users"] == 0
 
 
-def test_the_owner_is_let_in_where_tls_is_required(node: NodeProcess, tmp_path: Path) -> None:
+def test_the_admin_socket_works_when_tls_is_required(node: NodeProcess, tmp_path: Path) -> None:
     """Under `kubectl exec` in a secured cluster, the pod's variables point to the TLS port."""
     users = tmp_path / "users"
     users.mkdir()
@@ -347,7 +349,7 @@ def test_the_owner_is_let_in_where_tls_is_required(node: NodeProcess, tmp_path: 
     owner("user", "passwd", "root", stdin=b"a wholly new password")
 
 
-def test_the_owner_is_let_in_however_long_the_path_of_the_data_is(
+def test_the_admin_socket_works_with_a_long_data_directory_path(
     node: NodeProcess, tmp_path: Path
 ) -> None:
     users = tmp_path / "users"
@@ -391,7 +393,7 @@ def test_who_came_by_a_certificate_gives_the_current_password(
     assert "only root can set the first one" in refused.err
 
 
-def test_without_root_nobody_could_open_it_again(node: NodeProcess, tmp_path: Path) -> None:
+def test_initial_users_without_root_are_rejected(node: NodeProcess, tmp_path: Path) -> None:
     users = tmp_path / "users"
     users.mkdir()
     assert "file named root" in node.refuses_to_start(AUTH_SETUP_DIR=str(users))

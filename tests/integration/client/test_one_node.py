@@ -92,7 +92,7 @@ async def test_the_same_request_id_applies_once(client: Any, area: str) -> None:
     assert not (await settled(client.outcome(uuid4().hex))).found
 
 
-async def test_what_a_node_refuses(client: Any, area: str) -> None:
+async def test_rejected_requests_raise_their_specific_errors(client: Any, area: str) -> None:
     refused: list[tuple[Callable[[], Any], type[Exception]]] = [
         (lambda: client.get(area, revision=10**12), FutureRevision),
         (lambda: client.put("k" * 5000, 1), TooLarge),

@@ -21,7 +21,7 @@ from tests.support.virtual_time import in_virtual_time
     ],
 )
 @in_virtual_time
-async def test_nobody_ends_or_renews_a_lease_of_keys_that_they_may_not_write(
+async def test_revoking_or_renewing_a_lease_needs_write_permission_on_its_keys(
     name: str, request_: Message
 ) -> None:
     async with bench_of(3) as bench:

@@ -81,7 +81,7 @@ async def test_a_serializable_read_waits_until_the_node_has_caught_up() -> None:
 
 
 @in_virtual_time
-async def test_a_watch_does_not_tell_what_happened_while_the_node_was_down() -> None:
+async def test_a_new_watch_omits_changes_made_while_the_node_was_down() -> None:
     async with restarted() as (cluster, handlers):
         wish = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=KEY))
         call, serving = begin(handlers, "Watch/Watch", wish)

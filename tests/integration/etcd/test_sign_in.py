@@ -77,7 +77,7 @@ async def test_the_audit_log_has_the_address_of_each_caller(mode: Mode) -> None:
 
 
 @in_virtual_time
-async def test_the_audit_log_has_the_address_of_whoever_watches() -> None:
+async def test_the_audit_log_has_the_client_address_of_a_watch() -> None:
     told: list[Event] = []
     async with closed_node(Mode.ON, Audit(told.append, has_reads=True)) as node:
         await node.add_user("ann", [JOBS])
@@ -110,7 +110,7 @@ async def test_a_refused_watch_is_in_the_audit_log() -> None:
 
 
 @in_virtual_time
-async def test_the_audit_log_has_no_long_names_of_strangers() -> None:
+async def test_the_audit_log_truncates_long_user_names_of_failed_logins() -> None:
     told: list[Event] = []
     async with closed_node(Mode.ON, Audit(told.append)) as node:
         told.clear()
@@ -131,7 +131,7 @@ async def test_the_audit_log_has_the_beginnings_of_long_keys() -> None:
     assert [event.keys for event in told] == [(f"{start}… … {end}…",)]
 
 
-async def test_a_refused_change_of_users_is_told_once() -> None:
+async def test_a_denied_user_change_is_audited_once() -> None:
     told: list[Event] = []
     async with closed_node(Mode.ON, Audit(told.append)) as node:
         await node.add_user("ann")
@@ -178,7 +178,7 @@ async def test_root_keeps_a_password_while_there_are_users(mode: Mode) -> None:
 
 
 @in_virtual_time
-async def test_who_comes_without_a_token_or_with_a_wrong_one_is_told_so() -> None:
+async def test_missing_and_invalid_tokens_get_the_errors_of_etcd() -> None:
     async with closed_node() as node:
         node.tokens["liar"] = "kvt_0000000000000000_1_" + "0" * 64
         stranger = await failure_of(node, "Put", "stranger", PUT)
@@ -220,7 +220,7 @@ async def test_a_token_may_come_twice() -> None:
 
 
 @in_virtual_time
-async def test_while_users_do_not_count_anybody_may_do_anything() -> None:
+async def test_all_requests_are_allowed_while_authentication_is_off() -> None:
     async with closed_node(Mode.OFF) as node:
         node.tokens["liar"] = "nonsense"
         await node.ask("Put", "liar", PUT)
@@ -230,7 +230,7 @@ async def test_while_users_do_not_count_anybody_may_do_anything() -> None:
 
 
 @in_virtual_time
-async def test_while_users_are_optional_a_failed_login_cuts_nobody_off() -> None:
+async def test_a_failed_login_is_not_fatal_in_optional_mode() -> None:
     """Clients continue without a token if none is needed, but give up on any other error."""
     async with closed_node(Mode.OPTIONAL) as node:
         for attempt in range(8):  # Enough to trigger throttling.
@@ -248,7 +248,7 @@ async def test_while_users_are_optional_a_failed_login_cuts_nobody_off() -> None
 
 
 @in_virtual_time
-async def test_users_are_told_of_themselves_and_of_their_roles() -> None:
+async def test_users_can_read_their_own_user_and_roles() -> None:
     async with closed_node() as node:
         await node.add_user("ann", [JOBS])
         user = await node.ask("UserGet", "ann", pb.AuthUserGetRequest(name="ann"))
@@ -377,7 +377,7 @@ async def test_a_lease_is_renewed_as_long_as_its_client_may() -> None:
 
 
 @in_virtual_time
-async def test_strangers_are_served_again_once_users_count_no_more() -> None:
+async def test_anonymous_clients_are_served_again_after_authentication_is_disabled() -> None:
     async with closed_node() as node:
         await failure_of(node, "Put", "stranger", PUT)
         await node.auth.internal.users.change(SetMode(Mode.OFF))
@@ -386,7 +386,7 @@ async def test_strangers_are_served_again_once_users_count_no_more() -> None:
 
 @pytest.mark.parametrize("path", ["/health", "/livez", "/readyz", "/version", "/metrics"])
 @in_virtual_time
-async def test_strangers_may_ask_how_the_node_is(path: str) -> None:
+async def test_health_endpoints_need_no_credentials_but_metrics_do(path: str) -> None:
     async with closed_node() as node:
         serve = EtcdHttp(node.auth, node.handlers, CollectorRegistry(), check=lambda _: None)
         statuses = []

@@ -35,7 +35,7 @@ async def test_calls_are_refused_while_watches_and_renewals_of_leases_come_late(
 
 
 @in_virtual_time
-async def test_watches_are_told_changes_while_another_one_comes_late() -> None:
+async def test_watches_get_events_while_watch_creation_is_throttled() -> None:
     """This happens when a client resumes all of its watches at once."""
     async with closed_node(user_requests_per_s_max=1) as node, asyncio.timeout(60):
         await node.prepare()

@@ -102,7 +102,7 @@ async def disturb(cluster: NodeCluster, random: Random) -> None:
 
 @pytest.mark.parametrize("seed", range(3))
 @in_virtual_time
-async def test_each_change_is_told_once_and_in_order(seed: int) -> None:
+async def test_each_change_is_delivered_once_and_in_order(seed: int) -> None:
     random = Random(seed)
     async with cluster_of(3, seed=seed) as cluster:
         leader = await cluster.leader()

@@ -70,7 +70,7 @@ async def test_a_stream_that_is_not_read_waits(client: Client) -> None:
     assert await numbers.receive() is None
 
 
-async def test_a_server_that_stops_tells_streams_and_takes_no_calls(
+async def test_a_stopping_server_fails_streams_and_rejects_new_calls(
     server: Running, client: Client
 ) -> None:
     waiting = client.stream("/test/wait_in_stream")

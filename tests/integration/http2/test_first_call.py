@@ -71,7 +71,7 @@ async def _read_frame(reader: asyncio.StreamReader) -> Frame:
     return found
 
 
-async def test_a_client_without_calls_is_answered_until_the_server_stops() -> None:
+async def test_an_idle_connection_gets_ping_acks_until_the_server_stops() -> None:
     async with running(fallback=Relays(100)) as started:
         reader, writer = await asyncio.open_connection("127.0.0.1", started.port)
         writer.write(frames.PREFACE + frames.frame(frames.PING, 0, 0, b"12345678"))

@@ -105,7 +105,7 @@ async def test_a_stream_that_is_not_read_waits(channel: grpc.aio.Channel) -> Non
     assert await numbers.read() is grpc.aio.EOF
 
 
-async def test_a_stopping_server_ends_streams_and_answers_calls(
+async def test_a_stopping_server_fails_streams_with_unavailable(
     server: Running, channel: grpc.aio.Channel
 ) -> None:
     waiting = stream(channel, "wait_in_stream")()

@@ -32,7 +32,7 @@ async def test_a_server_that_says_nothing_is_given_up() -> None:
     await client.close()
 
 
-async def test_a_server_that_answers_pings_is_there(server: Running) -> None:
+async def test_acknowledged_pings_keep_the_connection_open(server: Running) -> None:
     client = await _client(server.port, SHORT._replace(timeout_s=60))
     waiting = client.stream("/test/wait_in_stream")
     assert await waiting.receive() == b"waiting"

@@ -40,7 +40,9 @@ class Http1(asyncio.Protocol):
 
 
 @pytest.mark.parametrize("pieces", [[b"GET / HTTP/1.1"], [b"PR", b"OPFIND"], [b"P", b"OST"]])
-async def test_what_does_not_begin_as_http_2_is_handed_over(pieces: list[bytes]) -> None:
+async def test_a_connection_without_the_http2_preface_is_handed_to_http1(
+    pieces: list[bytes],
+) -> None:
     async with running(http1=Http1) as started, connected(started.port) as (reader, writer):
         for piece in pieces[:-1]:
             writer.write(piece)
@@ -54,7 +56,7 @@ async def test_what_does_not_begin_as_http_2_is_handed_over(pieces: list[bytes])
         assert not started.server.connections, "it is not this server's any longer"
 
 
-async def test_nobody_else_speaks_http_1(server: Running) -> None:
+async def test_http1_is_disconnected_without_a_fallback(server: Running) -> None:
     async with connected(server.port) as (reader, writer):
         writer.write(b"GET / HTTP/1.1\r\n\r\n")
         assert await reader.read() == b""
@@ -124,7 +126,7 @@ async def test_a_client_that_does_not_read_is_not_read_either(server: Running) -
         )
 
 
-async def test_a_client_that_takes_no_answers_is_known_until_it_does() -> None:
+async def test_a_client_that_stops_reading_is_served_again_once_it_reads() -> None:
     no_windows = frames.settings({Setting.INITIAL_WINDOW_SIZE: 0})
     async with (
         running(limits=Limits(waiting_bytes_max=10_000, unread_s=0.05)) as started,
@@ -144,7 +146,7 @@ async def test_a_client_that_takes_no_answers_is_known_until_it_does() -> None:
             answer += await reader.read(1 << 20)
 
 
-async def test_a_client_that_takes_no_answers_is_cut_off_in_the_end() -> None:
+async def test_a_client_that_never_reads_is_disconnected() -> None:
     """New calls would be rejected much earlier, but these were all accepted already."""
     async with (
         running(limits=Limits(waiting_bytes_max=100_000, unread_s=0.05)) as started,

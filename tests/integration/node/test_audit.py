@@ -56,7 +56,7 @@ async def test_what_a_user_may_not_do_is_one_line() -> None:
 
 
 @in_virtual_time
-async def test_whoever_reads_the_log_is_told() -> None:
+async def test_reading_the_raft_log_is_audited() -> None:
     """The Raft log contains all values."""
     told: list[Event] = []
     async with bench_of(1, Mode.ON, Audit(told.append, has_reads=True)) as bench:
@@ -100,7 +100,7 @@ async def _done(result: object) -> None:
 
 
 @in_virtual_time
-async def test_other_refusals_are_told_as_what_was_refused() -> None:
+async def test_an_invalid_request_is_audited_under_its_operation() -> None:
     told: list[Event] = []
     async with bench_of(1, Mode.OFF, Audit(told.append)) as bench:
         service = await bench.service(ANN)
@@ -113,7 +113,7 @@ async def test_other_refusals_are_told_as_what_was_refused() -> None:
 
 
 @in_virtual_time
-async def test_what_nobody_waits_for_any_more_is_unknown() -> None:
+async def test_a_cancelled_change_is_audited_as_unknown() -> None:
     told: list[Event] = []
     async with bench_of(3, Mode.ON, Audit(told.append)) as bench:
         root, others = await bench.service(ROOT), bench.cluster.others(bench.leader)
@@ -152,7 +152,7 @@ async def test_a_login_without_a_token_is_no_success() -> None:
 
 
 @in_virtual_time
-async def test_a_logout_is_told() -> None:
+async def test_a_logout_is_audited() -> None:
     told: list[Event] = []
     async with bench_of(1, Mode.ON, Audit(told.append)) as bench:
         auth = bench.cluster[bench.leader].member.auth
@@ -172,7 +172,7 @@ async def test_a_logout_is_told() -> None:
 
 
 @in_virtual_time
-async def test_the_first_users_are_told() -> None:
+async def test_creating_the_initial_users_is_audited() -> None:
     told: list[Event] = []
     async with cluster_of(1, None, Audit(told.append)) as cluster:
         member = cluster[await cluster.leader()].member
@@ -190,7 +190,7 @@ async def test_the_first_users_are_told() -> None:
 
 @in_virtual_time
 @pytest.mark.parametrize("has_reads", [False, True])
-async def test_a_right_that_goes_while_requests_wait_is_told_once_for_each(has_reads: bool) -> None:
+async def test_a_revocation_during_pending_requests_audits_each_once(has_reads: bool) -> None:
     told: list[Event] = []
     async with bench_of(3, Mode.ON, Audit(told.append, has_reads=has_reads)) as bench:
         cluster, follower = bench.cluster, bench.follower

@@ -41,7 +41,7 @@ async def test_a_free_lock_is_held_at_once_and_asking_again_changes_nothing() ->
 
 
 @in_virtual_time
-async def test_whoever_waits_gets_it_in_order_with_a_greater_token() -> None:
+async def test_waiters_acquire_in_order_with_increasing_tokens() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         everyone = [f"l{number}" for number in range(6)]
@@ -81,7 +81,7 @@ async def test_a_lease_that_ends_lets_the_next_one_in() -> None:
 
 
 @in_virtual_time
-async def test_patience_ends_but_the_place_stays() -> None:
+async def test_a_waiter_keeps_its_position_after_a_wait_timeout() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await leases(cluster, leader, "a", "b", "c")
@@ -162,7 +162,7 @@ async def test_names_do_not_get_into_each_others_way() -> None:
 
 
 @in_virtual_time
-async def test_a_queue_goes_on_while_leaders_change() -> None:
+async def test_a_lock_queue_survives_a_leader_change() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         [follower, _] = cluster.others(leader)

@@ -70,7 +70,7 @@ async def test_users_who_wait_for_a_lock_read_its_queue_once(
 
 
 @in_virtual_time
-async def test_nobody_sees_a_queue_that_others_have_read_without_the_right_to() -> None:
+async def test_a_shared_queue_read_does_not_bypass_permissions() -> None:
     async with bench_of(1) as bench:
         ann, services = await bench.service(ANN), await waiters(bench, 4)
         claiming = [

@@ -49,7 +49,7 @@ def left_s(cluster: NodeCluster, node: NodeId, claim: QueueEntry) -> float:
 
 @pytest.mark.parametrize(("ttl_s", "released_after_s"), [(10, 9.5), (1, 0.9), (1, 20)])
 @in_virtual_time
-async def test_whoever_holds_at_last_has_the_whole_time_of_the_lease(
+async def test_a_lock_acquired_after_waiting_has_nearly_its_full_ttl(
     ttl_s: int, released_after_s: float
 ) -> None:
     async with cluster_of(3) as cluster:
@@ -63,7 +63,7 @@ async def test_whoever_holds_at_last_has_the_whole_time_of_the_lease(
 
 
 @in_virtual_time
-async def test_whoever_waited_in_vain_can_keep_the_place() -> None:
+async def test_a_waiter_that_timed_out_still_has_a_live_lease() -> None:
     async with cluster_of(3) as cluster:
         leader, follower = await taken_lock(cluster)
         claim = await ask(cluster, follower, ttl_s=3, wait_s=8)

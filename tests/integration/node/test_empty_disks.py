@@ -28,7 +28,7 @@ async def _is_caught_up(cluster: NodeCluster) -> None:
 
 
 @in_virtual_time
-async def test_a_learner_that_nobody_knows_yet_is_not_promoted() -> None:
+async def test_a_learner_is_not_promoted_before_it_has_introduced_itself() -> None:
     """Otherwise an empty directory could be given a voter's ID."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
@@ -47,7 +47,7 @@ async def test_a_learner_that_nobody_knows_yet_is_not_promoted() -> None:
 
 
 @in_virtual_time
-async def test_an_heir_that_nobody_knows_yet_does_not_vote_and_is_not_ready() -> None:
+async def test_a_replacement_is_no_voter_and_not_ready_before_its_introduction() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         [lost, _] = cluster.others(leader)

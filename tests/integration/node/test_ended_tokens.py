@@ -82,7 +82,7 @@ async def test_the_end_of_a_token_ends_its_own_watches_and_asks_others_once(
 
 
 @in_virtual_time
-async def test_whoever_ends_tokens_all_the_time_does_not_hold_up_writes() -> None:
+async def test_frequent_token_revocations_do_not_delay_writes() -> None:
     """This holds even on a distant follower, whichever nodes revoke the tokens."""
     async with bench_of(3, **DISTANT) as bench:
         cluster, seconds = bench.cluster, asyncio.get_running_loop().time

@@ -24,7 +24,7 @@ async def test_who_is_ready_has_a_revision() -> None:
 
 
 @in_virtual_time
-async def test_a_member_with_an_older_program_keeps_nobody_waiting_for_long() -> None:
+async def test_an_older_member_delays_readiness_only_briefly() -> None:
     async with cluster_of(3, begins_at_one=True) as cluster:
         old = cluster.ids[0]
         await cluster.crash(old)

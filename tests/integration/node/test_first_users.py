@@ -63,7 +63,7 @@ async def setting_up(cluster: NodeCluster) -> AsyncIterator[None]:
 
 @pytest.mark.usefixtures("hashed")
 @in_virtual_time
-async def test_a_store_in_use_that_holds_no_key_goes_on_serving_everybody(
+async def test_setting_up_users_in_a_used_but_empty_store_selects_optional_mode(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(admin, "_MARKER_TTL_MS", 2000)
@@ -88,7 +88,7 @@ async def test_a_store_in_use_that_holds_no_key_goes_on_serving_everybody(
 
 
 @in_virtual_time
-async def test_a_member_of_an_older_release_keeps_nobody_waiting(hashed: list[str]) -> None:
+async def test_an_older_member_does_not_block_readiness(hashed: list[str]) -> None:
     """A rolling upgrade proceeds to the next member only when this one is ready."""
     async with cluster_of(3, begins_with_users=True) as cluster:
         one, two, old = cluster.ids
@@ -110,7 +110,7 @@ async def test_a_member_of_an_older_release_keeps_nobody_waiting(hashed: list[st
 
 
 @in_virtual_time
-async def test_it_is_told_who_has_to_start_before_a_new_cluster_serves(
+async def test_a_new_cluster_logs_which_members_it_waits_for(
     hashed: list[str], caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(security, "_WARN_AFTER_S", 10.0)
@@ -135,7 +135,7 @@ async def test_it_is_told_who_has_to_start_before_a_new_cluster_serves(
 
 @pytest.mark.usefixtures("hashed")
 @in_virtual_time
-async def test_metrics_tell_of_a_cluster_that_does_not_form() -> None:
+async def test_metrics_are_served_while_a_cluster_waits_for_its_initial_users() -> None:
     async with cluster_of(3, begins_with_users=True) as cluster:
         one, *absent = cluster.ids
         await cluster.crash(*absent)
@@ -161,7 +161,7 @@ async def test_metrics_tell_of_a_cluster_that_does_not_form() -> None:
 
 
 @in_virtual_time
-async def test_clients_of_etcd_do_not_begin_a_store_that_awaits_users() -> None:
+async def test_etcd_clients_do_not_advance_the_revision_before_users_exist() -> None:
     async with cluster_of(3, begins_with_users=True, begins_at_one=True) as cluster:
         one, _, absent = cluster.ids
         await cluster.crash(absent)

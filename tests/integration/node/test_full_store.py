@@ -31,7 +31,9 @@ async def fill(cluster: NodeCluster, node: NodeId) -> None:
 
 
 @in_virtual_time
-async def test_every_node_tells_it_once(caplog: pytest.LogCaptureFixture) -> None:
+async def test_every_node_logs_once_that_the_store_is_full(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     caplog.set_level(logging.INFO)
     async with cluster_of(3, quota_bytes=1900) as cluster:
         node = await cluster.leader()
@@ -45,7 +47,7 @@ async def test_every_node_tells_it_once(caplog: pytest.LogCaptureFixture) -> Non
 
 
 @in_virtual_time
-async def test_a_start_tells_how_it_is_and_not_how_it_was(
+async def test_a_restart_logs_only_the_current_quota_state(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.INFO)

@@ -87,7 +87,7 @@ async def test_what_is_still_allowed_is_proposed_again_under_the_same_id() -> No
 
 
 @in_virtual_time
-async def test_a_node_that_lags_answers_no_read_under_a_right_that_is_gone() -> None:
+async def test_a_lagging_node_denies_reads_after_a_revocation() -> None:
     async with bench_of(3) as bench:
         assert await bench.put(ANN, b"jobs/1") is Status.SUCCESS
         cluster, follower = bench.cluster, bench.follower
@@ -180,7 +180,7 @@ async def test_a_node_that_lags_reads_in_no_transaction_under_a_right_that_is_go
 
 
 @in_virtual_time
-async def test_a_stranger_reads_nothing_at_a_node_that_does_not_know_of_users_yet() -> None:
+async def test_a_lagging_node_rejects_anonymous_reads_once_authentication_is_on() -> None:
     async with bench_of(3, Mode.OFF) as bench:
         cluster, follower = bench.cluster, bench.follower
         open_service = await bench.service(Caller(), follower)
@@ -208,7 +208,7 @@ async def test_a_stranger_reads_nothing_at_a_node_that_does_not_know_of_users_ye
     ids=["backup", "members", "leadership", "lease"],
 )
 @in_virtual_time
-async def test_a_stranger_does_nothing_at_a_node_that_does_not_know_of_users_yet(
+async def test_a_lagging_node_rejects_anonymous_actions_once_authentication_is_on(
     act: Callable[[KvService], Coroutine[None, None, object]],
 ) -> None:
     async with bench_of(3, Mode.OFF) as bench:
@@ -227,7 +227,7 @@ async def test_a_stranger_does_nothing_at_a_node_that_does_not_know_of_users_yet
 
 
 @in_virtual_time
-async def test_a_stranger_reads_nothing_in_the_log_of_a_node_that_starts() -> None:
+async def test_a_starting_node_does_not_expose_its_log_to_anonymous_clients() -> None:
     """The node has its log before it has applied the entry that enables authentication."""
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
@@ -248,7 +248,7 @@ async def test_a_stranger_reads_nothing_in_the_log_of_a_node_that_starts() -> No
 
 
 @in_virtual_time
-async def test_credentials_count_at_the_second_try_where_nobody_looked_at_them_before() -> None:
+async def test_a_request_that_races_with_enabling_authentication_succeeds_on_retry() -> None:
     async with bench_of(3, Mode.OFF) as bench:
         cluster, follower = bench.cluster, bench.follower
         token = await (await bench.service(ROOT)).users.create_token("ann", "ci")
@@ -306,7 +306,7 @@ async def test_a_token_is_known_to_a_node_that_lags() -> None:
 
 @pytest.mark.parametrize("is_rotated", [True, False])
 @in_virtual_time
-async def test_a_node_that_lags_changes_no_token_of_somebody_else(is_rotated: bool) -> None:
+async def test_a_lagging_node_does_not_change_the_token_of_another_user(is_rotated: bool) -> None:
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
         ann = await bench.service(ANN, follower)

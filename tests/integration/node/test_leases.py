@@ -24,7 +24,7 @@ async def attach(cluster: NodeCluster, node: NodeId, key: bytes, lease: str) -> 
 
 
 @in_virtual_time
-async def test_a_lease_ends_in_time_though_nobody_writes() -> None:
+async def test_a_lease_expires_on_time_in_an_idle_cluster() -> None:
     async with cluster_of(3, lease_checkpoint_s=CHECKPOINT_S) as cluster:
         leader = await cluster.leader()
         await grant(cluster, leader, "l", 2)
@@ -75,7 +75,7 @@ async def test_leaders_that_change_prolong_a_lease_by_a_checkpoint_at_most() -> 
 
 
 @in_virtual_time
-async def test_time_stands_still_while_everyone_is_down_and_goes_on_from_the_checkpoint() -> None:
+async def test_lease_time_pauses_in_an_outage_and_resumes_from_the_checkpoint() -> None:
     async with cluster_of(3, lease_checkpoint_s=CHECKPOINT_S) as cluster:
         leader = await cluster.leader()
         await grant(cluster, leader, "l", 4)

@@ -127,7 +127,7 @@ async def test_each_node_says_once_that_it_rose(caplog: pytest.LogCaptureFixture
 
 
 @in_virtual_time
-async def test_a_new_member_does_not_tell_what_was_before_it(
+async def test_a_new_member_does_not_log_earlier_format_upgrades(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.INFO)

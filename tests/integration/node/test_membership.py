@@ -174,7 +174,7 @@ async def test_without_a_leader_nothing_changes() -> None:
 
 
 @in_virtual_time
-async def test_a_change_that_was_lost_is_not_answered_as_made() -> None:
+async def test_a_lost_membership_change_is_not_reported_as_applied() -> None:
     """A snapshot replaced the entry, so the node cannot know the outcome of the change."""
     async with cluster_of(3, snapshot_entries=5, snapshot_keep_entries=0) as cluster:
         old = await cluster.leader()

@@ -15,7 +15,7 @@ from tests.support.virtual_time import in_virtual_time
 
 
 @in_virtual_time
-async def test_an_isolated_leader_refuses_to_read() -> None:
+async def test_an_isolated_leader_rejects_reads() -> None:
     async with cluster_of(3) as cluster:
         old = await cluster.leader()
         await cluster[old].service.put("first", b"k", b"1")
@@ -189,7 +189,7 @@ async def test_reads_and_writes_work_on_a_network_slower_than_the_heartbeat() ->
 
 
 @in_virtual_time
-async def test_without_a_majority_clients_are_told_soon_and_nothing_is_lost() -> None:
+async def test_without_a_quorum_requests_fail_fast_and_no_data_is_lost() -> None:
     async with cluster_of(5) as cluster:
         leader = await cluster.leader()
         await cluster[leader].service.put("before", b"k", b"1")
@@ -257,7 +257,7 @@ async def test_everyone_forgets_the_same_outcomes() -> None:
 
 
 @in_virtual_time
-async def test_an_answer_to_a_former_start_of_a_node_does_not_serve_a_later_read() -> None:
+async def test_a_read_index_from_before_a_restart_does_not_serve_a_later_read() -> None:
     """A follower requests a read index, restarts and retries. The first response is late."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()

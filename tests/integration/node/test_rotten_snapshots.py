@@ -82,7 +82,7 @@ async def test_what_rots_while_it_is_sent_is_found_when_it_is_wanted_again() -> 
 
 
 @in_virtual_time
-async def test_the_same_state_is_written_anew() -> None:
+async def test_a_damaged_snapshot_is_rewritten_even_if_the_state_is_unchanged() -> None:
     """Nothing was applied since, so the new snapshot has the same name and intended content."""
     async with cluster_of(3, seed=1, **SMALL, state_check_interval_s=0) as cluster:
         leader = await cluster.leader()

@@ -94,7 +94,7 @@ async def test_what_was_deleted_leaves_the_disk_soon() -> None:
 
 
 @in_virtual_time
-async def test_who_goes_on_writing_does_not() -> None:
+async def test_no_idle_snapshot_is_taken_while_writes_continue() -> None:
     async with cluster_of(3, snapshot_bytes=20_000) as cluster:
         leader = await cluster.leader()
         for number in range(5):
@@ -171,7 +171,7 @@ async def test_a_transfer_that_lasts_longer_than_a_snapshot_interval_ends(
 
 
 @in_virtual_time
-async def test_a_write_that_a_snapshot_brought_is_answered() -> None:
+async def test_a_write_applied_through_a_snapshot_gets_its_outcome() -> None:
     """The follower never sees the write's entry, and finds the outcome in the snapshot."""
     async with cluster_of(3, **SMALL) as cluster:
         leader = await cluster.leader()

@@ -52,7 +52,7 @@ async def test_a_node_whose_disk_stalls_does_not_campaign() -> None:
 
 
 @in_virtual_time
-async def test_a_follower_whose_disk_hangs_is_unready_and_everybody_hears_of_it() -> None:
+async def test_a_follower_with_a_stalled_disk_is_unready_and_reported() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         hangs = cluster.others(leader)[0]

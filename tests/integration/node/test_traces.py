@@ -141,7 +141,7 @@ async def test_others_of_a_followers_batch_and_its_append_are_linked() -> None:
 
 
 @in_virtual_time
-async def test_a_leader_that_is_deposed_ends_what_it_began() -> None:
+async def test_a_deposed_leader_ends_its_open_spans() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
         leader = await cluster.leader()

@@ -92,7 +92,7 @@ async def test_of_two_transfers_at_once_only_one_succeeds() -> None:
 
 
 @in_virtual_time
-async def test_the_best_follower_is_chosen_if_nobody_is_named() -> None:
+async def test_a_transfer_without_a_target_chooses_a_follower() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await cluster.level()
@@ -101,7 +101,7 @@ async def test_the_best_follower_is_chosen_if_nobody_is_named() -> None:
 
 
 @in_virtual_time
-async def test_whoever_did_not_take_over_is_not_asked_again_and_again() -> None:
+async def test_a_target_that_failed_to_take_over_is_not_chosen_again() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await cluster.level()
@@ -128,7 +128,7 @@ async def test_a_leader_that_stops_asks_another_one_if_the_first_is_not_fit() ->
 
 
 @in_virtual_time
-async def test_a_leader_that_stops_does_not_wait_for_ever_if_nobody_is_fit() -> None:
+async def test_a_stopping_leader_gives_up_the_transfer_if_no_follower_is_healthy() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await cluster.level()
@@ -142,7 +142,7 @@ async def test_a_leader_that_stops_does_not_wait_for_ever_if_nobody_is_fit() -> 
 
 
 @in_virtual_time
-async def test_a_transfer_to_nobody_or_to_the_leader_is_refused() -> None:
+async def test_a_transfer_to_an_unknown_member_or_the_leader_is_rejected() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         service = cluster[leader].service

@@ -71,7 +71,7 @@ async def test_watches_of_each_user_are_limited() -> None:
 
 
 @in_virtual_time
-async def test_while_users_are_optional_nobody_is_refused_but_noted() -> None:
+async def test_optional_mode_records_exceeded_limits_without_rejecting() -> None:
     limits = {"user_requests_per_s_max": 20, "user_watches_max": 1}
     async with bench_of(1, Mode.OPTIONAL, **limits) as bench:
         await asyncio.sleep(1)

@@ -90,7 +90,7 @@ async def test_a_user_may_do_what_the_roles_allow() -> None:
 
 
 @in_virtual_time
-async def test_strangers_are_refused_once_users_count() -> None:
+async def test_anonymous_clients_are_rejected_once_authentication_is_on() -> None:
     async with bench_of(1, Mode.OFF) as bench:
         held = await bench.service(Caller())
         assert held is await bench.service(Caller(b"whatever")), "nobody looks at credentials"
@@ -125,7 +125,7 @@ async def test_a_new_cluster_is_closed_once() -> None:
 
 
 @in_virtual_time
-async def test_while_users_are_optional_everybody_is_served_and_noted() -> None:
+async def test_optional_mode_serves_and_records_unauthorized_clients() -> None:
     async with bench_of(1, Mode.OPTIONAL) as bench:
         stranger, ann = await bench.service(Caller(address="10.0.0.9")), await bench.service(ANN)
         assert (await stranger.put("p", b"k", b"1")).success
@@ -143,7 +143,7 @@ async def test_while_users_are_optional_everybody_is_served_and_noted() -> None:
 
 
 @in_virtual_time
-async def test_whose_password_has_to_wait_is_no_stranger_while_users_are_optional() -> None:
+async def test_a_throttled_password_is_not_treated_as_anonymous_in_optional_mode() -> None:
     """Request IDs are per user, so a retry as an anonymous client would be applied again."""
     caller = Caller(b"Basic " + b64encode(b"ann:secret"), address="10.0.0.9")
     async with bench_of(1, Mode.OPTIONAL) as bench:
@@ -258,7 +258,7 @@ async def test_users_see_to_their_own_tokens_and_root_to_everything() -> None:
 
 
 @in_virtual_time
-async def test_whose_token_is_revoked_at_the_same_moment_is_told_so() -> None:
+async def test_a_token_revoked_during_its_creation_raises_a_conflict() -> None:
     async with bench_of(1) as bench:
         users = (await bench.service(ROOT)).users
         await asyncio.sleep(1)  # The next change would otherwise be delayed.
@@ -302,7 +302,7 @@ async def test_a_token_ends_no_later_than_the_one_that_made_it() -> None:
 
 
 @in_virtual_time
-async def test_whoever_finds_a_certificate_does_not_keep_its_user() -> None:
+async def test_a_certificate_cannot_create_credentials_that_outlive_it() -> None:
     async with bench_of(1) as bench:
         certificate = PeerCertificate("ann", time.time() + HOUR_MS / 1000)
         found = (await bench.service(Caller(certificate=certificate))).users
@@ -318,7 +318,7 @@ async def test_whoever_finds_a_certificate_does_not_keep_its_user() -> None:
 
 
 @in_virtual_time
-async def test_whoever_comes_without_a_tokens_end_makes_tokens_that_last() -> None:
+async def test_credentials_without_an_expiry_can_create_long_lived_tokens() -> None:
     async with bench_of(1) as bench:
         auth = bench.cluster[bench.leader].member.auth
         auth._verifier.check_password = _known_user(bench)  # type: ignore[method-assign]
@@ -423,7 +423,7 @@ async def test_watches_end_before_the_first_change_that_their_reader_may_not_see
 
 
 @in_virtual_time
-async def test_a_token_is_known_to_nodes_that_begin_later() -> None:
+async def test_a_token_works_on_restarted_and_new_nodes() -> None:
     """One node was down when the token was created, and the other is new."""
     async with bench_of(3, snapshot_entries=5) as bench:
         cluster, follower = bench.cluster, bench.follower
@@ -469,7 +469,7 @@ async def test_a_node_that_is_cut_off_serves_users_for_a_while_only() -> None:
 
 
 @in_virtual_time
-async def test_while_users_are_optional_a_node_that_is_cut_off_serves_them_as_strangers() -> None:
+async def test_an_isolated_node_still_serves_stale_reads_in_optional_mode() -> None:
     async with bench_of(3, Mode.OPTIONAL, stale_rights_s_max=5) as bench:
         services = [await bench.service(who, bench.follower) for who in (Caller(), ANN, ROOT)]
         bench.cluster.network.hold(lambda message: message.to == bench.follower)

@@ -134,7 +134,7 @@ async def test_a_watch_survives_a_snapshot_that_brings_the_history() -> None:
 
 
 @in_virtual_time
-async def test_a_watch_ends_at_a_snapshot_whose_history_begins_later() -> None:
+async def test_a_watch_ends_as_compacted_when_a_snapshot_skips_its_revisions() -> None:
     async with cluster_of(3, snapshot_entries=20, snapshot_keep_entries=5) as cluster:
         leader, late, watch = await fall_behind(cluster, 30)
         compacted = cluster[leader].machine.revision
@@ -191,7 +191,7 @@ async def test_a_node_that_cannot_reach_its_leader_sends_its_watches_on() -> Non
 
 
 @in_virtual_time
-async def test_no_watch_begins_at_a_node_that_lags_behind_its_leader() -> None:
+async def test_a_watch_does_not_start_on_a_lagging_node() -> None:
     """The watch would report previously acknowledged writes as new."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
@@ -270,7 +270,7 @@ async def test_a_node_that_is_cut_off_sends_its_watches_on() -> None:
 
 
 @in_virtual_time
-async def test_a_watch_that_begins_at_a_node_that_is_cut_off_is_soon_sent_on() -> None:
+async def test_a_watch_started_on_an_isolated_node_is_soon_cancelled() -> None:
     """This holds however long the node has been cut off."""
     async with cluster_of(3) as cluster:
         leader, (cut, other), _ = await watched(cluster)

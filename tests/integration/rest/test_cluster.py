@@ -94,7 +94,7 @@ async def _write_all(app: ASGIApp, count: int) -> None:
 
 
 @in_virtual_time
-async def test_a_reader_goes_on_at_another_node() -> None:
+async def test_a_watch_resumes_on_another_node() -> None:
     async with cluster_of(3, seed=2) as cluster:
         await cluster.leader()
         apps = [app_of(cluster, node) for node in cluster.ids]

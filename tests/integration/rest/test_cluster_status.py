@@ -37,7 +37,7 @@ def name(node: NodeProcess) -> str:
     return node.environ["SELF_ID"]
 
 
-def test_every_node_tells_of_all(nodes: LocalCluster) -> None:
+def test_every_node_reports_the_status_of_all_members(nodes: LocalCluster) -> None:
     leader = nodes.leader()
     leader.request("PUT", "/key/a", json={"value": 1})
     for node in nodes.nodes:

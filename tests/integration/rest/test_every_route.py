@@ -237,7 +237,7 @@ async def test_it_takes_just_that_right(is_reading: bool) -> None:
 
 
 @in_virtual_time
-async def test_order_of_answers() -> None:
+async def test_order_of_request_checks() -> None:
     """Checks run in this order: HTTP validity, origin, authentication, and routing."""
     async with fronted() as front:
         nowhere, foreign = Row("POST", "/nowhere"), (b"origin", b"https://other.example")

@@ -53,7 +53,7 @@ def test_one_connection_serves_many_requests(port: int, service: FakeService) ->
     connection.close()
 
 
-def test_pipelined_requests_are_answered_in_order(port: int) -> None:
+def test_pipelined_requests_get_responses_in_order(port: int) -> None:
     request = b"GET /key/%b HTTP/1.1\r\nHost: x\r\n%b\r\n"
     answer = exchange(
         port,
@@ -112,7 +112,7 @@ def test_a_huge_body_is_refused_before_it_is_sent(port: int) -> None:
     assert b"connection: close" in answer
 
 
-def test_expect_continue_is_not_answered_for_a_body_that_nobody_wants(port: int) -> None:
+def test_no_100_continue_is_sent_for_an_oversized_body(port: int) -> None:
     answer = exchange(
         port,
         b"PUT /key/k HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\n"

@@ -39,7 +39,7 @@ def test_too_many_bytes_are_refused(client: httpx.Client) -> None:
     assert client.put("/key/k", content=b"x" * 100_000, headers=headers).status_code == 200
 
 
-def test_head_tells_of_bytes_without_them(client: httpx.Client) -> None:
+def test_head_returns_the_length_and_etag_of_a_raw_value(client: httpx.Client) -> None:
     client.put("/key/k", content=b"12345", headers={"Content-Type": "text/plain"})
     reply = client.head("/key/k", headers={"Accept": "text/plain"})
     assert (reply.content, reply.headers["content-length"]) == (b"", "5")

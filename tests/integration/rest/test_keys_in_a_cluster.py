@@ -166,7 +166,7 @@ async def test_transfers_between_accounts_keep_the_sum() -> None:
 
 
 @in_virtual_time
-async def test_a_repeated_transaction_is_answered_alike_by_another_node() -> None:
+async def test_a_repeated_transaction_gets_the_same_response_from_another_node() -> None:
     async with three_nodes() as (cluster, front, leader):
         await front.put(leader, "a", 1)
         ident = (b"idempotency-key", b"once")
@@ -185,7 +185,7 @@ async def test_a_repeated_transaction_is_answered_alike_by_another_node() -> Non
 
 
 @in_virtual_time
-async def test_a_node_without_a_majority_refuses_and_changes_nothing() -> None:
+async def test_a_node_without_a_quorum_rejects_requests_and_changes_nothing() -> None:
     async with three_nodes() as (cluster, front, leader):
         await front.put(leader, "a", 1)
         await cluster.level()
@@ -275,7 +275,7 @@ async def test_a_stale_read_of_the_future_is_refused() -> None:
 
 
 @in_virtual_time
-async def test_a_new_watch_on_a_lagging_node_tells_nothing_old() -> None:
+async def test_a_new_watch_on_a_lagging_node_omits_old_changes() -> None:
     async with three_nodes() as (cluster, front, leader):
         [lagging, _] = cluster.others(leader)
         await front.put(leader, "switch", "off")
@@ -291,7 +291,7 @@ async def test_a_new_watch_on_a_lagging_node_tells_nothing_old() -> None:
 
 
 @in_virtual_time
-async def test_a_watch_does_not_begin_while_a_restarted_node_is_far_behind() -> None:
+async def test_a_watch_does_not_start_while_a_restarted_node_is_far_behind() -> None:
     async with three_nodes() as (cluster, front, leader):
         [restarted, _] = cluster.others(leader)
         await cluster.crash(restarted)
@@ -305,7 +305,7 @@ async def test_a_watch_does_not_begin_while_a_restarted_node_is_far_behind() -> 
 
 
 @in_virtual_time
-async def test_a_watch_begins_without_a_leader() -> None:
+async def test_a_watch_opens_without_a_leader() -> None:
     async with three_nodes() as (cluster, front, leader):
         [lonely, _] = cluster.others(leader)
         await front.put(leader, "a", 1)

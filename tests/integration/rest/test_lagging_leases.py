@@ -17,7 +17,7 @@ from tests.unit.rest.asgi import call
     ("method", "target"), [("DELETE", b"/leases/l"), ("POST", b"/leases/l/keepalive")]
 )
 @in_virtual_time
-async def test_nobody_ends_or_renews_a_lease_of_keys_that_they_may_not_write(
+async def test_revoking_or_renewing_a_lease_needs_write_permission_on_its_keys(
     method: str, target: bytes, is_known: bool
 ) -> None:
     """The node has the lease, but not its key, if ``is_known`` is set."""

@@ -42,7 +42,7 @@ def watchers(node: NodeProcess) -> int:
     return count
 
 
-def test_a_standard_client_follows_changes_and_goes_on(node: NodeProcess) -> None:
+def test_a_standard_sse_client_follows_changes_and_resumes(node: NodeProcess) -> None:
     with (
         httpx.Client(timeout=10) as client,
         connect_sse(client, "GET", url(node, "/watch?prefix=")) as source,
@@ -116,7 +116,7 @@ def test_a_wait_for_a_lock_outlasts_the_time_for_requests(tmp_path: Path) -> Non
         node.close()
 
 
-def test_whoever_hangs_up_waits_no_more(node: NodeProcess) -> None:
+def test_a_disconnect_removes_a_lock_waiter(node: NodeProcess) -> None:
     node.request("POST", "/locks/n", json={"ttlSeconds": 60})
     body = json.dumps({"ttlSeconds": 60, "waitSeconds": 60}).encode()
     host, port = node.environ["REST_ADDRESS"].split(":")
@@ -130,7 +130,7 @@ def test_whoever_hangs_up_waits_no_more(node: NodeProcess) -> None:
     eventually("its claim is gone", lambda: node.request("GET", "/locks/n").json()["queue"] == [])
 
 
-def test_a_lease_that_nobody_keeps_alive_frees_the_lock(node: NodeProcess) -> None:
+def test_an_expired_lease_releases_its_lock(node: NodeProcess) -> None:
     node.request("POST", "/locks/n", json={"ttlSeconds": 1})
     body = {"ttlSeconds": 60, "waitSeconds": 30}
     answer = httpx.post(url(node, "/locks/n"), json=body, timeout=60)

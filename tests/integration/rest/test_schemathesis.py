@@ -139,14 +139,16 @@ bounded = settings(
 @answered_at_once.parametrize()
 @bounded
 @pytest.mark.usefixtures("furnished")
-def test_answers_are_as_documented(case: AnyCase, base_url: str, session: requests.Session) -> None:
+def test_responses_match_the_openapi_document(
+    case: AnyCase, base_url: str, session: requests.Session
+) -> None:
     case.call_and_validate(base_url=base_url, session=session, checks=CHECKS)
 
 
 @streamed.parametrize()
 @bounded
 @pytest.mark.usefixtures("furnished")
-def test_streams_begin_as_documented(case: AnyCase, base_url: str) -> None:
+def test_streams_start_with_the_documented_event(case: AnyCase, base_url: str) -> None:
     """The response is an endless stream, so only its first event is read."""
     answer = case.call_and_validate(base_url=base_url, checks=CHECKS)
     if answer.status_code == 200:

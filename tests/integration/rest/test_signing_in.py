@@ -115,7 +115,7 @@ async def test_from_open_to_closed_and_back() -> None:
 
 
 @in_virtual_time
-async def test_a_new_password_ends_what_the_former_one_opened() -> None:
+async def test_a_password_change_revokes_login_tokens() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         await close(ask)
@@ -233,7 +233,9 @@ async def test_tokens_of_programs() -> None:
 
 
 @in_virtual_time
-async def test_a_revocation_tells_how_many_tokens_ended(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_revocation_returns_the_number_of_revoked_tokens(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(admin, "token_view", None)  # Counting must not list the tokens.
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
@@ -379,7 +381,7 @@ async def test_logins_by_earlier_releases_count() -> None:
 
 
 @in_virtual_time
-async def test_what_was_changed_is_answered_without_a_majority() -> None:
+async def test_an_applied_user_change_is_returned_even_if_the_quorum_is_then_lost() -> None:
     async with cluster_of(3) as cluster:
         ask = await client_of(cluster)
         leader = await cluster.leader()
@@ -419,7 +421,7 @@ async def test_a_repeated_renewal_leaves_the_former_secret_to_its_program() -> N
 
 
 @in_virtual_time
-async def test_one_of_two_equal_requests_for_a_token_is_told_its_secret() -> None:
+async def test_only_one_of_two_identical_token_requests_gets_the_secret() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         root = await close(ask)

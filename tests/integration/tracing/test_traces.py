@@ -215,9 +215,7 @@ def concurrent_writes(node: NodeProcess, receiver: OtlpReceiver) -> list[Receive
     return eventually("every write is proposed and in a batch", settled)
 
 
-def test_what_nobody_wants_traced_makes_no_span(
-    leader: NodeProcess, receiver: OtlpReceiver
-) -> None:
+def test_an_unsampled_request_creates_no_span(leader: NodeProcess, receiver: OtlpReceiver) -> None:
     trace_id = secrets.token_hex(16)
     unsampled = {"traceparent": f"00-{trace_id}-{CLIENTS_SPAN}-00"}
     began_ns = time.time_ns()  # spans of earlier tests may still arrive

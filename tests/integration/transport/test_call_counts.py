@@ -49,7 +49,7 @@ async def refused_with(call: Any) -> grpc.StatusCode:
     return code
 
 
-async def test_answers_and_refusals_of_calls(node: Node, channel: aio.Channel) -> None:
+async def test_calls_are_counted_by_method_and_status(node: Node, channel: aio.Channel) -> None:
     health: Any = health_pb2_grpc.HealthStub(channel)
     votes: Any = raft_pb2_grpc.RaftServiceStub(channel)
     await health.Check(health_pb2.HealthCheckRequest())

@@ -135,7 +135,7 @@ async def test_unary_calls_need_a_member_as_sender(node: Node, channel: aio.Chan
     assert node.inbox == []
 
 
-async def test_a_node_that_lost_its_disk_answers_no_unary_call(
+async def test_a_node_that_lost_its_disk_rejects_unary_calls(
     node: Node, channel: aio.Channel
 ) -> None:
     node.transport._known.exclude("the disk is lost")
@@ -146,7 +146,7 @@ async def test_a_node_that_lost_its_disk_answers_no_unary_call(
     assert node.inbox == []
 
 
-async def test_a_unary_call_that_nobody_answers_expires(node: Node, channel: aio.Channel) -> None:
+async def test_a_unary_call_without_a_response_times_out(node: Node, channel: aio.Channel) -> None:
     stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
     request = pb.RequestForVoteRequest(term=7, candidateId=peer_of(node))
     code, details = await failure(stub.RequestForVote(request, metadata=OURS))
@@ -172,7 +172,7 @@ async def test_too_many_unary_calls_are_refused(cluster: Cluster) -> None:
         assert await first == pb.RequestForVoteResponse(term=9)
 
 
-async def test_an_answer_for_the_peer_still_travels_on_the_stream(cluster: Cluster) -> None:
+async def test_other_responses_still_use_the_stream_during_a_unary_call(cluster: Cluster) -> None:
     """Only the response type that the unary call is waiting for is diverted from the stream."""
     one, two = await cluster.start_linked(2)
     async with aio.insecure_channel(one.address) as channel:
@@ -293,7 +293,7 @@ async def test_tools_may_ask_for_several_things_on_one_connection(
 
 
 @pytest.mark.parametrize("first", [b"\xff\xff\xff", vote_of("localhost:1"), bytes(100_000)])
-async def test_a_stream_must_begin_with_a_hello(
+async def test_a_stream_must_start_with_a_hello(
     node: Node, channel: aio.Channel, first: bytes
 ) -> None:
     call: Any = channel.stream_stream(STREAM, None, None)(None)

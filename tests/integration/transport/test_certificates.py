@@ -78,7 +78,7 @@ def later_member(places: list[str]) -> TransportOptions:
     return node_options(places, 3, member_id=NodeId(f"{places[2]}#ffff"), members=())
 
 
-async def test_nobody_is_believed_to_be_a_member_by_his_own_word(
+async def test_a_peer_that_only_claims_to_be_a_member_is_rejected(
     cluster: Cluster, tls: MakeTls
 ) -> None:
     """Any accepted peer could claim to lead, since a member may not know its leader yet."""
@@ -91,7 +91,7 @@ async def test_nobody_is_believed_to_be_a_member_by_his_own_word(
     assert one.inbox == []
 
 
-async def test_a_new_member_is_heard_once_another_one_tells_of_it(
+async def test_a_new_member_is_accepted_once_a_known_member_lists_it(
     cluster: Cluster, tls: MakeTls
 ) -> None:
     places = addresses()
@@ -107,7 +107,7 @@ async def test_a_new_member_is_heard_once_another_one_tells_of_it(
     await three.linked_to(one)
 
 
-async def test_members_are_asked_anew_while_nobody_leads(
+async def test_member_lists_are_refreshed_while_there_is_no_leader(
     cluster: Cluster, tls: MakeTls, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Their connections may predate the leader's membership."""

@@ -106,7 +106,7 @@ async def test_nothing_is_kept_for_a_peer_that_is_away(cluster: Cluster) -> None
     assert two.inbox == [fresh]
 
 
-async def test_a_message_for_nobody_is_counted_and_dropped(cluster: Cluster) -> None:
+async def test_a_message_for_an_unknown_peer_is_counted_and_dropped(cluster: Cluster) -> None:
     (one,) = await cluster.start(node_options(free_addresses(1), 1))
     one.transport.send([ack(one.address, "localhost:1", 1), ack(one.address, one.address, 1)])
     assert one.recorder.drops == {("", DropReason.UNKNOWN_PEER): 2}
@@ -201,7 +201,7 @@ async def test_a_peer_that_does_not_read_is_cut_off(cluster: Cluster) -> None:
     assert not two.inbox
 
 
-async def test_requests_are_answered_on_the_stream_of_the_answerer(cluster: Cluster) -> None:
+async def test_responses_travel_on_the_stream_of_the_responder(cluster: Cluster) -> None:
     one, two = await cluster.start_linked(2)
 
     def follow(message: object) -> None:
@@ -222,7 +222,7 @@ async def test_ids_are_learned_in_both_directions(cluster: Cluster) -> None:
         assert known == ["Node-1", "Node-2", "Node-3"]
 
 
-async def test_stop_waits_for_nobody_is_idempotent_and_leaves_no_tasks(cluster: Cluster) -> None:
+async def test_stop_is_prompt_and_idempotent_and_leaves_no_tasks(cluster: Cluster) -> None:
     before = asyncio.all_tasks()
     nodes = await cluster.start_linked(3, stop_grace_ms=600_000)
     async with asyncio.timeout(DEADLINE_S):

@@ -73,7 +73,7 @@ async def test_a_member_is_added_at_run_time(cluster: Cluster) -> None:
     assert three.recorder.sessions == {one.member: 1, two.member: 1}, "guests become members"
 
 
-async def test_a_removed_member_is_told_and_let_go_of(
+async def test_a_removed_member_is_notified_and_disconnected(
     cluster: Cluster, caplog: pytest.LogCaptureFixture
 ) -> None:
     one, two, _ = await pair(cluster)
@@ -103,7 +103,7 @@ async def test_what_waits_for_a_removed_member_still_leaves(cluster: Cluster) ->
     await eventually(lambda: one.recorder.forgot[two.member])
 
 
-async def test_a_removal_that_is_not_decided_cuts_nobody_off(cluster: Cluster) -> None:
+async def test_an_uncommitted_removal_closes_no_link(cluster: Cluster) -> None:
     """A leader that removes itself must stay connected until the removal commits (§4.2.2)."""
     one, two, _ = await pair(cluster, leave_grace_ms=0)
     two.set_members(0x20, two.member, commit=0x1F)
@@ -262,7 +262,9 @@ async def test_callers_of_whom_nothing_is_known_are_bounded(
     await eventually(lambda: one.recorder.forgot[guests[0].member])
 
 
-async def test_a_link_to_whoever_never_answered_ends_at_once(cluster: Cluster) -> None:
+async def test_a_link_to_a_removed_member_that_never_responded_ends_at_once(
+    cluster: Cluster,
+) -> None:
     addresses = free_addresses(2)
     one = await cluster.start_one(node_options(addresses, 1, leave_grace_ms=0))
     one.set_members(0, one.member, NodeId(addresses[1]))

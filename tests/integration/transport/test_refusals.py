@@ -51,7 +51,9 @@ async def test_a_node_of_another_cluster(
     assert one.inbox == two.inbox == []
 
 
-async def test_a_stranger(cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
+async def test_a_non_member_is_rejected_and_both_sides_log_it(
+    cluster: Cluster, caplog: pytest.LogCaptureFixture
+) -> None:
     addresses = free_addresses(3)
     one, _ = await cluster.start(node_options(addresses[:2], 1), node_options(addresses, 3))
     await refused(one, RejectionKind.NOT_A_MEMBER)
@@ -143,7 +145,7 @@ async def test_another_version_of_the_protocol(
         )
 
 
-async def test_a_refused_peer_is_accepted_once_it_is_mended(cluster: Cluster) -> None:
+async def test_a_rejected_peer_is_accepted_once_its_settings_are_fixed(cluster: Cluster) -> None:
     addresses = free_addresses(2)
     one, two = await cluster.start(
         node_options(addresses, 1), node_options(addresses, 2, executed_commands_key="_done")
@@ -190,7 +192,7 @@ async def test_two_processes_with_one_address_and_id(
     )
 
 
-async def test_a_refusal_ends_the_stream_not_the_node(cluster: Cluster) -> None:
+async def test_a_rejection_ends_the_stream_but_not_the_node(cluster: Cluster) -> None:
     one, two = await cluster.start_linked(2)
     stranger = free_addresses(1)[0]
     await cluster.start(node_options([one.address, two.address, stranger], 3))

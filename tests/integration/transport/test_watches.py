@@ -152,7 +152,7 @@ async def test_a_large_change_comes_in_parts(node: Node, stub: Any) -> None:
     assert (await read(call)).change.revision == 2
 
 
-async def test_heartbeats_tell_how_far_it_is(node: Node, stub: Any) -> None:
+async def test_heartbeats_carry_the_current_revision(node: Node, stub: Any) -> None:
     call = await opened(stub, Request(key=b"a", heartbeat_seconds=1))
     node.watches.put(b"b")
     assert (await read(call)).heartbeat.revision == 1
@@ -266,7 +266,7 @@ class TestRefusals:
         await eventually(lambda: node.watches.hub.watchers == 2)
         await opened(stub, Request(prefix=b""))
 
-    async def test_a_node_that_serves_nobody(self, node: Node, stub: Any) -> None:
+    async def test_a_stopping_node_returns_unavailable(self, node: Node, stub: Any) -> None:
         node.watches.hub.close()
         code, detail, _ = await refusal(stub, Request(prefix=b""))
         assert code == grpc.StatusCode.UNAVAILABLE
@@ -289,7 +289,7 @@ async def test_watches_do_not_use_up_the_calls_of_peers(cluster: Cluster) -> Non
         assert len(calls) == first.watches.hub.watchers
 
 
-async def test_many_clients_that_come_at_once_are_all_answered(node: Node, stub: Any) -> None:
+async def test_a_burst_of_calls_all_get_a_response(node: Node, stub: Any) -> None:
     """After another node dies, more calls can arrive than gRPC queues by default."""
     calls = [stub.Watch(Request(prefix=b"")) for _ in range(1500)]
     codes = Counter[object]()
@@ -313,7 +313,9 @@ async def test_health_knows_the_service(node: Node) -> None:
         updates.cancel()
 
 
-async def test_credentials_and_refusals(node: Node, stub: Any) -> None:
+async def test_credentials_reach_the_authenticator_and_errors_keep_their_codes(
+    node: Node, stub: Any
+) -> None:
     """The authenticator gets the client's credentials and address, and its errors keep codes."""
     call = stub.Watch(Request(prefix=b""), metadata=(("authorization", "Bearer kvt_x"),))
     assert (await read(call)).WhichOneof("response") == "opened"

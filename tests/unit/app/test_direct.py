@@ -161,12 +161,12 @@ async def answer_to(case: Case, *, is_direct: bool, taken: int | None = None) ->
 @pytest.mark.parametrize(
     "case", [case for case in CASES if isinstance(case.body, bytes)], ids=lambda case: case.name
 )
-async def test_answers_are_those_of_the_general_way(case: Case) -> None:
+async def test_fast_path_responses_match_the_framework(case: Case) -> None:
     assert await answer_to(case, is_direct=True) == await answer_to(case, is_direct=False)
 
 
 @pytest.mark.parametrize("case", PLAIN, ids=lambda case: case.name)
-async def test_answers_about_several_keys_are_those_of_the_general_way(case: Case) -> None:
+async def test_fast_path_responses_for_several_keys_match_the_framework(case: Case) -> None:
     assert await answer_to(case, is_direct=True, taken=2) == await answer_to(case, is_direct=False)
 
 
@@ -175,7 +175,7 @@ async def test_what_is_special_goes_the_general_way(case: Case) -> None:
     assert await answer_to(case, is_direct=True, taken=1) == await answer_to(case, is_direct=False)
 
 
-async def test_a_transaction_whose_reads_are_forgotten_is_answered_without_them() -> None:
+async def test_a_transaction_whose_reads_were_compacted_responds_without_results() -> None:
     service = FakeService()
     direct = Counting(
         auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
@@ -324,7 +324,7 @@ async def test_what_comes_in_pieces_is_put_together() -> None:
         assert node.direct.taken >= 1
 
 
-async def test_requests_sent_at_once_are_answered_in_their_order() -> None:
+async def test_pipelined_requests_get_responses_in_order() -> None:
     async with served() as node, node.client() as (reader, writer):
         writer.write(put(b"1") + GET + put(b"2") + GET)
         answers = [await answer(reader) for _ in range(4)]
@@ -345,7 +345,7 @@ async def test_a_request_behind_one_under_way_waits_for_it() -> None:
         assert b'"value":1' in await answer(reader)
 
 
-async def test_a_server_that_stops_answers_first_and_says_that_it_was_the_last() -> None:
+async def test_a_stopping_server_responds_with_connection_close() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.held = []
         writer.write(put(b"1"))
@@ -362,7 +362,7 @@ def _keeps_alive(connection: object) -> bool:
     return connection.keep_alive
 
 
-async def test_a_refusal_that_sends_clients_elsewhere_closes_the_connection() -> None:
+async def test_a_503_rejection_closes_the_connection() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.failure = Rejected("ask another one")
         writer.write(put(b"1"))
@@ -381,7 +381,7 @@ async def test_a_watch_that_ends_sends_its_client_elsewhere(path: bytes) -> None
         assert b'"reason":"stopping"' in await reader.read()
 
 
-async def test_a_client_that_hangs_up_disturbs_nobody() -> None:
+async def test_a_disconnect_during_a_write_does_not_affect_other_clients() -> None:
     async with served() as node:
         node.service.held = []
         _, gone = await node.connect()
@@ -403,14 +403,14 @@ class Hasty(HttpProtocol):
         self.timeout_keep_alive = 0.5  # type: ignore[assignment]
 
 
-async def test_an_idle_connection_is_closed_also_after_direct_answers() -> None:
+async def test_an_idle_connection_is_closed_after_fast_path_responses() -> None:
     async with served(protocol=Hasty) as node, node.client() as (reader, writer):
         writer.write(GET)
         assert (await answer(reader)).startswith(b"HTTP/1.1 404 ")
         assert await reader.read() == b""
 
 
-async def test_an_unexpected_error_is_a_500_and_the_others_get_their_answers(
+async def test_an_unexpected_error_is_a_500_and_the_connection_stays_usable(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with served() as node, node.client() as (reader, writer):
@@ -423,7 +423,7 @@ async def test_an_unexpected_error_is_a_500_and_the_others_get_their_answers(
     assert "unexpected error in GET /key/{key}" in caplog.text
 
 
-async def test_an_error_while_one_answer_is_made_leaves_the_others_theirs(
+async def test_an_error_in_one_response_does_not_affect_others_in_the_batch(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     service = FakeService()

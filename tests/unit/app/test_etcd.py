@@ -78,7 +78,7 @@ async def test_a_client_that_only_listens_is_cut_off_in_the_end() -> None:
     writer.close()
 
 
-async def test_requests_are_answered_before_it_ends() -> None:
+async def test_stop_completes_writes_and_fails_lock_waits() -> None:
     """Writes are completed. A lock wait has no end, so it must resume on another node."""
     listening = socket.create_server(("127.0.0.1", 0))
     service = FakeService()
@@ -107,7 +107,7 @@ def test_a_lease_outlasts_a_change_of_the_leader(timeout_ms: int, least: int) ->
     assert ttl_s_min(timeout_ms) == least
 
 
-async def test_during_a_drain_calls_go_on_and_later_ones_need_another_connection() -> None:
+async def test_a_drain_completes_calls_and_closes_their_connections() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     service = FakeService()
     etcd = server(listening, 10, service)
@@ -137,7 +137,7 @@ async def call_until_led_away(listening: socket.socket, service: FakeService) ->
         assert event.kv.mod_revision == revision
 
 
-async def test_during_a_drain_each_answer_in_json_is_the_last_on_its_connection() -> None:
+async def test_a_drain_closes_gateway_connections_after_each_response() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     service = FakeService()
     etcd = server(listening, 10, service)

@@ -58,7 +58,7 @@ async def test_the_body_is_stored_wherever_the_request_is_cut(offer: bytes, more
     assert await stored(service, *(sent[at : at + 1] for at in range(len(sent)))) == BODY
 
 
-async def test_two_requests_at_once_are_answered_wherever_they_are_cut() -> None:
+async def test_two_pipelined_requests_work_wherever_the_data_is_split() -> None:
     service, sent = FakeService(), GET + write(b"", LONG)
     for cut in range(1, len(sent)):
         protocol, transport = client_of(service)

@@ -24,7 +24,7 @@ def client_of(service: FakeService) -> tuple[HttpProtocol, MemoryTransport]:
     return connected(general(service), direct)
 
 
-async def test_a_head_that_begins_behind_much_else_is_not_too_large() -> None:
+async def test_earlier_pipelined_requests_do_not_count_toward_the_head_limit() -> None:
     protocol, transport = client_of(FakeService())
     count = HEAD_BYTES_MAX // len(GET) + 2
     protocol.data_received(GET * count + GET[:20])
@@ -34,7 +34,7 @@ async def test_a_head_that_begins_behind_much_else_is_not_too_large() -> None:
     protocol.connection_lost(None)
 
 
-async def test_requests_in_a_large_piece_are_answered_in_their_order() -> None:
+async def test_many_requests_in_one_read_get_responses_in_order() -> None:
     protocol, transport = client_of(FakeService())
     value = b'"%s"' % (b"v" * 900)
     count = 3 * PIECE_BYTES // len(put(value))

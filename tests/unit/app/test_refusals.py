@@ -23,7 +23,9 @@ async def nobody(_scope: Any, _receive: Any, _send: Any) -> None:
         (b"GET / HTTP/1.1\r\nA: " + b"a" * 200_000, b"431 ", b"more than 131072 bytes"),
     ],
 )
-async def test_a_refusal_says_why(sent: bytes, status: bytes, words: bytes) -> None:
+async def test_an_invalid_request_gets_its_status_and_a_reason(
+    sent: bytes, status: bytes, words: bytes
+) -> None:
     protocol, transport = connected(nobody, None)
     protocol.data_received(sent)
     head, _, body = bytes(transport.written).partition(b"\r\n\r\n")

@@ -102,7 +102,9 @@ class Behind(MemoryTransport):
 
 
 @pytest.mark.parametrize("is_direct", [True, False])
-async def test_a_long_answer_is_refused_while_too_much_waits(*, is_direct: bool) -> None:
+async def test_a_large_response_is_rejected_while_unread_responses_fill_the_limit(
+    *, is_direct: bool
+) -> None:
     service, limiter = FakeService(), ConnectionLimiter(100)
     unread = limiter.unread = UnreadResponses(3 * LARGE_BYTES)
     service.append(Put("p", b"colour", b'"%b"' % bytes(2 * LARGE_BYTES).replace(b"\0", b"x")))

@@ -185,7 +185,7 @@ async def _status(port: int, path: str = "/") -> int:
     return int(line.split()[1])
 
 
-async def test_clients_who_are_there_go_on_when_others_come_in_crowds() -> None:
+async def test_open_connections_and_probes_are_served_above_the_connection_limit() -> None:
     async with _impatient(30, connections_max=40) as port, asyncio.timeout(20):
         first, crowd = _Client(port), _Client(port)
         reader = await first.connect()

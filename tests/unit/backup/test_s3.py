@@ -74,7 +74,7 @@ def test_a_role() -> None:
         ),
     ],
 )
-def test_what_is_wrong_is_told_without_secrets(environ: dict[str, str], words: str) -> None:
+def test_configuration_errors_contain_no_secrets(environ: dict[str, str], words: str) -> None:
     with pytest.raises(BackupError) as caught:
         open_bucket(S3Location("bucket"), environ)
     assert isinstance(caught.value, InvalidOption)
@@ -86,7 +86,7 @@ def test_nothing_prints_the_keys() -> None:
     assert "secret" not in repr(access_of(KEYS))
 
 
-def test_without_the_library_the_way_to_it_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_missing_minio_library_names_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delitem(sys.modules, "kvorum.backup.s3", raising=False)
     monkeypatch.setitem(sys.modules, "minio", None)
     with pytest.raises(BackupError) as caught:

@@ -63,7 +63,7 @@ def test_it_is_kept(backup: bytes) -> None:
 
 
 @pytest.mark.parametrize("operation", ["put", "read"])
-def test_an_answer_that_is_lost_leaves_nothing_unverified(backup: bytes, operation: str) -> None:
+def test_a_lost_response_leaves_no_unverified_object(backup: bytes, operation: str) -> None:
     """The object may exist despite the error, and has not been verified."""
     bucket = FakeBucket(operation)
     with pytest.raises(ObjectStoreError, match="the connection was lost"):
@@ -71,7 +71,7 @@ def test_an_answer_that_is_lost_leaves_nothing_unverified(backup: bytes, operati
     assert bucket.objects == {}
 
 
-def test_what_may_be_left_is_told(backup: bytes) -> None:
+def test_a_failed_cleanup_warns_of_an_unverified_object(backup: bytes) -> None:
     with pytest.raises(BackupError) as caught:
         keep(FakeBucket("read", "remove"), backup)
     assert str(caught.value) == (

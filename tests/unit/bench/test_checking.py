@@ -23,14 +23,14 @@ def run(*, requests: int = 10, size: int = 3200, refused: int = 0, broken: int =
     return Run(requests, 1.0, 1.0, 1.0, 1.0, size, refused, broken)
 
 
-def test_good_answers_pass() -> None:
+def test_valid_responses_pass_the_check() -> None:
     check_run("get", run(), LOADS["get"], least_bytes=256)
 
 
 @pytest.mark.parametrize(
     "bad", [run(refused=1), run(broken=1), run(requests=0), run(size=2559)], ids=repr
 )
-def test_bad_answers_do_not(bad: Run) -> None:
+def test_invalid_responses_fail_the_check(bad: Run) -> None:
     with pytest.raises(WrongDataError):
         check_run("get", bad, LOADS["get"], least_bytes=256)
 

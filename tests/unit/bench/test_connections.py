@@ -47,7 +47,7 @@ async def server(*answers: bytes) -> AsyncIterator[int]:
         yield listening.sockets[0].getsockname()[1]
 
 
-async def test_answers_are_read_to_their_end() -> None:
+async def test_responses_are_read_completely() -> None:
     async with server(OK, CHUNKED, OK) as port:
         connection = await Connection.open(port)
         statuses = [(await connection.send(GET)).status for _ in range(3)]
@@ -55,7 +55,7 @@ async def test_answers_are_read_to_their_end() -> None:
     connection.close()
 
 
-async def test_an_answer_may_end_the_connection() -> None:
+async def test_a_response_may_close_the_connection() -> None:
     async with server(BUSY, OK) as port:
         connection = await Connection.open(port)
         assert (await connection.send(GET)).status == 503
@@ -63,7 +63,7 @@ async def test_an_answer_may_end_the_connection() -> None:
         assert (await connection.send(GET)).status == 0
 
 
-async def test_a_broken_connection_is_no_answer() -> None:
+async def test_a_broken_connection_gives_status_zero() -> None:
     async with server(OK[:10]) as port:
         connection = await Connection.open(port)
         done = await connection.send(GET)
@@ -77,7 +77,7 @@ async def test_everything_is_sent_once() -> None:
     assert [each.status for each in done] == [200] * 5
 
 
-async def test_a_refusal_ends_it() -> None:
+async def test_an_error_status_aborts_the_run() -> None:
     async with server(OK, BUSY) as port:
         with pytest.raises(ExceptionGroup, match="unhandled") as raised:
             await send_all(port, [GET] * 3, connections=1)

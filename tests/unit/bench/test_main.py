@@ -51,7 +51,7 @@ def test_a_disturbed_step_is_done_again(stage: Stage) -> None:
     assert (found.rows, found.failure) == ([ROW], "")
 
 
-def test_not_for_ever(stage: Stage) -> None:
+def test_a_repeatedly_disturbed_step_fails_after_three_attempts(stage: Stage) -> None:
     found = attempt(Step(*[DisturbedError("another leader")] * 3), stage)
     assert not found.rows
     assert "disturbed 3 times" in found.failure

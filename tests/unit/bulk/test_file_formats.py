@@ -184,7 +184,7 @@ class TestLines:
         assert isinstance(wrong, InvalidEntry)
         assert words in wrong.reason
 
-    def test_what_nodes_answer_is_understood(self) -> None:
+    def test_extra_fields_of_api_items_are_ignored(self) -> None:
         """This covers the `KeyValue` and event fields of every release, and users' own fields."""
         members = {
             "type": "put",
@@ -221,7 +221,7 @@ class TestPrinted:
         assert entries(found)[0].line == (2 if indent is None else 3)
 
     @pytest.mark.parametrize("indent", [None, 0, 2, "\t"])
-    def test_one_after_the_other(self, indent: int | str | None) -> None:
+    def test_concatenated_objects_are_read_as_entries(self, indent: int | str | None) -> None:
         text = "\n".join(json.dumps(entry, indent=indent) for entry in ENTRIES)
         found = entries(read(text, "jsonl"))
         assert [json.loads(entry.raw) for entry in found] == [{"b": [1, '}\\"']}, []]

@@ -168,7 +168,7 @@ class TestImporter:
         assert seen[:8] == [0] * 8
         assert kit.state.done == 10
 
-    def test_goes_on_with_what_it_had(self) -> None:
+    def test_resumes_from_the_saved_position(self) -> None:
         kit = Kit(FakeClient(), done=7)
         kit.importer.run(batches(entries(*"abcdefghij")[7:], 2), lambda _done: None)
         assert kit.client.store.keys() == {"h", "i", "j"}

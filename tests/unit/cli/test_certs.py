@@ -48,7 +48,7 @@ def test_nodes_and_users_know_each_other_by_them(tmp_path: Path) -> None:
         handshake(server, client, "localhost")
 
 
-def test_a_renewal_keeps_the_authority_and_the_hosts(tmp_path: Path) -> None:
+def test_a_renewal_keeps_the_ca_and_the_hosts(tmp_path: Path) -> None:
     certs(tmp_path, "--host", "kv.example")
     authority, before = ((tmp_path / name).read_bytes() for name in ("ca.crt", "tls.crt"))
     assert "for kv.example, 30 days" in certs(tmp_path, "--days", "30").out
@@ -63,7 +63,7 @@ def test_keys_are_for_their_owner_alone(tmp_path: Path) -> None:
     assert len(modes) == 4
 
 
-def test_whoever_reads_a_key_can_read_the_renewed_one(tmp_path: Path) -> None:
+def test_a_renewed_key_keeps_its_owner_and_group_access(tmp_path: Path) -> None:
     certs(tmp_path)
     key = tmp_path / "tls.key"
     if os.geteuid() == 0:
@@ -77,7 +77,7 @@ def test_whoever_reads_a_key_can_read_the_renewed_one(tmp_path: Path) -> None:
     assert stat.S_IMODE(after.st_mode) == 0o640  # but not world-readable
 
 
-def test_half_an_authority_is_not_replaced(tmp_path: Path) -> None:
+def test_an_incomplete_ca_is_not_replaced(tmp_path: Path) -> None:
     certs(tmp_path)
     (tmp_path / "ca.key").unlink()
     assert "ca.key is missing, so the CA cannot sign certificates" in certs(tmp_path, code=1).err

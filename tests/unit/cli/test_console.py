@@ -25,7 +25,7 @@ def kvorum(line: str, *, buffered: bool = True) -> "subprocess.CompletedProcess[
 
 @pytest.mark.parametrize("buffered", [True, False])
 @pytest.mark.parametrize("words", ["variables", "--help", "get --help", "--version"])
-def test_a_full_disk_is_told(words: str, buffered: bool) -> None:
+def test_a_full_disk_on_stdout_is_reported(words: str, buffered: bool) -> None:
     ran = kvorum(f"{words} >/dev/full", buffered=buffered)
     assert ran.returncode == 1
     assert ran.stderr.startswith(
@@ -35,7 +35,7 @@ def test_a_full_disk_is_told(words: str, buffered: bool) -> None:
     assert "Exception" not in ran.stderr
 
 
-def test_nobody_can_be_told() -> None:
+def test_an_unwritable_stderr_keeps_the_exit_code() -> None:
     with dead_endpoint() as dead:
         ran = kvorum(f"get x --timeout 300ms --endpoint {dead} 2>/dev/full")
     assert (ran.returncode, ran.stdout, ran.stderr) == (5, "", "")

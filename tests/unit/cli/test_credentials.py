@@ -91,7 +91,7 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
 
 
 @pytest.mark.parametrize("command", ["login", "logout"])
-def test_nobody_signs_in_by_the_socket(environ: dict[str, str], command: str) -> None:
+def test_login_commands_do_not_use_the_admin_socket(environ: dict[str, str], command: str) -> None:
     assert parse([command], environ).endpoint == (ENDPOINT,)
 
 
@@ -124,7 +124,7 @@ def test_a_login_counts_beside_the_certificate_that_it_was_made_with(
     assert by("proxy.crt") == Credentials()
 
 
-def test_a_file_that_the_shell_has_emptied_is_told(tmp_path: Path) -> None:
+def test_a_token_file_truncated_by_a_redirection_is_reported(tmp_path: Path) -> None:
     """This happens with `kvorum token rotate ID > token`."""
     file = tmp_path / "token"
     words = [sys.executable, "-m", "kvorum.cli.main", "token", "list", "--token-file", str(file)]
@@ -151,7 +151,7 @@ def test_a_key_of_the_store_is_no_file(tmp_path: Path) -> None:
     assert access_of(given) == files | {"cert_file": "b.crt", "key_file": "b.key"}
 
 
-def test_an_authority_that_is_not_there_is_left_out(tmp_path: Path) -> None:
+def test_a_missing_ca_file_from_the_environment_is_ignored(tmp_path: Path) -> None:
     """A chart hook can run before the first certificate is issued."""
     arguments = parse(["get", "colour"], {"KVORUM_CACERT": str(tmp_path / "missing")})
     assert access_of(arguments)["ca_file"] is None

@@ -60,7 +60,9 @@ def test_a_range_of_which_nothing_is_deleted(monkeypatch: pytest.MonkeyPatch) ->
 
 
 @pytest.mark.parametrize("more", [False, True])
-def test_a_range_that_was_begun_before(monkeypatch: pytest.MonkeyPatch, more: bool) -> None:
+def test_a_replay_warning_is_shown_only_if_the_whole_range_was_replayed(
+    monkeypatch: pytest.MonkeyPatch, more: bool
+) -> None:
     """The first part is replayed by its request ID, and the rest is deleted now."""
     repeated = part(6, more=more)
     repeated.headers["idempotent-replayed"] = "true"
@@ -101,7 +103,7 @@ def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     run("del", "a", "b", "--timeout", "1s", code=Exit.UNAVAILABLE)
 
 
-def test_a_value_that_nobody_knows_any_more(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unavailable_previous_value_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(last=written(6)))
     told = run("del", "a", "--previous")
     assert told.lines == ["deleted a at revision 6"]

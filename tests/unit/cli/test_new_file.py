@@ -43,7 +43,7 @@ def test_it_survives_a_crash(fs: MemoryFileSystem) -> None:
     assert fs.names(PLACE) == [FILE.name]
 
 
-def test_a_fault_at_any_time_leaves_the_former_one_or_all_of_the_new(fs: MemoryFileSystem) -> None:
+def test_a_fault_at_any_step_leaves_the_old_or_the_complete_new_file(fs: MemoryFileSystem) -> None:
     faults = 0
     for stop in range(100):
         fs.replace(FILE, OLD)
@@ -70,7 +70,7 @@ def test_a_fault_at_any_time_leaves_the_former_one_or_all_of_the_new(fs: MemoryF
     assert faults >= 5, "create, write, sync, rename, sync of the directory"
 
 
-def test_whoever_is_interrupted_leaves_nothing(fs: MemoryFileSystem) -> None:
+def test_an_interrupt_leaves_only_the_old_file(fs: MemoryFileSystem) -> None:
     def parts() -> Iterator[bytes]:
         yield NEW
         raise KeyboardInterrupt

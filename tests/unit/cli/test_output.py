@@ -101,7 +101,7 @@ def test_what_a_condition_met_may_be_forgotten() -> None:
     assert "modRevision" not in told(forgotten, as_json=True)
 
 
-def test_an_unknown_outcome_is_told_in_words_of_the_shell() -> None:
+def test_an_unknown_outcome_gives_command_line_advice() -> None:
     advice = "gave up. It may or may not be applied: repeat it only with request_id='a-1'"
     error = WriteUnconfirmed(advice, request_id="a-1")
     assert told(error, as_json=False) == (
@@ -191,7 +191,7 @@ def test_numbers_lose_no_digits() -> None:
     assert '"value":0.1000000000000000000001,' in json_line(as_fields(item))
 
 
-def test_a_key_that_is_not_utf8_is_told_from_the_one_that_its_text_names() -> None:
+def test_a_non_utf8_key_is_distinguished_from_its_escaped_name() -> None:
     shown = as_fields(KeyValue("caf\\xe9", b"1", 1, 1, 1, key_bytes=b"caf\xe9"))
     named = as_fields(KeyValue("caf\\xe9", b"1", 1, 1, 1))
     assert json.loads(json_line(shown)) == json.loads(json_line(named)) | {"keyBase64": "Y2Fm6Q=="}

@@ -80,7 +80,7 @@ def test_a_wrong_environment_is_named(capsys: pytest.CaptureFixture[str]) -> Non
     assert "KVORUM_ENDPOINT: 'nowhere' has no port; expected a URL" in capsys.readouterr().err
 
 
-def test_a_wrong_environment_does_not_concern_commands_that_ask_nobody() -> None:
+def test_an_invalid_endpoint_variable_does_not_affect_local_commands() -> None:
     assert parse(["variables"], {"KVORUM_ENDPOINT": "nowhere"}).command == "variables"
 
 

@@ -53,7 +53,7 @@ os.kill = kill
     [("", _WORKS_ON), (_NOT_OURS, _ENDS_BY_ITSELF)],
     ids=["goes on in ever new processes", "runs as somebody else"],
 )
-def test_nobody_is_left(setting: str, command: str) -> None:
+def test_no_child_process_is_left_behind(setting: str, command: str) -> None:
     program = _ENDING.format(setting=setting, command=command)
     ended = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, timeout=60, check=False

@@ -70,7 +70,7 @@ class TestSave:
         assert target.stat().st_mode & 0o077 == 0, "it holds every secret that the store holds"
 
     @pytest.mark.parametrize("offset", [3, 40, -10, -200])
-    def test_damage_on_the_way_leaves_the_former_one(
+    def test_a_damaged_download_keeps_the_old_file(
         self, backup: Path, tmp_path: Path, offset: int
     ) -> None:
         target = tmp_path / "copy"
@@ -80,7 +80,7 @@ class TestSave:
         assert target.read_text() == "the former one"
         assert not list(tmp_path.glob(f"*{UNFINISHED}"))
 
-    def test_an_answer_that_ends_too_soon(self, backup: Path, tmp_path: Path) -> None:
+    def test_a_truncated_download_leaves_no_file(self, backup: Path, tmp_path: Path) -> None:
         content = backup.read_bytes()
         for size in (0, 10, len(content) // 2, len(content) - 1):
             with pytest.raises(SnapshotDamaged):
@@ -127,7 +127,7 @@ class TestSaveCommand:
         ) in capsys.readouterr().err
         assert parse(["snapshot", "save", "./-"], {}).file == "./-"
 
-    def test_nobody_there(self, tmp_path: Path) -> None:
+    def test_an_unreachable_node_leaves_no_file(self, tmp_path: Path) -> None:
         with dead_endpoint() as dead:
             run = kvorum(f"snapshot save {tmp_path}/b.snapshot --endpoint {dead} --timeout 300ms")
         assert run.code == 5
@@ -262,7 +262,7 @@ class TestRestore:
         assert "'00f6d36cc4e07076' is not a restore id" in told
         assert "the ID printed by the first node's restore" in told
 
-    def test_an_id_of_a_former_restore_is_told(self, backup: Path, tmp_path: Path) -> None:
+    def test_an_old_restore_id_causes_a_warning(self, backup: Path, tmp_path: Path) -> None:
         line = f"snapshot restore {backup} --data-dir {tmp_path}/"
         late = kvorum(f"{line}one --restore-id 20260131T235959.123456-1f2e3d4c")
         assert late.code == 0
@@ -270,7 +270,7 @@ class TestRestore:
         fresh = json.loads(kvorum(f"{line}two -o json").out)["restoreId"]
         assert kvorum(f"{line}three --restore-id {fresh}").err == ""
 
-    def test_a_clock_that_is_behind_is_told(self, backup: Path, tmp_path: Path) -> None:
+    def test_a_clock_that_is_behind_causes_a_warning(self, backup: Path, tmp_path: Path) -> None:
         early = "19700101T000000.000100-00000001"
         run = kvorum(f"snapshot restore {backup} --restore-id {early} --data-dir {tmp_path}/one")
         assert run.code == 0
@@ -278,7 +278,9 @@ class TestRestore:
         assert "different --bump-revision" in run.err
 
     @pytest.mark.parametrize("mode", list(Mode))
-    def test_a_cluster_that_is_open_is_told(self, tmp_path: Path, mode: Mode) -> None:
+    def test_a_restore_without_enforced_authentication_causes_a_warning(
+        self, tmp_path: Path, mode: Mode
+    ) -> None:
         users = UsersBench()
         users.enable()
         users.do(SetMode(mode))

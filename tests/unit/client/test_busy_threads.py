@@ -27,13 +27,13 @@ async def _busy_threads(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[None]:
     await job
 
 
-async def test_calls_go_on(node: Node) -> None:
+async def test_calls_work_while_the_default_executor_is_busy(node: Node) -> None:
     async with AsyncClient(node.url, timeout_s=5) as client:
         assert [await client.value("k") for _ in range(2)] == ["k"] * 2
     assert len({port for port, _ in node.asked}) == 2
 
 
-async def test_a_watch_begins(node: Node) -> None:
+async def test_a_watch_opens_while_the_default_executor_is_busy(node: Node) -> None:
     async with AsyncClient(node.url, timeout_s=5) as client, client.watch("k") as watch:
         assert (await asyncio.wait_for(anext(watch), 10)).revision == 1
 

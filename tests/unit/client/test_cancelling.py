@@ -104,7 +104,7 @@ async def test_a_lock_that_is_given_up_is_free_though_its_lease_lives(
         assert list(cluster.leases) == [kept.id]
 
 
-async def test_whoever_gives_up_waiting_leaves_the_queue(
+async def test_a_cancelled_waiter_leaves_the_queue(
     cluster: FakeCluster, client: AsyncClient
 ) -> None:
     async with client.lock("l"), client.lease(60) as kept:

@@ -188,7 +188,7 @@ def test_a_file_that_could_not_be_read_is_tried_again(
     assert shown(context, authority) != before
 
 
-def test_authorities_that_a_variable_names_outlast_their_file(
+def test_cas_from_ssl_cert_file_survive_its_removal(
     authority: Authority, tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: Any
 ) -> None:
     trusted = tmp_path / "trusted.crt"
@@ -205,9 +205,7 @@ def test_authorities_that_a_variable_names_outlast_their_file(
         shown(context, authority)
 
 
-def test_another_authority_is_trusted_once_it_is_in_the_file(
-    authority: Authority, tmp_path: Path
-) -> None:
+def test_a_changed_ca_file_is_reloaded(authority: Authority, tmp_path: Path) -> None:
     trusted = tmp_path / "trusted.crt"
     shutil.copy(Authority(tmp_path, "former").ca, trusted)
     context = tls_context(("https://a:1",), trusted, *authority.user("alice"))

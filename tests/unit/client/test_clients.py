@@ -118,7 +118,7 @@ async def test_what_a_put_says(kind: str) -> None:
     assert log.header("if-none-match")[4:] == ["", "*", "*"]
 
 
-async def test_whoever_looks_at_a_forgotten_previous_value_is_told(kind: str) -> None:
+async def test_accessing_an_unavailable_previous_value_raises(kind: str) -> None:
     """An unavailable previous value is not the same as a key that did not exist."""
     async with entered(make_client(kind, lambda _: written(9))) as client:
         for done in (client.delete("k", previous=True), client.put("k", 1, previous=True)):
@@ -173,7 +173,7 @@ async def test_keys_prefixes_and_names_are_text_or_its_bytes(kind: str) -> None:
     ]
 
 
-async def test_refusals_have_their_own_errors(kind: str) -> None:
+async def test_each_problem_type_raises_its_own_error(kind: str) -> None:
     cases: list[tuple[httpx.Response, type[ClientError]]] = [
         (refusal(404, "key-not-found", revision=4), NotFound),
         (refusal(412, "precondition-failed", modRevision=12), PreconditionFailed),

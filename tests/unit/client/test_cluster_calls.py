@@ -22,7 +22,7 @@ from tests.unit.client.scripted import (
 )
 
 
-async def test_status_asks_each_endpoint_and_tells_who_is_silent(kind: str) -> None:
+async def test_status_queries_each_endpoint_and_marks_unreachable_ones(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if request.url.host == "b":
             raise httpx.ConnectError("refused", request=request)
@@ -79,7 +79,7 @@ async def test_a_change_of_members_with_unknown_outcome_is_not_sent_again(
     assert log.header("idempotency-key") == [""]
 
 
-async def test_a_change_of_members_goes_on_to_a_node_that_can_make_it(kind: str) -> None:
+async def test_a_membership_call_fails_over_to_a_node_that_can_serve_it(kind: str) -> None:
     def handler(request: httpx.Request) -> httpx.Response:
         if request.url.host == "a":
             raise httpx.ConnectError("refused")

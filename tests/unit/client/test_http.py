@@ -59,7 +59,9 @@ def test_a_header_holds_one_line_of_ascii(value: str) -> None:
     "part",
     ["message_begin", "header", "headers_complete", "body", "message_complete"],
 )
-def test_ctrl_c_is_no_fault_of_an_answer(part: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_keyboard_interrupt_passes_through_the_response_parser(
+    part: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def interrupted(*_: object) -> None:
         raise KeyboardInterrupt
 

@@ -55,7 +55,7 @@ async def test_the_outcome_is_unknown_when_time_is_over_after_a_break(kind: str)
         assert not isinstance(read.value, OutcomeUnknown)
 
 
-async def test_nothing_was_applied_where_nobody_listens(kind: str) -> None:
+async def test_a_write_to_unreachable_endpoints_raises_unavailable(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         raise httpx.ConnectError("refused", request=request)
 
@@ -79,7 +79,7 @@ async def test_a_put_that_a_proxy_lost_is_not_called_unapplied(kind: str) -> Non
             await settled(client.put("k", 1))
 
 
-async def test_an_answer_that_trickles_in_does_not_outlast_its_time(kind: str) -> None:
+async def test_a_slowly_arriving_response_hits_the_deadline(kind: str) -> None:
     """Each piece arrives in time, but the whole response does not."""
     never = threading.Event()
 

@@ -111,7 +111,9 @@ async def test_one_connection_that_fails_is_one_call_s_affair(
     await settled(client.close())
 
 
-async def test_where_nobody_answers_nobody_waits_long(kind: str, node: Node, gate: Gate) -> None:
+async def test_concurrent_calls_to_an_unreachable_node_fail_together(
+    kind: str, node: Node, gate: Gate
+) -> None:
     """Calls fail within the connect timeout, although only a few try to connect."""
     gate.failures = [TimeoutError()] * CALLS
     client = client_of(kind, node.url, timeout_s=20, connect_timeout_s=1)

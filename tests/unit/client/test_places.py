@@ -125,7 +125,7 @@ def test_a_fork_during_the_first_watch_can_watch_too(node: Node) -> None:
     assert said_by(FORK_MEANWHILE.format(what=DURING_AN_IMPORT), node) == "0\n"
 
 
-def test_a_fork_during_the_first_answer_can_call_too(node: Node) -> None:
+def test_a_process_forked_during_the_first_response_can_make_calls(node: Node) -> None:
     assert said_by(FORK_MEANWHILE.format(what=DURING_AN_ANSWER), node) == "0\n"
 
 
@@ -161,7 +161,7 @@ def test_a_fork_may_close_the_client_for_itself(node: Node) -> None:
         assert client.value("parent") == "parent"
 
 
-def test_a_forked_watch_goes_on_over_a_connection_of_its_own(node: Node) -> None:
+def test_a_forked_watch_continues_on_its_own_connection(node: Node) -> None:
     with Client(node.url) as client, client.watch(prefix="") as changes:
         assert next(changes).revision == 1
         assert in_fork(lambda: [next(changes).revision, next(changes).revision]) == [2, 3]
@@ -310,7 +310,7 @@ def test_a_fork_can_leave_what_needs_the_transport_of_its_parent(node: Node) -> 
         assert next(changes).revision == 2
 
 
-def test_threads_may_begin_with_a_transport_at_the_same_time() -> None:
+def test_threads_may_race_for_the_first_use_of_a_transport() -> None:
     client = Client("http://a", transport=Answering())
     answers: list[str] = []
 
@@ -348,7 +348,7 @@ def test_a_fork_holds_locks_under_a_lease_of_its_parent(node: Node) -> None:
         assert lease.id in node.cluster.leases
 
 
-def test_a_fork_gets_a_lock_again_whose_release_had_no_answer(
+def test_a_fork_reacquires_a_lock_whose_release_got_no_response(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """The child does not retry the release, which may still arrive late."""

@@ -44,7 +44,7 @@ async def value(client: Any) -> object:
     ],
     ids=["in pieces", "after another head", "in chunks", "up to the end", "of HTTP/1.0"],
 )
-async def test_every_form_of_an_answer_is_read(kind: str, answer: Any, start: Any) -> None:
+async def test_every_response_framing_is_parsed(kind: str, answer: Any, start: Any) -> None:
     client = client_of(kind, start(answer).url)
     assert await value(client) == "v"
     await settled(client.close())
@@ -59,7 +59,7 @@ async def test_a_connection_serves_one_call_after_the_other(kind: str, start: An
     assert node.requests[0].startswith(b"GET /key/k HTTP/1.1\r\nhost: 127.0.0.1:")
 
 
-async def test_a_token_that_a_node_refuses_is_renewed(kind: str, start: Any) -> None:
+async def test_a_rejected_token_is_renewed(kind: str, start: Any) -> None:
     refusal = refusing(401, "unauthenticated")
     node = start((refusal,), (WHOLE,), (WHOLE,), (refusal,))
     client = client_of(kind, node.url, token="old", renew_token=lambda: "new")
@@ -109,7 +109,7 @@ async def test_a_stream_leaves_no_connection_to_a_node_that_refused_it(
     assert node.connections == 2
 
 
-async def test_what_nobody_asked_for_is_no_answer(kind: str, start: Any) -> None:
+async def test_an_unsolicited_response_discards_the_connection(kind: str, start: Any) -> None:
     node = start((WHOLE + WHOLE.replace(b'"v"', b'"w"'), b""), (WHOLE,))
     client = client_of(kind, node.url)
     assert [await value(client) for _ in range(2)] == ["v"] * 2
@@ -120,13 +120,13 @@ async def test_what_nobody_asked_for_is_no_answer(kind: str, start: Any) -> None
 REFUSED = b"HTTP/1.1 412 No\r\ncontent-length: 0\r\n\r\n"
 
 
-async def test_the_status_is_that_of_the_answer(kind: str, start: Any) -> None:
+async def test_trailing_data_does_not_change_the_status(kind: str, start: Any) -> None:
     client = client_of(kind, start((WHOLE + REFUSED[:20], b""), (WHOLE + REFUSED, b"")).url)
     assert [await value(client) for _ in range(2)] == ["v"] * 2
     await settled(client.close())
 
 
-async def test_a_call_goes_on_after_a_cut(kind: str, start: Any) -> None:
+async def test_a_call_is_retried_after_a_dropped_connection(kind: str, start: Any) -> None:
     node = start((WHOLE[:-5], None), (None,), (WHOLE[:25], None), (WHOLE,))
     client = client_of(kind, node.url)
     assert await value(client) == "v"
@@ -214,7 +214,7 @@ async def test_silence_has_a_limit(kind: str, start: Any) -> None:
 
 
 @pytest.mark.parametrize("over_httpx", [False, True])
-async def test_an_answer_may_take_longer_than_silence(
+async def test_a_response_may_take_longer_than_the_read_timeout(
     kind: str, start: Any, over_httpx: bool
 ) -> None:
     """The response trickles in, as over a slow link."""
@@ -229,7 +229,7 @@ async def test_an_answer_may_take_longer_than_silence(
     assert len(node.requests) == 1
 
 
-async def test_silence_inside_an_answer_ends_the_attempt(kind: str, start: Any) -> None:
+async def test_a_stalled_response_ends_the_attempt(kind: str, start: Any) -> None:
     node = start((WHOLE[:-5], b""), (WHOLE,))
     client = client_of(kind, node.url, attempt_timeout_s=0.1)
     assert await value(client) == "v"
@@ -266,7 +266,7 @@ async def test_closing_does_not_call_a_write_under_way_refused(kind: str, start:
     assert told.value.request_id == "mine"
 
 
-async def test_an_endless_answer_is_given_up(
+async def test_an_oversized_response_is_rejected(
     kind: str, start: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(http, "RESPONSE_BYTES_MAX", 20)
@@ -387,7 +387,7 @@ async def test_nothing_is_sent_when_its_time_is_over(
     assert not node.asked
 
 
-async def test_the_kind_of_address_that_answers_is_tried_first(
+async def test_the_address_family_that_worked_is_tried_first(
     kind: str, start: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise every new connection might first time out on the other address family."""

@@ -19,7 +19,7 @@ def shapes() -> list[type[Struct]]:
     return made
 
 
-def test_threads_may_begin_at_once_with_one_shape() -> None:
+def test_threads_may_create_a_decoder_for_one_type_concurrently() -> None:
     """Without a lock, the process crashes."""
     interval = sys.getswitchinterval()
     sys.setswitchinterval(1e-6)

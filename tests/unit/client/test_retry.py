@@ -43,7 +43,7 @@ FOUND = answer(
 )
 
 
-def test_a_good_answer_ends_the_call_at_the_first_endpoint() -> None:
+def test_a_successful_response_ends_the_call_at_the_first_endpoint() -> None:
     course = Course()
     assert course.run(calls.get("k"), in_turn(FOUND)).value == 1
     assert (course.asked, course.pauses) == (["a"], [])
@@ -61,7 +61,7 @@ def test_another_endpoint_is_asked_at_once(failure: Reply) -> None:
     ("status", "kind"),
     [(401, "unauthenticated"), (403, "permission-denied"), (413, "too-large")],
 )
-def test_a_late_refusal_says_nothing_of_an_attempt_before_it(status: int, kind: str) -> None:
+def test_a_rejection_after_an_unknown_attempt_stays_unknown(status: int, kind: str) -> None:
     """The rejecting node has not looked up the request ID's earlier outcome."""
     call = calls.put("k", 1, request_id="mine")
     with pytest.raises(OutcomeUnknown, match="An earlier attempt may") as told:
@@ -109,7 +109,7 @@ def test_the_endpoint_that_worked_is_kept() -> None:
     assert course.asked == ["a", "b", "b"]
 
 
-def test_whoever_said_when_to_come_back_is_asked_no_sooner() -> None:
+def test_retry_after_is_respected() -> None:
     course = Course("a")
     busy = problem(429, "overloaded", retry_after="3")
     course.run(calls.get("k"), in_turn(busy, FOUND))
@@ -139,7 +139,7 @@ def test_the_first_attempt_is_made_even_at_an_endpoint_that_rests_for_longer() -
     assert course.asked == ["a"]
 
 
-def test_a_write_that_nobody_took_is_certainly_not_applied() -> None:
+def test_a_write_that_no_node_accepted_is_reported_as_not_applied() -> None:
     course = Course()
     with pytest.raises(Unavailable, match="Nothing was applied") as caught:
         course.run(calls.put("k", 1), by_endpoint(a=REFUSED, b=NO_LEADER, c=NO_LEADER))
@@ -168,7 +168,7 @@ def test_what_a_node_says_of_one_attempt_is_not_said_of_the_call() -> None:
     ],
     ids=lambda call: call.operation,
 )
-def test_nobody_is_told_to_repeat_what_takes_no_request_id(call: Call[object]) -> None:
+def test_no_retry_is_suggested_for_calls_without_a_request_id(call: Call[object]) -> None:
     with pytest.raises(WriteUnconfirmed) as caught:
         Course().run(call, in_turn(BROKEN))
     assert str(caught.value).endswith("It may or may not be applied")
@@ -191,7 +191,7 @@ PROXY = Response(503, {}, b"upstream connect error or disconnect/reset", "http:/
 @pytest.mark.parametrize(
     "unsure", [BROKEN, UNKNOWN, problem(500, "internal-error"), SILENT, PROXY, answer(429)]
 )
-def test_a_write_that_somebody_may_have_taken_stays_unknown_whatever_follows(
+def test_a_write_that_may_have_been_accepted_stays_unknown(
     unsure: Reply,
 ) -> None:
     course = Course()
@@ -216,7 +216,7 @@ def test_a_write_is_repeated_while_the_cluster_recognises_it(before: int) -> Non
     assert course.now_s > 1500
 
 
-def test_a_read_without_an_answer_is_not_called_unknown() -> None:
+def test_a_timed_out_read_is_not_an_unknown_outcome() -> None:
     course = Course()
     with pytest.raises(DeadlineExceeded) as caught:
         course.run(calls.get("k"), in_turn(SILENT))
@@ -259,7 +259,7 @@ def test_a_lone_endpoint_gets_all_of_it() -> None:
     assert course.sent[0].read_timeout_s == pytest.approx(2.0)
 
 
-def test_an_answer_that_has_begun_may_take_all_of_it() -> None:
+def test_a_started_response_may_use_the_whole_timeout() -> None:
     course = Course()
     course.run(calls.get("k"), in_turn(FOUND), timeout_s=600.0)
     assert (course.sent[0].read_timeout_s, course.sent[0].total_s) == (LIMITS.attempt_s, 600.0)
@@ -290,14 +290,14 @@ def test_long_polls_end_with_the_call_too(endpoints: str) -> None:
     assert course.now_s - 1000 <= 14.0
 
 
-def test_a_refusal_is_final() -> None:
+def test_a_rejection_is_not_retried() -> None:
     course = Course()
     with pytest.raises(NotFound):
         course.run(calls.get("k"), in_turn(problem(404, "key-not-found")))
     assert course.asked == ["a"]
 
 
-def test_a_read_is_repeated_after_a_fault_but_not_for_ever() -> None:
+def test_a_read_is_retried_a_limited_number_of_times_after_a_server_fault() -> None:
     course = Course()
     fault = problem(500, "internal-error")
     with pytest.raises(ServerFault):
@@ -318,7 +318,7 @@ def test_an_outcome_that_was_forgotten_is_unknown_not_refused() -> None:
         Course().run(calls.put("k", 1), in_turn(BROKEN, problem(409, "conflict", detail=detail)))
 
 
-def test_other_conflicts_are_refusals() -> None:
+def test_other_conflicts_are_not_retried() -> None:
     with pytest.raises(Conflict):
         Course().run(calls.put("k", 1), in_turn(problem(409, "conflict")))
 
@@ -381,7 +381,7 @@ class TestNobodyThere:
         assert 3.0 <= course.now_s - 1000 <= 5.0
 
     @pytest.mark.parametrize("sign_of_life", [NO_LEADER, BROKEN, REFUSED])
-    def test_but_not_if_anybody_was_ever_found(self, sign_of_life: Reply) -> None:
+    def test_the_full_timeout_applies_once_a_node_was_reached(self, sign_of_life: Reply) -> None:
         course = Course(limits=self.LIMITS)
         with pytest.raises(DeadlineExceeded) as caught:
             course.run(calls.get("k"), in_turn(sign_of_life, NOBODY))
@@ -398,7 +398,7 @@ class TestRefusedCertificates:
             course.run(calls.put("k", 1), in_turn(self.REFUSED))
         assert course.asked == ["a", "b", "c"]
 
-    def test_whoever_was_served_before_waits_for_better_ones(self) -> None:
+    def test_a_rejected_certificate_is_retried_after_an_earlier_success(self) -> None:
         """Nodes reload their certificate files while they run."""
         course = Course()
         course.run(calls.get("k"), in_turn(FOUND))
@@ -493,7 +493,7 @@ def test_what_is_no_endpoint(given: str | list[str]) -> None:
         parse_endpoints(given)
 
 
-def test_stays_with_whoever_served_last() -> None:
+def test_the_router_keeps_the_endpoint_that_last_served() -> None:
     chosen = router()
     chosen.served("b")
     assert where(chosen) == "b"
@@ -520,7 +520,7 @@ def test_calls_that_break_together_are_one_failure() -> None:
     assert chosen.choose(0.0, prefers_leader=True).wait_s == pytest.approx(0.0375)
 
 
-def test_whoever_asks_for_a_longer_rest_gets_it() -> None:
+def test_the_longest_retry_after_wins() -> None:
     chosen = router("a")
     for asked_s in (0.0, 5.0, 0.0):
         chosen.failed("a", 0.0, retry_after_s=asked_s)
@@ -561,7 +561,7 @@ def test_a_leader_outside_the_endpoints_is_not_looked_for_again_and_again() -> N
     assert where(chosen) == "b"
 
 
-def test_one_that_does_not_answer_is_not_where_the_leader_is_looked_for() -> None:
+def test_a_failed_endpoint_is_skipped_when_looking_for_the_leader() -> None:
     chosen = router()
     chosen.observe_leader("a", is_leader=False, leader_id="C")
     chosen.failed("b", 0.0)

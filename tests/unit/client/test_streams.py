@@ -149,7 +149,7 @@ async def test_values_may_hold_what_ends_lines_elsewhere(kind: str) -> None:
         assert (await first_of(watch)).events[0].item.value == text
 
 
-async def test_a_refused_certificate_is_told_once(
+async def test_a_rejected_certificate_is_logged_once(
     kind: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """The watch keeps retrying, because the certificate may be renewed."""
@@ -171,13 +171,13 @@ async def test_a_cut_before_the_first_change_resumes_where_it_was_opened(kind: s
     assert log.header("last-event-id") == ["", "4"]
 
 
-async def test_a_watch_can_begin_in_the_past(kind: str) -> None:
+async def test_a_watch_can_start_at_a_past_revision(kind: str) -> None:
     log = in_turn(streamed(opened(9), change(3), CUT), streamed(opened(9), change(4)))
     assert await revisions(kind, log, 2, key="k", from_revision=3) == [3, 4]
     assert log.header("last-event-id") == ["2", "3"]
 
 
-def test_a_watch_begins_behind_a_range_without_a_check_for_none() -> None:
+def test_a_watch_can_start_at_the_revision_of_a_range_without_a_none_check() -> None:
     """The recipe in docs/getting-started/tutorial.md must also pass the type checker."""
     log = in_turn(ok(items=[], more=False, revision=4), streamed(opened(4), change(5)))
     with Client("http://a:1", transport=httpx.MockTransport(log)) as client:
@@ -195,13 +195,13 @@ async def test_bookmarks_move_the_place_to_resume_at(kind: str) -> None:
     assert log.header("last-event-id") == ["", "80"]
 
 
-async def test_what_was_seen_already_is_not_told_again(kind: str) -> None:
+async def test_duplicate_events_are_dropped(kind: str) -> None:
     log = in_turn(streamed(opened(4), change(5), change(5), change(4), change(6)))
     assert await revisions(kind, log, 2, key="k") == [5, 6]
 
 
 @pytest.mark.parametrize("reason", ["lagging", "stopping"])
-async def test_a_stream_that_a_node_ends_goes_on_elsewhere(kind: str, reason: str) -> None:
+async def test_a_cancelled_stream_resumes_on_another_node(kind: str, reason: str) -> None:
     end = frame("cancelled", reason=reason, resumeRevision=6, detail="…")
     log = in_turn(streamed(opened(4), change(5), end), streamed(opened(6), change(6)))
     assert await revisions(kind, log, 2, key="k") == [5, 6]
@@ -209,7 +209,9 @@ async def test_a_stream_that_a_node_ends_goes_on_elsewhere(kind: str, reason: st
 
 
 @pytest.mark.parametrize("reason", ["lagging", "stopping"])
-async def test_a_quiet_watch_goes_on_where_the_node_ended_it(kind: str, reason: str) -> None:
+async def test_an_idle_watch_resumes_at_the_revision_that_the_node_gave(
+    kind: str, reason: str
+) -> None:
     end = frame("cancelled", reason=reason, resumeRevision=81, detail="…")
     log = in_turn(streamed(opened(4), end), streamed(opened(90), change(85)))
     assert await revisions(kind, log, 1, key="k") == [85]
@@ -285,7 +287,7 @@ def test_a_watch_of_nothing_is_refused(kind: str) -> None:
         client.watch("k", prefix="x")
 
 
-async def test_observers_are_told_each_leader_once(kind: str) -> None:
+async def test_observers_get_each_leader_once(kind: str) -> None:
     def leader(token: int) -> bytes:
         return frame("leader", leader={"lease": f"l{token}", "token": token, "value": "v"})
 
@@ -383,9 +385,7 @@ async def test_silence_beyond_two_heartbeats_is_an_end(
         assert await asyncio.wait_for(reader, 10) is None
 
 
-async def test_a_quiet_watch_may_be_silent_for_longer_than_an_answer(
-    kind: str, quiet: QuietNode
-) -> None:
+async def test_an_idle_watch_outlasts_the_request_timeout(kind: str, quiet: QuietNode) -> None:
     options: Any = {"timeout_s": 0.2, "attempt_timeout_s": 0.2}
     client = client_of(kind, quiet.url, **options)
     async with entered(client), entered(client.watch("k")) as watch:

@@ -68,7 +68,7 @@ async def test_a_call_is_one_span_whatever_it_took(kind: str, traced: Traced) ->
         ((503, "no-leader"), DeadlineExceeded, ""),
     ],
 )
-async def test_a_failure_is_told_by_its_kind_alone(
+async def test_an_error_span_has_only_the_error_type(
     kind: str, traced: Traced, problem: tuple[int, str], error: type[Exception], error_type: str
 ) -> None:
     def node(_: httpx.Request) -> httpx.Response:
@@ -95,7 +95,7 @@ async def test_opening_a_watch_is_a_span(kind: str, traced: Traced) -> None:
     assert traced.span().name == "watch"
 
 
-async def test_a_node_is_told_of_the_callers_span(kind: str, traced: Traced) -> None:
+async def test_the_span_of_the_caller_is_propagated(kind: str, traced: Traced) -> None:
     told: list[httpx.Headers] = []
 
     def node(request: httpx.Request) -> httpx.Response:
@@ -112,7 +112,7 @@ async def test_a_node_is_told_of_the_callers_span(kind: str, traced: Traced) -> 
     assert told[1]["traceparent"].startswith(f"00-{context.trace_id:032x}-{context.span_id:016x}-")
 
 
-async def test_a_node_is_told_of_the_calls_own_span(kind: str, traced: Traced) -> None:
+async def test_the_span_of_the_call_is_propagated(kind: str, traced: Traced) -> None:
     told: list[str] = []
 
     def node(request: httpx.Request) -> httpx.Response:
@@ -126,7 +126,7 @@ async def test_a_node_is_told_of_the_calls_own_span(kind: str, traced: Traced) -
     assert told[0].startswith(f"00-{context.trace_id:032x}-{context.span_id:016x}-")
 
 
-async def test_a_watch_tells_too(kind: str, traced: Traced) -> None:
+async def test_a_watch_propagates_the_trace_context(kind: str, traced: Traced) -> None:
     told: list[httpx.Headers] = []
 
     def node(request: httpx.Request) -> httpx.Response:

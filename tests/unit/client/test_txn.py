@@ -84,7 +84,7 @@ def test_operations(operation: Any, fields: dict[str, Any]) -> None:
     assert wire_operation(operation) == fields
 
 
-def test_all_keys_are_deleted_only_if_somebody_says_so() -> None:
+def test_deleting_all_keys_needs_an_explicit_empty_prefix() -> None:
     with pytest.raises(InvalidRequest, match=r'prefix="" selects all keys'):
         delete_range(prefix=None)
 
@@ -142,7 +142,7 @@ def test_a_lease_stands_for_its_id() -> None:
     assert put("k", 1, lease=Mock(id="l")) == put("k", 1, lease="l")
 
 
-def test_whoever_looks_at_forgotten_results_is_told() -> None:
+def test_accessing_unavailable_results_raises() -> None:
     body = msgspec.json.encode({"succeeded": True, "revision": 4, "requestId": "r"})
     result = calls.txn((), get("a"), ()).read(Response(200, {}, body))
     assert (result.succeeded, result.revision) == (True, 4)

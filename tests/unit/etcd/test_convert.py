@@ -90,7 +90,9 @@ def test_a_union_has_the_same_keys_in_order_and_none_twice(some: list[KeyRange])
 
 
 @given(ranges, st.lists(ranges, max_size=6))
-def test_a_range_is_split_where_others_begin_and_end(whole: KeyRange, some: list[KeyRange]) -> None:
+def test_a_range_is_split_at_the_bounds_of_other_ranges(
+    whole: KeyRange, some: list[KeyRange]
+) -> None:
     parts = list(split(whole, union(some)))
     told = [key for part, _ in parts for key in sorted(met(part))]
     assert told == sorted(met(whole)), "in order, each once"

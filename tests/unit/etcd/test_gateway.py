@@ -294,7 +294,7 @@ async def test_a_request_is_carried_out_before_the_next_one_is_read() -> None:
     assert "invalid request body" in client.body.decode()
 
 
-async def test_more_objects_than_anybody_needs_are_not_read() -> None:
+async def test_a_body_with_too_many_objects_is_rejected() -> None:
     answer = await ask(FakeService(), "POST", "/v3/kv/range", body=b"{}" * 1_000_000)
     assert (answer.status, answer.json["code"]) == (400, 3)
     assert "too many operations" in answer.json["message"]

@@ -110,7 +110,7 @@ async def test_a_client_that_leaves_an_empty_store_leaves_the_others_there() -> 
     second.task.cancel()
 
 
-async def test_a_client_that_has_sent_its_last_request_goes_on_listening(
+async def test_a_watch_continues_after_the_client_half_closes(
     node: FakeService, client: Client
 ) -> None:
     await client.create(start_revision=1)
@@ -142,7 +142,9 @@ async def test_a_node_that_stops_sends_on_who_only_listens(
         await client.task
 
 
-async def test_history_goes_on_into_the_present(node: FakeService, client: Client) -> None:
+async def test_a_watch_continues_from_history_to_live_events(
+    node: FakeService, client: Client
+) -> None:
     put(node, 600)
     await client.create(start_revision=2)
     assert await client.revisions(600) == list(range(2, 602))
@@ -271,7 +273,7 @@ async def test_a_stream_without_watches_makes_no_progress(client: Client) -> Non
     assert (await client.create()).created
 
 
-async def test_a_watch_that_has_not_begun_makes_no_progress(
+async def test_a_watch_at_a_future_revision_delays_progress_notifications(
     node: FakeService, client: Client
 ) -> None:
     await client.create(start_revision=3)

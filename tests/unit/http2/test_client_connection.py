@@ -45,7 +45,7 @@ async def _status(call: ClientCall) -> Status:
     return failed.value.status
 
 
-def test_a_call_begins_with_its_headers() -> None:
+def test_a_call_starts_with_its_headers() -> None:
     wire = Wire()
     wire.begin()
     wire.begin()

@@ -118,7 +118,7 @@ def test_streams_above_the_limit_are_refused() -> None:
     assert message(wire.ask(headers(9), data(b"room", 9)), 9) == b"room"
 
 
-def test_an_unannounced_stream_limit_refuses_calls_instead_of_blocking_them() -> None:
+def test_an_unannounced_stream_limit_rejects_calls_instead_of_blocking_them() -> None:
     wire = Wire(streams_max=1, announces_streams_max=False)
     announced = frames.read_settings(wire.greeting[0].payload)
     assert announced[frames.Setting.MAX_CONCURRENT_STREAMS] == frames.STREAM_ID_MAX
@@ -242,7 +242,7 @@ class TestAnswers:
         assert message(answer, 1) == message(answer, 3) == bytes(500)
         assert message(wire.ask(headers(7), data(b"", 7)), 7) == b""
 
-    def test_one_that_reads_may_go_on_while_a_long_one_comes(self) -> None:
+    def test_a_reading_client_can_make_calls_during_a_large_response(self) -> None:
         def answer_at_length(call: UnaryCall, _message: bytes) -> None:
             call.respond(bytes(1_000_000))
 

@@ -73,7 +73,7 @@ def test_a_request_may_take_several_frames_with_padding_and_an_empty_end() -> No
     assert message(answer) == b"hello"
 
 
-def test_headers_may_go_on_in_other_frames() -> None:
+def test_headers_may_span_continuation_frames() -> None:
     whole = headers()[frames.HEAD_BYTES :]
     answer = Wire().ask(
         frames.frame(frames.HEADERS, 0, 1, whole[:5]),

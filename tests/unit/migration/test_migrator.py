@@ -304,7 +304,7 @@ async def test_a_deletion_that_compaction_hides_is_made_good() -> None:
 
 
 @in_virtual_time
-async def test_a_write_without_an_answer_is_repeated() -> None:
+async def test_a_write_whose_response_is_lost_is_retried() -> None:
     move = Move()
     await move.old.put(a="1")
     async with move.following():
@@ -489,7 +489,7 @@ class Closed(MemoryStore):
 
 
 @in_virtual_time
-async def test_a_target_that_refuses_everything_is_not_asked_for_each_key() -> None:
+async def test_a_target_that_rejects_everything_is_not_tried_for_each_key() -> None:
     move, closed = Move(), Closed("new")
     move.new = closed
     move.again()

@@ -304,7 +304,7 @@ def test_all_have_to_hold(store: Store) -> None:
     assert all_hold(store, [no, yes]) is False
 
 
-def test_ranges_of_too_many_keys_cannot_be_told(store: Store) -> None:
+def test_a_comparison_over_too_many_keys_is_undecided(store: Store) -> None:
     store.thresholds = Thresholds(compared_keys_max=4)
     every, no = Compare(b"", VERSION, GREATER, 0, b""), Compare(b"k", VERSION, EQUAL, 3)
     assert all_hold(store, [every]) is True, "there are four"
@@ -316,7 +316,7 @@ def test_ranges_of_too_many_keys_cannot_be_told(store: Store) -> None:
     assert all_hold(store, [Compare(b"", VERSION, GREATER, 1, b"")]) is False, "the first says so"
 
 
-def test_too_many_bytes_to_parse_cannot_be_told(
+def test_a_comparison_that_must_parse_too_many_bytes_is_undecided(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The limit does not apply if the bytes are identical or obviously different."""

@@ -42,7 +42,7 @@ def bench() -> UsersBench:
     return UsersBench()
 
 
-def test_a_user_has_a_number_that_nobody_gets_again(bench: UsersBench) -> None:
+def test_user_numbers_are_never_reused(bench: UsersBench) -> None:
     bench.do(AddUser("ann", "h1"), AddUser("bob"), DeleteUser("bob"), AddUser("bob", "h2"))
     assert [(user.name, user.number) for user in bench.table.users.values()] == [
         ("ann", 1),
@@ -92,7 +92,7 @@ def test_what_is_refused_changes_nothing(bench: UsersBench, change: Change, refu
     assert bench.table.digest == before
 
 
-def test_users_count_only_with_a_root_who_has_the_role(bench: UsersBench) -> None:
+def test_enabling_authentication_requires_a_root_user_with_the_root_role(bench: UsersBench) -> None:
     bench.do(AddUser("root"))
     assert bench.change(SetMode(Mode.ON)) is AuthReason.ROOT_ROLE_MISSING
     bench.do(GrantRole("root", "root"), SetMode(Mode.ON))
@@ -106,7 +106,7 @@ def test_fixed_roles_are_there_without_being_added(bench: UsersBench) -> None:
     assert bench.table.users["jobs"].roles == ("kvorum:backup", "kvorum:operator")
 
 
-def test_a_role_that_goes_goes_from_everybody(bench: UsersBench) -> None:
+def test_a_deleted_role_is_removed_from_all_users(bench: UsersBench) -> None:
     bench.do(AddRole("a"), AddRole("b"), AddUser("ann", "", ("b", "a")), DeleteRole("a"))
     assert bench.table.users["ann"].roles == ("b",)
 
@@ -131,7 +131,7 @@ def test_etcds_revision_counts_as_etcd_does(bench: UsersBench) -> None:
     assert bench.table.counters.revision == 3
 
 
-def test_what_takes_something_away_is_told_from_what_does_not(bench: UsersBench) -> None:
+def test_only_changes_that_remove_access_count_as_revocations(bench: UsersBench) -> None:
     def revokes(change: Change) -> bool:
         bench.do(change)
         counters = bench.table.counters
@@ -205,7 +205,7 @@ def test_what_was_allowed_before_a_right_was_taken_away_is_not_done() -> None:
     assert (outcome.status, outcome.revision) == (Status.SUCCESS, 1)
 
 
-def test_granting_disturbs_nobody() -> None:
+def test_a_grant_does_not_invalidate_checked_writes() -> None:
     bench = UsersBench()
     bench.enable()
     before = bench.machine.applied_index
@@ -214,7 +214,7 @@ def test_granting_disturbs_nobody() -> None:
     assert outcome.success
 
 
-def test_a_write_that_nobody_checked_counts_only_while_users_do_not() -> None:
+def test_an_unchecked_write_applies_only_while_authentication_is_off() -> None:
     """Such a write comes from a node that does not yet know that authentication is enabled."""
     bench = UsersBench()
     bench.enable()
@@ -224,7 +224,7 @@ def test_a_write_that_nobody_checked_counts_only_while_users_do_not() -> None:
     assert outcome.success
 
 
-def test_time_goes_on_with_a_batch_that_is_not_done() -> None:
+def test_a_skipped_batch_still_advances_time() -> None:
     bench = UsersBench()
     bench.enable()
     bench.now_ms += 500
@@ -238,7 +238,7 @@ def test_a_leader_stamps_a_checked_batch_and_keeps_what_it_was_checked_by() -> N
     assert checked_index_of(encode_batch((), Stamp(5, 6))) == 0
 
 
-def test_a_set_up_store_that_has_keys_goes_on_serving_everybody() -> None:
+def test_setting_up_users_in_a_store_with_keys_selects_optional_mode() -> None:
     bench = UsersBench()
     bench.apply(Put("p", b"k", b"1"))
     bench.do(SetUp((ROOT,)))

@@ -104,7 +104,7 @@ def test_while_there_is_an_alarm_nothing_is_put() -> None:
     assert apply(copy, Put("p3", b"k", b"1"))[0].status is Status.SUCCESS
 
 
-def test_a_restored_cluster_begins_without_alarms() -> None:
+def test_a_restored_cluster_starts_without_alarms() -> None:
     machine = machine_of(SetAlarm("on", 7, is_on=True))
     machine.rebase(1)
     assert not machine.alarms

@@ -149,7 +149,7 @@ def test_every_bit_of_every_part_counts() -> None:
     assert 0 <= whole < 2**64
 
 
-def test_numbers_are_the_same_for_ever() -> None:
+def test_hash_values_never_change() -> None:
     """Replicas of different releases compare these values, and snapshots store them."""
     assert of(b"key", RECORD) == 0x47B1961EDC4956F
     assert outcome_digest(OUTCOME, 7) == 0x10CA5B9C1288C720

@@ -301,7 +301,7 @@ def test_long_integers_in_large_values_obey_no_setting(digits_max: str) -> None:
 
 @pytest.mark.parametrize("operand", [b"1", b"[1]", b'"x"', b"null", b"[" + b" " * 3_000 + b"1]"])
 @pytest.mark.parametrize("length", [SPELLING_BYTES_MIN + 50_000, EXACT_BYTES_MAX + 50_000])
-def test_a_large_value_is_not_parsed_to_tell_it_from_a_small_one(
+def test_a_large_value_is_not_parsed_for_comparison_with_a_small_one(
     monkeypatch: pytest.MonkeyPatch, length: int, operand: bytes
 ) -> None:
     def count(text: bytes) -> None:

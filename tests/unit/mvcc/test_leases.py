@@ -77,7 +77,7 @@ def test_a_lease_takes_its_keys_along_at_one_revision(machine: StateMachine, at:
     ]
 
 
-def test_a_dead_lease_is_there_for_nobody_although_its_keys_still_are(
+def test_an_expired_lease_is_unusable_before_its_keys_are_deleted(
     machine: StateMachine, at: At
 ) -> None:
     at(0, LeaseGrant("g", "l", 1_000), Put("p", b"k", b"1", lease="l"))
@@ -102,7 +102,7 @@ def test_a_dead_lease_is_there_for_nobody_although_its_keys_still_are(
     assert granted.success
 
 
-def test_a_granted_id_is_taken_but_the_same_request_is_answered_again(at: At) -> None:
+def test_a_duplicate_lease_id_conflicts_but_a_retry_is_replayed(at: At) -> None:
     [first] = at(0, LeaseGrant("g", "l", 1_000))
     [again, other] = at(500, LeaseGrant("g", "l", 1_000), LeaseGrant("h", "l", 1_000))
     assert again == first
@@ -218,7 +218,7 @@ def test_revoking_a_lease_without_keys_makes_no_revision(machine: StateMachine, 
     assert machine.lease_count == 0
 
 
-def test_revoking_a_very_large_lease_goes_on_with_the_batches_that_follow(
+def test_revoking_a_very_large_lease_continues_in_later_batches(
     machine: StateMachine, at: At
 ) -> None:
     count = 10_000 + 700
@@ -311,7 +311,7 @@ def test_a_loaded_lease_is_checked() -> None:
         leases.attach("m", b"k")
 
 
-def test_digests_tell_leases_apart() -> None:
+def test_the_digest_distinguishes_leases() -> None:
     def digest(*rows: tuple[str, int, int]) -> int:
         leases = Leases()
         for row in rows:

@@ -74,7 +74,7 @@ def test_a_membership_is_applied_in_its_order(machine: StateMachine) -> None:
     assert "a:1" in machine.members
 
 
-def test_digest_tells_members_uids_and_names_apart_but_not_their_order() -> None:
+def test_the_digest_depends_on_ids_uids_and_names_but_not_on_order() -> None:
     def digest(*entries: tuple[str, str, str]) -> int:
         members = Introductions()
         for member, uid, name in entries:

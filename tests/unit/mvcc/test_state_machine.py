@@ -337,7 +337,7 @@ def test_a_value_with_a_content_type_matches_no_json(machine: StateMachine, appl
     assert outcome.success
 
 
-def test_a_state_from_a_backup_refuses_what_was_under_way(
+def test_a_restored_state_rejects_requests_from_before_the_restore(
     machine: StateMachine, apply: Apply
 ) -> None:
     apply(Put("a", b"k", b"1", after_index=0), Put("t", b"l", b"1", ttl_ms=9_000), stamp=HISTORY)

@@ -45,7 +45,7 @@ def test_each_write_makes_the_next_revision_of_the_whole_store() -> None:
     assert store.get(b"b") == Record(b"1", create_revision=2, mod_revision=2, version=1)
 
 
-def test_key_created_again_begins_anew() -> None:
+def test_a_recreated_key_restarts_its_version() -> None:
     store = Store()
     store.put(b"k", b"1")
     store.put(b"k", b"2")
@@ -189,7 +189,7 @@ def test_former_states_stay_readable() -> None:
     assert counts == [1, 0, 1, 1, 0, 1, 1], "0 is now"
 
 
-def test_pages_tell_whether_there_is_more() -> None:
+def test_pages_report_whether_there_is_more() -> None:
     store = small_store()
     page = store.range(EVERYTHING, revision=5, limit=2, bytes_max=1000, reverse=True)
     assert [key for key, _ in page.items] == [b"c", b"b"]
@@ -345,7 +345,7 @@ def test_no_batch_forgets_what_it_made() -> None:
     assert store.compacted_revision == 7, "each limit counts"
 
 
-def test_rebasing_goes_on_later_without_a_past() -> None:
+def test_rebasing_raises_the_revision_and_drops_history() -> None:
     store = small_store()
     store.rebase(100)
     assert (store.revision, store.compacted_revision, store.oldest_event_ms) == (106, 106, None)
@@ -586,7 +586,7 @@ def test_folders_may_be_longer_than_a_chunk() -> None:
     assert whole(store_of(keys), b"", limit=1000) == expected(keys, b"", b"/")
 
 
-def test_one_answer_looks_at_so_many_keys(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_one_listing_examines_a_limited_number_of_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(levels, "EXAMINED_KEYS_MAX", 100)
     keys = [b"a%04d" % number for number in range(1000)] + [b"b/%d" % n for n in range(9)]
     store = store_of(keys)

@@ -25,7 +25,7 @@ def applier_of(machine: StateMachine, bench: Bench) -> Applier:
     return Applier(node_context(machine=machine), bench.proposals, LogTime(FakeClock()))
 
 
-async def test_commands_and_noops_advance_the_index_and_answer() -> None:
+async def test_commands_and_noops_advance_the_index_and_complete_writes() -> None:
     bench, machine = Bench(), StateMachine()
     applier = applier_of(machine, bench)
     first = bench.submit("a", put_command("a"))

@@ -192,7 +192,7 @@ async def test_a_failed_write_ends_the_node_with_its_error() -> None:
         assert isinstance(read.exception(), NoLeader)
 
 
-async def test_a_write_that_cannot_even_begin_ends_the_node() -> None:
+async def test_a_failure_to_start_a_log_write_stops_the_node() -> None:
     async with DriverBench() as bench:
         await bench.lead()
 
@@ -324,7 +324,7 @@ async def test_a_peers_batch_that_cannot_be_read_is_not_appended(data: bytes) ->
         assert not bench.task.done()
 
 
-async def test_a_follower_forwards_and_answers_when_it_has_applied() -> None:
+async def test_a_follower_forwards_a_write_and_responds_after_applying_it() -> None:
     async with DriverBench() as bench:
         await bench.follow()
         future = await bench.put("a")

@@ -241,7 +241,7 @@ def test_another_replica_that_differs_raises_the_alarm_here_and_no_more() -> Non
     assert bench.counted("kvorum_state_checks_total") >= 1
 
 
-def test_two_that_differ_raise_the_alarm_and_both_go_on() -> None:
+def test_a_mismatch_between_two_nodes_is_counted_but_fences_neither() -> None:
     """Neither is known to be right, and stopping both would not help."""
     bench = CheckBench((SELF, OTHER))
     index = bench.apply(1000)

@@ -302,7 +302,7 @@ async def test_memory_is_sampled_again_when_reads_may_have_taken_it() -> None:
     node.limits.memory.check_read(LARGE_READ_BYTES)
 
 
-async def test_a_shortage_ends_well_below_where_it_began() -> None:
+async def test_the_memory_alarm_clears_with_hysteresis() -> None:
     node, seen = Node(**RECENT), list[tuple[list[str], int]]()
     for used_mib in (790, 890, 900, 860, 840):
         node.use(used_mib)

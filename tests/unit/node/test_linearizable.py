@@ -116,7 +116,7 @@ async def test_an_unapplied_round_does_not_delay_the_next() -> None:
     assert ask(bench)
 
 
-async def test_while_a_round_is_out_no_wait_begins() -> None:
+async def test_no_batching_delay_starts_while_a_round_is_in_flight() -> None:
     """Served readers batch up anyway, and an unnoticed delay would count as ineffective."""
     bench = Bench()
     first = [submit(bench) for _ in range(3)]

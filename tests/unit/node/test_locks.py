@@ -301,7 +301,7 @@ async def test_waiters_do_not_reread_the_queue_on_each_release(
 
 
 @FRONT_ENDS
-async def test_a_queue_that_changes_faster_than_it_is_followed_is_read_anew(
+async def test_a_queue_is_reread_when_its_watch_overflows(
     front_end: Callable[[FakeService], Lock],
 ) -> None:
     leases = [lease_id(number) for number in range(1, 4)]

@@ -67,7 +67,7 @@ def test_a_leader_that_comes_back_has_followed_meanwhile() -> None:
     assert node.time.stamp_ms() == 2000
 
 
-def test_a_leader_that_is_elected_again_goes_on_from_its_last_batch() -> None:
+def test_a_reelected_leader_resumes_log_time_from_its_last_batch() -> None:
     node = Node(leads=True)
     node.time.stamp_ms()
     node.clock.advance(60.0)

@@ -154,7 +154,7 @@ async def test_the_same_id_waits_for_the_same_outcome() -> None:
     assert first.result() == again.result() == late.result()
 
 
-async def test_an_id_applied_through_another_node_answers_here_too() -> None:
+async def test_a_request_id_applied_through_another_node_completes_the_local_write() -> None:
     bench = Bench()
     future = bench.submit("a", put_command("a"))
     bench.proposals.on_applied(entry(1, 1, batch("a")), [outcome("a")])
@@ -229,7 +229,7 @@ async def test_bytes_return_to_zero_however_a_write_ends() -> None:
     assert bench.proposals.writes.size_bytes == 0
 
 
-async def test_answered_writes_free_their_memory_while_an_older_one_waits() -> None:
+async def test_completed_writes_free_their_memory_while_an_older_one_waits() -> None:
     """PENDING_BYTES_MAX bounds what is kept, not only what is counted."""
     bench = Bench()
     _ = bench.submit("old", put_command("old"))
@@ -521,7 +521,7 @@ async def test_two_leaders_entries_for_one_place_each_find_their_batch() -> None
     assert ids_of(data) == ["lost"]
 
 
-async def test_a_new_leader_gets_what_the_former_one_did_not_acknowledge() -> None:
+async def test_unacknowledged_writes_are_resent_to_a_new_leader() -> None:
     bench = Bench()
     _ = bench.submit("a", put_command("a"))
     send(bench)

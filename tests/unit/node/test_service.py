@@ -38,7 +38,7 @@ async def test_the_internal_key_is_out_of_reach() -> None:
     assert bench.proposals.pending == bench.reads.pending == 0
 
 
-async def test_what_costs_much_to_compare_weighs_as_much_whoever_waits() -> None:
+async def test_a_costly_comparison_has_the_same_weight_on_both_submit_paths() -> None:
     bench = ServiceBench()
     large = b'"%s"' % (b"x" * (bench.options.value_bytes_max - 2))
     future: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
@@ -144,7 +144,7 @@ async def test_catching_up_waits_like_a_read() -> None:
     assert future.result() is None
 
 
-async def test_a_stale_read_asks_nobody_and_says_how_old_it_may_be() -> None:
+async def test_a_stale_read_is_local_and_reports_its_staleness() -> None:
     log = [entry(1, 1, batch("a")), entry(1, 2, batch("b"))]
     bench = ServiceBench(log, commit=2, applied=1)
     bench.core.state.log.take_committed(1, 1 << 30)

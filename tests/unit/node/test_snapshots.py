@@ -288,7 +288,7 @@ async def test_a_snapshot_overtaken_by_a_local_one_is_not_installed(
     assert [one.last.index for one in bench.store.kept] == [40, 251]
 
 
-async def test_bytes_that_change_after_they_were_verified_are_fetched_anew() -> None:
+async def test_a_snapshot_damaged_after_verification_is_fetched_again() -> None:
     fs = MemoryFileSystem()
     bench = Bench(await with_own_snapshots(fs))
     snapshot, content = READABLE

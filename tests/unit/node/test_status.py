@@ -105,7 +105,7 @@ def page_of(service: KvService, first_index: int, limit: int) -> LogPage:
     return log_page(service._core.state.log, first_index, limit)
 
 
-async def test_a_page_begins_with_the_first_entry_that_is_there() -> None:
+async def test_a_log_page_starts_at_the_first_retained_entry() -> None:
     service = service_behind_snapshot([entry(1, 8, batch("a")), entry(1, 9, batch("b"))])
     page = page_of(service, 1, 1)
     assert [shown.index for shown in page.entries] == [8]

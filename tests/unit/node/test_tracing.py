@@ -89,7 +89,7 @@ def test_an_append_ends_once_it_is_committed_and_durable(first: str) -> None:
     assert (span.end_ns, span.error) == (2, "")
 
 
-def test_a_failed_sync_is_told() -> None:
+def test_a_failed_sync_marks_its_span() -> None:
     bench = EntryBench()
     span = bench.lead(1, 3)
     bench.sync(traced_entry(1, 3), error="OSError")
@@ -110,7 +110,7 @@ def test_an_entry_of_another_term_is_not_the_one() -> None:
     assert bench.spans.one("kvorum.append").error == "abandoned"
 
 
-def test_a_term_that_goes_on_loses_nothing() -> None:
+def test_spans_end_only_when_the_term_changes() -> None:
     bench = EntryBench()
     span = bench.lead(2, 3)
     bench.entries.leads(Term(2), is_leader=True, at_ns=1)
@@ -204,7 +204,7 @@ def test_a_sync_ends_before_the_acknowledgement_that_it_allows() -> None:
 
 
 @pytest.mark.parametrize("is_led", [True, False])
-def test_an_entry_applied_before_its_sync_begins_has_one(is_led: bool) -> None:
+def test_an_entry_applied_before_its_sync_starts_gets_an_fsync_span(is_led: bool) -> None:
     """The disk was still busy with earlier entries."""
     bench = EntryBench()
     (bench.lead if is_led else bench.follow)(1, 3)
@@ -244,7 +244,7 @@ def test_no_more_than_so_many_entries() -> None:
     assert len(bench.spans.made) == made
 
 
-def test_nothing_is_kept_for_ever() -> None:
+def test_old_open_spans_time_out() -> None:
     bench = EntryBench()
     bench.lead(1, 3)
     bench.entries.sent(append(traced_entry(1, 3)), 0)

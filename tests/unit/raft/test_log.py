@@ -93,7 +93,7 @@ def test_next_to_try(term: int, index: int, following: int) -> None:
     assert make_log(1, 2, 2, 4, 4).next_to_try(eid(term, index)) == following
 
 
-def test_a_log_begins_after_its_base() -> None:
+def test_a_log_starts_after_its_base() -> None:
     log = RaftLog(log_of(2, 3, first=5), Index(3), eid(2, 4))
     assert (log.first_index, log.last_index, log.commit, log.applied) == (5, 6, 4, 4)
     assert [log.term_at(Index(index)) for index in (3, 4, 5, 6, 7)] == [None, 2, 2, 3, None]

@@ -239,7 +239,7 @@ class Client:
         return {"type": "http.disconnect"}
 
 
-async def test_whoever_stays_changes_nothing() -> None:
+async def test_the_block_completes_if_the_client_stays_connected() -> None:
     client = Client()
     async with cancel_on_disconnect(client.receive):
         await asyncio.sleep(0)
@@ -289,7 +289,7 @@ async def test_a_cancelled_request_is_cancelled() -> None:
     assert task.cancelled()
 
 
-async def test_nobody_listens_any_more_afterwards() -> None:
+async def test_the_disconnect_listener_ends_with_the_block() -> None:
     client = Client()
     before = asyncio.all_tasks()
     async with cancel_on_disconnect(client.receive):

@@ -86,7 +86,9 @@ async def test_a_page_of_another_site_changes_nothing(method: str, path: str, bo
         {"host": "kvorum.db.svc:8081"},
     ],
 )
-async def test_own_pages_and_programs_go_on(headers: dict[str, str]) -> None:
+async def test_same_origin_pages_and_non_browser_clients_are_served(
+    headers: dict[str, str],
+) -> None:
     async with client(OPEN) as http:
         for content_type in ({}, {"content-type": "application/json"}):
             written = await http.post(
@@ -103,7 +105,7 @@ async def test_a_page_has_one_origin() -> None:
             assert (answer.status_code, kind(answer)) == (403, "foreign-page")
 
 
-async def test_anybody_may_ask_but_not_read() -> None:
+async def test_a_foreign_origin_gets_no_cors_headers() -> None:
     async with client(OPEN) as http:
         answer = await http.get("/livez", headers={"origin": "http://evil.test"})
         assert answer.status_code == 200
@@ -129,7 +131,7 @@ async def test_a_site_that_was_named_may_read_and_write() -> None:
             assert "access-control-allow-credentials" not in one.headers
 
 
-async def test_a_local_node_answers_to_its_own_names_alone() -> None:
+async def test_a_local_node_serves_only_its_own_host_names() -> None:
     async with client(LOCAL) as http:
         for host in ("localhost", "127.0.0.1:8081", "[::1]:1", "a.localhost", "Node-1.Example."):
             assert (await http.get("/livez", headers={"host": host})).status_code == 200, host

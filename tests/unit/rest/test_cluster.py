@@ -109,9 +109,7 @@ async def test_a_node_catches_up_before_it_looks_a_member_up(
 
 
 @pytest.mark.parametrize("path", [b"Node-9", b"localhost:8001%231", b"%20", b"x" * 5000])
-async def test_an_unknown_member_is_answered_with_those_there_are(
-    app: ASGIApp, path: bytes
-) -> None:
+async def test_an_unknown_member_error_lists_the_members(app: ASGIApp, path: bytes) -> None:
     reply = await call(app, "DELETE", b"/cluster/members/" + path)
     assert reply.status == 404
     assert reply.json["type"] == "urn:kvorum:problem:unknown-member"
@@ -180,7 +178,7 @@ async def test_leadership_is_transferred(
 @pytest.mark.parametrize(
     ("body", "status"), [(b'{"target":1}', 400), (b'{"to":"x"}', 400), (b'{"target":"x"}', 404)]
 )
-async def test_a_transfer_to_nobody_is_refused(
+async def test_a_transfer_without_a_valid_target_is_rejected(
     app: ASGIApp, service: FakeService, body: bytes, status: int
 ) -> None:
     assert (await post(app, b"/cluster/transfer", body)).status == status
@@ -289,7 +287,7 @@ class TestSnatched:
     ("method", "target", "body"),
     [("GET", b"/cluster/members", b""), *CHANGES, ("DELETE", b"/cluster/members/none", b"")],
 )
-async def test_every_answer_is_documented(
+async def test_every_response_is_documented(
     app: ASGIApp, method: str, target: bytes, body: bytes
 ) -> None:
     reply = await call(app, method, target, body=body)
@@ -325,7 +323,7 @@ class TestNaming:
 # --- Status ---------------------------------------------------------------------------
 
 
-async def test_a_node_tells_of_itself_and_names_the_others(app: ASGIApp) -> None:
+async def test_status_describes_this_node_and_lists_the_others(app: ASGIApp) -> None:
     reply = (await call(app, "GET", b"/cluster/status")).json
     assert (reply["leaderId"], reply["term"], reply["lastContactMs"]) == ("Node-1", 1, 0)
     own, other, _ = reply["members"]
@@ -352,7 +350,7 @@ async def test_findings_name_their_runbooks(app: ASGIApp, service: FakeService) 
     ]
 
 
-async def test_it_answers_without_a_leader(app: ASGIApp, service: FakeService) -> None:
+async def test_status_works_without_a_leader(app: ASGIApp, service: FakeService) -> None:
     service.leads, service.leader_id = False, ""
     reply = await call(app, "GET", b"/cluster/status")
     assert (reply.status, reply.json["leaderId"], reply.json["lastContactMs"]) == (200, "", None)

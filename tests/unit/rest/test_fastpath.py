@@ -293,7 +293,7 @@ def queue(bench: Bench, waiting: FastRequest) -> None:
     bench.proposals.take_batches(STAMP)
 
 
-async def test_an_answered_write_gets_no_second_answer_when_its_time_is_over() -> None:
+async def test_a_completed_write_is_not_failed_by_its_timeout() -> None:
     bench, answers = Bench(), list[FastRequest]()
     waiting = waiting_at(answers)
     queue(bench, waiting)
@@ -305,7 +305,7 @@ async def test_an_answered_write_gets_no_second_answer_when_its_time_is_over() -
     assert waiting.error is None
 
 
-async def test_a_write_nobody_decides_is_told_so_once() -> None:
+async def test_a_timed_out_write_is_reported_as_unknown_once() -> None:
     bench, answers = Bench(), list[FastRequest]()
     waiting = waiting_at(answers)
     queue(bench, waiting)
@@ -317,7 +317,7 @@ async def test_a_write_nobody_decides_is_told_so_once() -> None:
     assert isinstance(waiting.error, OutcomeUnknown)
 
 
-async def test_a_refusal_is_a_result() -> None:
+async def test_a_rejected_write_completes_with_its_outcome() -> None:
     answers: list[FastRequest] = []
     waiting = waiting_at(answers)
     assert not waiting.done()
@@ -328,7 +328,7 @@ async def test_a_refusal_is_a_result() -> None:
     assert answers[0].result is refused
 
 
-async def test_an_id_that_a_client_had_guessed_is_answered_to_both() -> None:
+async def test_two_writes_with_the_same_id_both_get_the_outcome() -> None:
     """Both get the outcome, as if they had chosen the same ID, and no pending bytes leak."""
     bench, answers = Bench(), list[FastRequest]()
     guessed = bench.submit("r", put_command("r"))

@@ -169,7 +169,7 @@ def test_a_media_type_is_kept_without_the_space_around_it(text: bytes) -> None:
 @pytest.mark.parametrize(
     "text", [b"a/b;\r\n c=d", b"a/b;\nc=d", b"a/b\t;c=d", b'a/b;c="\r\nx: y"', b"a/b\r\n", b"\na/b"]
 )
-def test_a_media_type_cannot_begin_another_line(text: bytes) -> None:
+def test_a_media_type_cannot_inject_a_header_line(text: bytes) -> None:
     with pytest.raises(InvalidRequest, match="media type"):
         parse_media_type(text, "contentType")
 

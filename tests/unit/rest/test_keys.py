@@ -30,7 +30,7 @@ async def put(app: ASGIApp, key: bytes, value: bytes, *headers: tuple[bytes, byt
     return await call(app, "PUT", b"/key/" + key, headers=[JSON, *headers], body=body)
 
 
-async def test_a_write_answers_with_the_contracts_fields_and_its_outcome(app: ASGIApp) -> None:
+async def test_a_write_response_has_the_contract_fields_and_its_outcome(app: ASGIApp) -> None:
     reply = await put(app, b"colour", b'"green"')
     assert reply.headers[b"content-type"] == b"application/json"
     assert reply.json == {
@@ -43,7 +43,7 @@ async def test_a_write_answers_with_the_contracts_fields_and_its_outcome(app: AS
     }
 
 
-async def test_a_read_answers_with_the_value_and_its_revisions(app: ASGIApp) -> None:
+async def test_a_read_response_has_the_value_and_its_revisions(app: ASGIApp) -> None:
     for value in (b"1", b"2"):
         await put(app, b"colour", value)
     await put(app, b"other", b"0")
@@ -141,7 +141,9 @@ async def test_a_repeated_idempotency_key_gets_the_first_outcome(
     assert service.value(b"k") == b"1"
 
 
-async def test_respond_async_answers_before_the_outcome(app: ASGIApp, service: FakeService) -> None:
+async def test_respond_async_returns_202_before_the_outcome(
+    app: ASGIApp, service: FakeService
+) -> None:
     service.held = []
     reply = await put(app, b"k", b"1", PREFER, (b"idempotency-key", b"a/b?"))
     assert reply.status == 202
@@ -153,7 +155,7 @@ async def test_respond_async_answers_before_the_outcome(app: ASGIApp, service: F
     assert found.json["info"]["success"] is True
 
 
-async def test_other_reads_do_not_push_out_one_that_was_answered_with_202(app: ASGIApp) -> None:
+async def test_other_reads_do_not_evict_the_result_of_an_async_read(app: ASGIApp) -> None:
     await put(app, b"k", b"1")
     reply = await call(app, "GET", b"/key/k", headers=[PREFER])
     for _ in range(4096):
@@ -162,7 +164,7 @@ async def test_other_reads_do_not_push_out_one_that_was_answered_with_202(app: A
     assert found.json["info"]["value"] == 1
 
 
-async def test_what_only_the_answer_can_tell_is_waited_for(app: ASGIApp) -> None:
+async def test_respond_async_is_ignored_if_the_previous_value_is_requested(app: ASGIApp) -> None:
     await call(app, "PUT", b"/key/k", headers=[JSON], body=b'{"value": 1}')
     reply = await call(
         app, "PUT", b"/key/k?previous=true", headers=[JSON, PREFER], body=b'{"value": 2}'
@@ -240,7 +242,7 @@ async def test_curls_default_content_type_gets_the_remedy(app: ASGIApp) -> None:
     assert "-H 'Content-Type: application/json'" in reply.json["detail"]
 
 
-async def test_an_unknown_method_is_told_the_known_ones(app: ASGIApp) -> None:
+async def test_an_unknown_method_gets_an_allow_header(app: ASGIApp) -> None:
     reply = await call(app, "TRACE", b"/key/k")
     assert reply.status == 405
     assert reply.headers[b"allow"] == b"GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS"
@@ -356,7 +358,9 @@ async def test_a_conditional_deletion_of_nothing_is_a_missing_key(app: ASGIApp) 
     assert reply.json["message"] == 'key "k" doesn\'t exist'
 
 
-async def test_a_conditional_swap_tells_a_mismatch_from_a_failed_condition(app: ASGIApp) -> None:
+async def test_a_conditional_swap_distinguishes_a_mismatch_from_a_failed_condition(
+    app: ASGIApp,
+) -> None:
     await make(app, b"5")
     mismatch = await write(app, "PATCH", if_match(b'"1"'))
     assert (mismatch.status, mismatch.json["message"]) == (409, "old value does not match")
@@ -565,7 +569,7 @@ async def test_the_document_says_so_too(app: ASGIApp, write: tuple[str, bytes, b
     assert "Idempotent-Replayed" in resolved(responses[str(status)])["headers"]
 
 
-async def test_another_write_under_the_same_id_is_told(app: ASGIApp) -> None:
+async def test_reusing_an_idempotency_key_for_another_write_is_reported(app: ASGIApp) -> None:
     await send(app, *PUT)
     other = await send(app, "PUT", b"/key/b", b'{"value":1}')
     assert (other.status, other.headers[b"idempotent-replayed"]) == (200, b"true")

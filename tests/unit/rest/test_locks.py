@@ -93,7 +93,7 @@ async def test_a_release_lets_the_next_one_in(app: ASGIApp, kind: bytes) -> None
 
 
 @KINDS
-async def test_whoever_waits_is_answered_when_the_claim_holds(
+async def test_a_waiter_gets_its_response_when_it_acquires_the_lock(
     app: ASGIApp, service: FakeService, kind: bytes
 ) -> None:
     await post(app, b"/%b/n" % kind, b'{"lease":"a"}')
@@ -107,7 +107,7 @@ async def test_whoever_waits_is_answered_when_the_claim_holds(
 
 
 @in_virtual_time
-async def test_whoever_waits_hears_soon_that_the_lease_has_ended() -> None:
+async def test_a_waiter_fails_soon_after_its_lease_ends() -> None:
     service = FakeService()
     lease(service, "a", "b")
     app = app_of(service)
@@ -123,7 +123,7 @@ async def test_whoever_waits_hears_soon_that_the_lease_has_ended() -> None:
 
 
 @in_virtual_time
-async def test_whoever_waited_in_vain_keeps_the_place() -> None:
+async def test_a_waiter_keeps_its_position_after_a_timeout() -> None:
     service = FakeService()
     lease(service, "a", "b")
     app = app_of(service)
@@ -299,7 +299,7 @@ TOO_DEEP = b"[" * 500_000 + b"]" * 500_000
     [b"\xff", b"{", b"", b'"\xff"', TOO_DEEP],
     ids=["bytes", "cut", "empty", "text", "deep"],
 )
-async def test_a_claim_that_was_put_as_a_key_does_not_break_answers(
+async def test_a_lock_key_with_a_non_json_value_does_not_break_responses(
     app: ASGIApp, service: FakeService, value: bytes
 ) -> None:
     for prefix in (b"_locks", b"_elections"):
@@ -365,7 +365,7 @@ async def test_an_observer_sees_every_leader(app: ASGIApp, service: FakeService)
         assert told(await client.event()) is None
 
 
-async def test_an_observer_begins_with_the_present_leader(app: ASGIApp) -> None:
+async def test_an_observer_first_gets_the_current_leader(app: ASGIApp) -> None:
     for one in (b"a", b"b"):
         await post(app, b"/elections/n", b'{"lease":"%b"}' % one)
     async with streaming(app, b"/elections/n/observe") as client:
@@ -390,14 +390,16 @@ async def test_an_election_may_be_called_observe(app: ASGIApp) -> None:
         assert (await client.event()).data["leader"]["lease"] == "a"
 
 
-async def test_observing_begins_after_what_is_compacted(app: ASGIApp, service: FakeService) -> None:
+async def test_observing_works_after_a_compaction(app: ASGIApp, service: FakeService) -> None:
     await post(app, b"/elections/n", b'{"lease":"a"}')
     service.append(Compact("c", 1))
     async with streaming(app, b"/elections/n/observe") as client:
         assert told(await client.event()) == "a 1 None"
 
 
-async def test_an_observer_is_told_that_the_node_stops(app: ASGIApp, service: FakeService) -> None:
+async def test_an_observer_is_cancelled_when_the_node_stops(
+    app: ASGIApp, service: FakeService
+) -> None:
     async with streaming(app, b"/elections/n/observe") as client:
         await client.event()
         service.hub.close()

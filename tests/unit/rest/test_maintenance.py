@@ -150,7 +150,7 @@ async def test_a_backup_is_streamed(
     assert backup.is_closed
 
 
-async def test_a_backup_that_breaks_off_is_no_complete_answer(
+async def test_a_truncated_backup_aborts_the_response(
     app: ASGIApp, service: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     backup = FakeBackup(b"x" * 1000, missing=1)
@@ -176,7 +176,7 @@ async def test_a_client_that_leaves_ends_the_backup(
     assert backup.is_closed
 
 
-async def test_head_tells_the_size_of_a_backup(
+async def test_head_returns_the_size_of_a_backup(
     app: ASGIApp, service: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     backup = FakeBackup(b"x" * 1000)
@@ -214,7 +214,7 @@ async def test_a_disk_that_fails_is_logged_and_not_shown(
 # --- Cluster routes --------------------------------------------------------------------------
 
 
-async def test_the_store_is_told_of(app: ASGIApp, service: FakeService) -> None:
+async def test_cluster_info_describes_the_store(app: ASGIApp, service: FakeService) -> None:
     write(service, 3)
     service.append(LeaseGrant("g", "l", 10_000))
     await compact(app, b'{"revision":2}')

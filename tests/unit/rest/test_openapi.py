@@ -122,7 +122,7 @@ def test_every_parameter_and_header_is_described() -> None:
 
 
 @pytest.mark.parametrize(("path", "method", "operation"), list(operations()))
-def test_who_is_not_signed_in_is_told_how_to(
+def test_every_401_documents_www_authenticate(
     path: str, method: str, operation: dict[str, Any]
 ) -> None:
     refusal = operation["responses"].get("401")
@@ -291,7 +291,7 @@ async def test_the_default_type_of_bytes_may_stand_beside_json(app: ASGIApp) -> 
         assert (await call(app, "PUT", b"/key/a", headers=[JSON], body=body)).status == 400
 
 
-async def test_a_cursor_goes_on_beside_the_default_direction(app: ASGIApp) -> None:
+async def test_a_cursor_overrides_the_default_direction(app: ASGIApp) -> None:
     for key in (b"a", b"b"):
         await call(app, "PUT", b"/key/" + key, headers=[JSON], body=b'{"value":1}')
     cursor = (await call(app, "GET", b"/keys?reverse=true&limit=1")).json["cursor"].encode()
@@ -391,7 +391,7 @@ async def test_the_status_is_as_expected(case: Case) -> None:
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
-async def test_every_answer_is_documented(case: Case) -> None:
+async def test_every_response_is_documented(case: Case) -> None:
     if case.method in ("HEAD", "OPTIONS"):
         return
     reply, _ = await run_case(case)

@@ -166,7 +166,7 @@ async def test_a_cursor_fixes_keys_direction_and_revision(app: ASGIApp) -> None:
         assert (reply.status, "another listing" in reply.json["detail"]) == (400, True)
 
 
-async def test_an_empty_cursor_begins(app: ASGIApp) -> None:
+async def test_an_empty_cursor_starts_at_the_first_key(app: ASGIApp) -> None:
     await fill(app, "a")
     assert await names(app, b"?cursor=") == ["a"]
 
@@ -249,7 +249,7 @@ async def test_a_selection_has_a_longest_text(app: ASGIApp, name: bytes, longest
         assert f"{name.decode()} has {longest + 1} bytes" in reply.json["detail"]
 
 
-async def test_a_range_may_begin_and_end_behind_the_longest_key(app: ASGIApp) -> None:
+async def test_range_bounds_may_be_one_byte_longer_than_the_longest_key(app: ASGIApp) -> None:
     first, last = "a" * 64, "b" * 64
     await fill(app, first, last, "c")
     query = f"?start={first}%00&end={last}%00"
@@ -298,7 +298,7 @@ async def test_a_range_is_deleted_at_one_revision(
     assert await names(app) == left
 
 
-async def test_a_limited_deletion_tells_whether_keys_are_left(app: ASGIApp) -> None:
+async def test_a_limited_deletion_reports_whether_keys_are_left(app: ASGIApp) -> None:
     await fill(app, "a1", "a2", "a3", "a4", "b")
     told = [(await delete(app, b"?prefix=a&limit=2")).json for _ in range(3)]
     assert [(answer["deleted"], answer["more"]) for answer in told] == [
@@ -308,7 +308,7 @@ async def test_a_limited_deletion_tells_whether_keys_are_left(app: ASGIApp) -> N
     ]
 
 
-async def test_what_was_deleted_is_told_by_a_node_that_serves_no_more(
+async def test_a_deletion_is_reported_even_if_the_node_then_stops_serving(
     app: ASGIApp, service: FakeService
 ) -> None:
     await fill(app, "a1", "a2")
@@ -380,7 +380,7 @@ async def test_the_store_itself_hears_of_the_range(app: ASGIApp, service: FakeSe
         ("DELETE", b"", 400),
     ],
 )
-async def test_every_answer_is_documented(
+async def test_every_response_is_documented(
     app: ASGIApp, method: str, query: bytes, status: int
 ) -> None:
     await fill(app, "a")
@@ -526,7 +526,9 @@ async def test_a_key_that_never_was_has_none(app: ASGIApp) -> None:
         (b"/history?key=_executed", 403),
     ],
 )
-async def test_what_cannot_be_told(app: ASGIApp, target: bytes, status: int) -> None:
+async def test_invalid_requests_get_their_error_status(
+    app: ASGIApp, target: bytes, status: int
+) -> None:
     assert (await call(app, "GET", target)).status == status
 
 
@@ -616,7 +618,7 @@ async def test_what_makes_no_sense_is_refused(app: ASGIApp, query: bytes, why: s
 # --- offsets ---------------------------------------------------------------------------------
 
 
-async def test_a_page_begins_anywhere(app: ASGIApp) -> None:
+async def test_offset_selects_the_start_of_a_page(app: ASGIApp) -> None:
     await fill(app, "a", *(f"k{number}" for number in range(9)), "z")
     reply = (await keys(app, b"?prefix=k&offset=4&limit=2")).json
     assert [item["key"] for item in reply["items"]] == ["k4", "k5"]

@@ -92,7 +92,7 @@ async def test_a_request_id_must_be_possible(app: ASGIApp, target: bytes) -> Non
         ("POST", b"/cluster/transfer?", "none"),
     ],
 )
-async def test_a_parameter_that_nobody_reads_is_a_mistake(
+async def test_an_unknown_query_parameter_is_rejected(
     app: ASGIApp, method: str, target: bytes, known: str
 ) -> None:
     before = (await call(app, "GET", b"/cluster/members")).json
@@ -183,7 +183,7 @@ async def test_the_log_shows_who_introduced_itself(app: ASGIApp, service: FakeSe
     }
 
 
-async def test_the_log_begins_where_a_snapshot_ends(app: ASGIApp, service: FakeService) -> None:
+async def test_the_log_starts_after_the_snapshot(app: ASGIApp, service: FakeService) -> None:
     for number in range(5):
         service.append(Delete(str(number), b"k"))
     service.first_index = 4

@@ -79,7 +79,7 @@ async def test_names_are_few(method: str, target: bytes, name: str) -> None:
     assert (await span_of(method, target)).name == name
 
 
-async def test_an_unknown_method_is_not_told() -> None:
+async def test_an_unknown_method_is_recorded_as_other() -> None:
     span = await span_of("BREW", b"/key/a")
     assert span.attributes["http.request.method"] == "_OTHER"
 
@@ -149,7 +149,7 @@ async def test_an_exception_ends_it_too() -> None:
         (b"[::1", "127.0.0.1", 8081),
     ],
 )
-async def test_the_server_is_told_as_the_client_named_it(
+async def test_the_server_address_comes_from_the_host_header(
     host: bytes, address: str, port: int | None
 ) -> None:
     spans = RecordedSpans()

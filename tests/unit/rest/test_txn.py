@@ -455,7 +455,7 @@ async def test_the_body_must_be_json(app: ASGIApp) -> None:
         (b"/batch", b" " * 2_000_000, 413),
     ],
 )
-async def test_every_answer_is_documented(
+async def test_every_response_is_documented(
     app: ASGIApp, path: bytes, body: Any, status: int
 ) -> None:
     reply = await post(app, path, body)

@@ -60,7 +60,7 @@ async def test_an_unknown_parameter_is_refused(
     ("path", "method"),
     [found[:2] for found in OPERATIONS if found[1] != "get" and found[0] != "/key/{key}"],
 )
-async def test_a_condition_that_nobody_looks_at_is_refused(
+async def test_an_unsupported_conditional_header_is_rejected(
     app: ASGIApp, service: FakeService, path: str, method: str, header: bytes
 ) -> None:
     before = len(service.log)
@@ -90,7 +90,7 @@ async def test_the_whole_server_has_options(app: ASGIApp) -> None:
 
 
 @pytest.mark.parametrize(("path", "method"), [found[:2] for found in OPERATIONS])
-async def test_caches_keep_no_answer(
+async def test_responses_are_not_cacheable(
     app: ASGIApp, service: FakeService, path: str, method: str
 ) -> None:
     """Browsers would revalidate with the ETag, and show scripts an old revision on a 304.

@@ -46,7 +46,7 @@ async def test_bytes_are_given_back_as_they_came(app: ASGIApp, value: bytes) -> 
     assert reply.headers[b"kvorum-version"] == b"1"
 
 
-async def test_a_json_answer_shows_bytes_in_base64(app: ASGIApp) -> None:
+async def test_a_json_response_has_bytes_in_base64(app: ASGIApp) -> None:
     await put_bytes(app)
     shown = (await call(app, "GET", b"/key/logo")).json
     assert (shown["valueBase64"], shown["contentType"]) == ("iVBORw0KGgoA", "image/png")
@@ -91,7 +91,7 @@ async def test_two_accept_lines_are_one_list(app: ASGIApp) -> None:
     assert (await call(app, "GET", b"/key/logo", headers=headers)).json["contentType"]
 
 
-async def test_a_browser_runs_nothing_that_somebody_stored(app: ASGIApp) -> None:
+async def test_stored_html_is_sandboxed(app: ASGIApp) -> None:
     await put_bytes(app, b"<script>", b"text/html")
     reply = await call(app, "GET", b"/key/logo", headers=[(b"accept", b"text/html")])
     assert reply.body == b"<script>"
@@ -300,7 +300,7 @@ async def test_a_parameter_of_another_method_is_not_ignored(
         ("DELETE", b"prefix=true", "unknown query parameter 'prefix'"),
     ],
 )
-async def test_a_parameter_that_nobody_knows_is_refused(
+async def test_an_unknown_query_parameter_is_rejected(
     app: ASGIApp, method: str, query: bytes, told: str
 ) -> None:
     await put(app, b'{"value":1}')
@@ -335,7 +335,7 @@ async def test_a_write_shows_what_it_replaced(app: ASGIApp) -> None:
     assert "previous" not in (await put(app, b'{"value":1}', b"?previous=false")).json
 
 
-async def test_a_full_store_refuses_with_507(app: ASGIApp, service: FakeService) -> None:
+async def test_a_full_store_returns_507(app: ASGIApp, service: FakeService) -> None:
     service.quota_bytes = KEY_BYTES + 100
     assert (await put(app, b'{"value":"%b"}' % (b"x" * 50))).status == 200
     reply = await call(app, "PUT", b"/key/l", headers=[JSON], body=b'{"value":"%b"}' % (b"x" * 80))
@@ -350,7 +350,7 @@ async def test_a_full_store_refuses_with_507(app: ASGIApp, service: FakeService)
         ("PATCH", b"/key/zero", b'{"oldValue":0,"newValue":"%b"}' % (b"x" * 398)),
     ],
 )
-async def test_a_value_that_does_not_fit_is_told_how_much_is_used(
+async def test_a_quota_error_reports_the_usage(
     app: ASGIApp, service: FakeService, method: str, path: bytes, body: bytes
 ) -> None:
     service.quota_bytes = 1500
@@ -396,7 +396,7 @@ async def test_the_numbers_are_in_the_quotas_unit(
 
 
 @pytest.mark.parametrize(("is_full", "value_bytes"), [(True, None), (True, 9), (False, 5 << 20)])
-async def test_a_smaller_quota_of_the_leader_is_told(
+async def test_a_quota_error_mentions_the_smaller_quota_of_the_leader(
     service: FakeService, is_full: bool, value_bytes: int | None
 ) -> None:
     store = replace(service.store_info(), size_bytes=1 << 20, quota_bytes=95 << 20, is_full=is_full)
@@ -407,14 +407,14 @@ async def test_a_smaller_quota_of_the_leader_is_told(
     )
 
 
-async def test_an_alarm_that_was_raised_by_hand_is_told(service: FakeService) -> None:
+async def test_a_quota_error_mentions_a_manually_raised_alarm(service: FakeService) -> None:
     info = service.store_info()
     store = replace(info, size_bytes=1, quota_bytes=95 << 20, is_full=True, alarms=(1,))
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
     assert "NOSPACE alarm" in quota_detail(outcome.message, store)
 
 
-async def test_without_a_quota_of_its_own_a_node_tells_no_numbers(
+async def test_a_quota_error_has_no_numbers_without_a_local_quota(
     app: ASGIApp, service: FakeService
 ) -> None:
     service.quota_bytes = KEY_BYTES

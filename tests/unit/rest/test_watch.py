@@ -38,7 +38,9 @@ def delete(service: FakeService, key: str) -> None:
     assert service.append(Delete(service.new_request_id(), key.encode()))[0].success
 
 
-async def test_a_stream_begins_with_where_it_stands(app: ASGIApp, service: FakeService) -> None:
+async def test_a_stream_starts_with_the_current_revision(
+    app: ASGIApp, service: FakeService
+) -> None:
     put(service, "a")
     async with streaming(app, b"/watch?prefix=") as client:
         assert client.status == 200
@@ -58,9 +60,7 @@ async def test_the_first_event_says_when_to_connect_again(app: ASGIApp) -> None:
         assert (await client.received()).startswith(b"retry: 1000\n")
 
 
-async def test_changes_are_told_with_their_revision_as_id(
-    app: ASGIApp, service: FakeService
-) -> None:
+async def test_change_events_have_their_revision_as_id(app: ASGIApp, service: FakeService) -> None:
     async with streaming(app, b"/watch?prefix=c") as client:
         await client.event()
         put(service, "colour", b'{"a":\n1}')
@@ -88,7 +88,7 @@ async def test_changes_are_told_with_their_revision_as_id(
         )
 
 
-async def test_bytes_and_leases_are_told(app: ASGIApp, service: FakeService) -> None:
+async def test_events_include_bytes_and_leases(app: ASGIApp, service: FakeService) -> None:
     service.append(LeaseGrant("g", "worker-7", 10_000))
     async with streaming(app, b"/watch?key=photo") as client:
         await client.event()
@@ -100,7 +100,9 @@ async def test_bytes_and_leases_are_told(app: ASGIApp, service: FakeService) -> 
     assert "value" not in event
 
 
-async def test_previous_values_are_told_on_request(app: ASGIApp, service: FakeService) -> None:
+async def test_events_include_previous_values_on_request(
+    app: ASGIApp, service: FakeService
+) -> None:
     async with streaming(app, b"/watch?key=k&previous=true") as client:
         await client.event()
         put(service, "k", b"1")
@@ -169,7 +171,7 @@ async def test_keys_are_selected(
         assert [(await client.event()).data["events"][0]["key"] for _ in keys] == keys
 
 
-async def test_a_stream_can_begin_in_the_past(app: ASGIApp, service: FakeService) -> None:
+async def test_a_stream_can_start_at_a_past_revision(app: ASGIApp, service: FakeService) -> None:
     for _ in range(5):
         put(service, "k")
     async with streaming(app, b"/watch?key=k&fromRevision=4") as client:
@@ -203,9 +205,7 @@ async def test_short_changes_that_wait_are_sent_together(
     assert max(sent_bytes) < 110_000
 
 
-async def test_a_reader_that_connects_again_goes_on_behind_its_last_event(
-    app: ASGIApp, service: FakeService
-) -> None:
+async def test_a_reconnect_resumes_after_last_event_id(app: ASGIApp, service: FakeService) -> None:
     for _ in range(5):
         put(service, "k")
     header = (b"last-event-id", b"3")
@@ -247,7 +247,7 @@ async def test_a_heartbeat_moves_the_id_along_with_the_store() -> None:
 
 
 @in_virtual_time
-async def test_bookmarks_tell_up_to_where_everything_was_sent() -> None:
+async def test_bookmarks_carry_the_revision_reached() -> None:
     service = FakeService()
     app = app_of(service)
     async with streaming(app, b"/watch?key=k&heartbeatSeconds=1&bookmarks=true") as client:
@@ -295,7 +295,7 @@ async def test_a_node_that_stops_ends_its_streams_at_once(
     assert (await call(app, "GET", b"/watch?key=k")).status == 503
 
 
-async def test_whoever_reads_too_slowly_is_told_where_to_go_on() -> None:
+async def test_a_slow_reader_is_cancelled_with_a_resume_revision() -> None:
     service = FakeService(watch_buffer_events_max=100)
     app = app_of(service)
     async with streaming(app, b"/watch?prefix=") as client:
@@ -379,7 +379,7 @@ async def test_no_more_watches_than_allowed() -> None:
     assert reply.headers[b"retry-after"] == b"1"
 
 
-async def test_a_node_that_serves_nobody_says_so(app: ASGIApp, service: FakeService) -> None:
+async def test_a_node_that_stopped_serving_returns_503(app: ASGIApp, service: FakeService) -> None:
     service.raised = NoLeader("this node stopped serving")
     reply = await call(app, "GET", b"/watch?key=k")
     assert (reply.status, reply.json["error"]) == (503, "this node stopped serving")
@@ -432,7 +432,7 @@ class Recorder:
         self.seen.append((route, method, status))
 
 
-async def test_a_stream_is_observed_when_it_begins(service: FakeService) -> None:
+async def test_a_stream_is_recorded_in_metrics_when_it_opens(service: FakeService) -> None:
     recorder = Recorder()
     app = create_app(
         auth_disabled(service), OPTIONS, registry=CollectorRegistry(), observer=recorder
@@ -448,7 +448,7 @@ async def test_a_stream_is_observed_when_it_begins(service: FakeService) -> None
     ("query", "headers"),
     [(b"&fromRevision=3", []), (b"", [(b"last-event-id", b"2")]), (b"&fromRevision=99999", [])],
 )
-async def test_a_watch_cannot_begin_in_the_future(
+async def test_a_watch_cannot_start_at_a_future_revision(
     app: ASGIApp, service: FakeService, query: bytes, headers: list[tuple[bytes, bytes]]
 ) -> None:
     await call(app, "PUT", b"/key/a", body=b'{"value":1}')
@@ -458,7 +458,7 @@ async def test_a_watch_cannot_begin_in_the_future(
 
 
 @in_virtual_time
-async def test_a_quiet_watch_is_told_a_new_id_before_its_own_is_forgotten() -> None:
+async def test_an_idle_watch_gets_a_new_event_id_before_compaction_passes_it() -> None:
     service = FakeService()
     put(service, "k")
     app = app_of(service)
@@ -513,7 +513,7 @@ def test_watchers_of_one_form_share_their_frames() -> None:
     assert EventFormat(preview=5).cache(frames) is not EventFormat(preview=6).cache(frames)
 
 
-def test_forms_that_nobody_uses_are_forgotten() -> None:
+def test_unused_frame_caches_are_evicted() -> None:
     frames: dict[tuple[bool, int], FrameCache] = {}
     usual, seldom, used = (
         form.cache(frames)

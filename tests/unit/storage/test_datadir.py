@@ -154,7 +154,7 @@ def test_a_refused_directory_is_not_left_locked(tmp_path: Path) -> None:
     opened(tmp_path).close()
 
 
-def test_second_process_is_refused_and_told_by_whom(tmp_path: Path) -> None:
+def test_a_second_process_is_rejected_with_the_pid_of_the_first(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     script = (
         "import sys; from pathlib import Path\n"
@@ -263,7 +263,7 @@ def test_a_crash_at_any_step_of_the_first_start_is_harmless(keep: bool) -> None:
 FORMER = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": ["localhost:8001"]}'
 
 
-def test_an_identity_of_format_1_is_written_anew(tmp_path: Path) -> None:
+def test_an_identity_of_format_1_is_upgraded(tmp_path: Path) -> None:
     """Format 1 used the address as the member ID and had no UID."""
     opened(tmp_path).close()
     (tmp_path / "identity.json").write_bytes(FORMER)

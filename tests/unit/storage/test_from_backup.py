@@ -42,7 +42,7 @@ async def check_restored(fs: MemoryFileSystem, blocks: Sequence[bytes] = BLOCKS)
 
 
 @pytest.mark.parametrize("present", [(), ("LOCK",), ("lost+found", "LOCK")])
-async def test_a_node_starts_from_it_and_goes_on(present: Sequence[str]) -> None:
+async def test_a_node_starts_from_a_restored_directory_and_appends(present: Sequence[str]) -> None:
     fs = MemoryFileSystem()
     if present:
         fs.make_directory(DATA)

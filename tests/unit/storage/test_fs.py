@@ -174,7 +174,7 @@ def test_so_are_those_that_refuse_them_late(
 
 
 @pytest.mark.parametrize("number", [errno.EINVAL, errno.EROFS])
-def test_files_that_nobody_can_write_need_no_sync(
+def test_files_on_a_read_only_file_system_need_no_sync(
     number: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def refuse(_fd: int) -> None:

@@ -135,7 +135,7 @@ async def test_a_snapshot_that_is_loaded_gives_its_room_to_the_log(
     await snapshots.close()
 
 
-async def test_a_log_that_begins_anew_gets_the_room_of_a_snapshot_received_in_part(
+async def test_resetting_the_log_reclaims_the_space_of_a_partial_snapshot(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
     """Writing the new base needs a segment during start-up, before any other task runs."""
@@ -188,7 +188,7 @@ async def test_a_snapshot_received_in_part_gives_its_room_to_a_new_format_level(
 
 
 @pytest.mark.parametrize("number", [errno.ENOSPC, errno.EDQUOT])
-async def test_room_that_somebody_else_made_is_used(
+async def test_space_freed_by_another_task_is_used(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker], number: int
 ) -> None:
     """A snapshot that also hit the full disk may be deleted before the log asks for space."""
@@ -268,7 +268,7 @@ async def test_no_snapshot_is_read_to_its_end_while_the_log_waits(
     assert await store.received(snapshot)
 
 
-def test_the_log_does_not_wait_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reclaiming_space_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(worker_module, "RECLAIM_TIMEOUT_S", 0.01)
     files = SpaceReclaimer()
     assert not files.reclaim()

@@ -61,7 +61,7 @@ def damaged(fs: MemoryFileSystem, segment: int, offset: int) -> Path:
     return path
 
 
-def test_a_sound_log_is_told_as_recovery_reads_it() -> None:
+def test_an_intact_log_is_listed_as_recovery_reads_it() -> None:
     fs = a_log(until=20, snapshots=())
     assert indexes(fs) == list(range(1, 21))
     assert damage(fs) == []
@@ -88,7 +88,7 @@ def test_an_empty_log_is_sound() -> None:
     assert verdict(fs).recovered is not None
 
 
-def test_behind_damage_it_goes_on() -> None:
+def test_listing_continues_after_damage() -> None:
     fs = a_log(until=20)
     path = damaged(fs, 0, 1100)  # inside the first record
     assert indexes(fs) == list(range(2, 21))

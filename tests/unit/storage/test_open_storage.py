@@ -215,7 +215,7 @@ async def installed(fs: MemoryFileSystem, storage: Opened) -> None:
     await storage.close()
 
 
-async def test_an_installed_snapshot_begins_the_log_anew() -> None:
+async def test_an_installed_snapshot_resets_the_log() -> None:
     fs = await with_entries(until=9)
     storage = await opened(fs)
     await installed(fs, storage)

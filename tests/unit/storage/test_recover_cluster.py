@@ -292,7 +292,7 @@ async def test_an_older_release_must_be_upgraded_first() -> None:
         rescued(fs)
 
 
-async def test_a_full_disk_is_told_and_can_be_tried_again() -> None:
+async def test_a_full_disk_is_reported_and_recovery_can_be_retried() -> None:
     fs = await survivor()
 
     def fault(operation: str, path: Path) -> None:
@@ -307,7 +307,7 @@ async def test_a_full_disk_is_told_and_can_be_tried_again() -> None:
     check_new_cluster(await reopened(fs))
 
 
-async def test_a_log_that_was_cut_short_is_taken_by_nobody_else(
+async def test_an_interrupted_recovery_leaves_a_truncated_log_rejected(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """If recovery is interrupted before the new cluster exists, the log is still rejected."""

@@ -458,7 +458,7 @@ def test_a_released_log_continues_its_snapshot() -> None:
         assert not found.void
 
 
-def test_a_released_log_refuses_an_older_snapshot() -> None:
+def test_a_released_log_rejects_an_older_snapshot() -> None:
     fs = released(committed(30, commit=20), 20)
     first = int(segments(fs)[0].stem, 16)
     with pytest.raises(CorruptLog, match=f"ends with entry {first - 1}, but .* entry {first - 2}"):

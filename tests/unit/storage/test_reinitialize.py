@@ -56,7 +56,7 @@ async def check_all_there(fs: MemoryFileSystem, path: Path, member_id: str = OLD
     assert len([n for n in fs.names(path / "snapshots") if n.endswith(".snap")]) == 2
 
 
-async def test_it_is_as_an_empty_one_and_the_former_is_kept() -> None:
+async def test_the_directory_is_reset_and_the_old_data_archived() -> None:
     fs = await former_member()
     reinitialize(fs)
     await check_new(fs)
@@ -74,7 +74,7 @@ async def test_only_one_former_life_is_kept() -> None:
     assert not fs.names(DATA / f"former-{OLD}" / "wal")
 
 
-async def test_what_somebody_else_put_there_stays() -> None:
+async def test_foreign_files_in_an_archive_are_kept() -> None:
     fs = await former_member()
     reinitialize(fs)
     notes = DATA / f"former-{OLD}" / "notes.txt"
@@ -117,7 +117,7 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-async def test_so_does_a_second_crash_while_the_first_is_mended(seed: int) -> None:
+async def test_a_second_crash_during_crash_recovery_loses_nothing(seed: int) -> None:
     for step in range(200):
         fs = await former_member()
         fs.fault = cut_after(20 + 4 * seed)
@@ -162,7 +162,7 @@ async def test_an_earlier_life_goes_only_when_the_new_one_is_durable(seed: int) 
     raise AssertionError("it has fewer steps")
 
 
-async def test_a_full_disk_is_told_and_can_be_tried_again() -> None:
+async def test_a_full_disk_is_reported_and_the_reset_can_be_retried() -> None:
     fs = await former_member()
 
     def fault(operation: str, path: Path) -> None:
@@ -189,7 +189,7 @@ async def test_former_data_are_not_mixed_with_those_of_another_copy() -> None:
     assert OLD in fs.read(DATA / "identity.json").decode()
 
 
-async def test_one_that_is_half_anew_is_not_rescued() -> None:
+async def test_a_half_reinitialized_directory_cannot_be_recovered() -> None:
     fs = await former_member()
     fs.fault = cut_after(19)
     with pytest.raises(PowerCut):

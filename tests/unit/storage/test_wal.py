@@ -237,7 +237,7 @@ async def test_a_cancelled_append_still_happens(worker: Worker) -> None:
     assert recover(fs, WAL).entries == [entry(1), entry(2)]
 
 
-async def test_close_finishes_what_is_queued_and_refuses_more(worker: Worker) -> None:
+async def test_close_finishes_queued_writes_and_rejects_new_ones(worker: Worker) -> None:
     fs = new_log()
     wal = opened(fs, worker)
     queued = wal.append(None, [entry(1)])
@@ -285,7 +285,7 @@ def first_entry_of(fs: MemoryFileSystem, path: Path) -> int:
     return int(path.stem, 16)
 
 
-async def test_segments_are_removed_one_after_the_other(worker: Worker) -> None:
+async def test_segment_removals_are_synced_one_at_a_time(worker: Worker) -> None:
     """Each removal is synced before the next, so that a crash cannot leave a gap."""
     fs = new_log()
     wal = await filled(fs, worker, 12)

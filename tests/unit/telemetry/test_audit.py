@@ -23,7 +23,7 @@ def lines(file: Path) -> list[Any]:
     return [json.loads(line) for line in file.read_text().splitlines()]
 
 
-def test_a_line_tells_who_did_what(tmp_path: Path) -> None:
+def test_a_line_records_the_user_operation_and_keys(tmp_path: Path) -> None:
     file = tmp_path / "audit.jsonl"
     log = AuditLog(str(file), "Node-1", AuditMetrics(CollectorRegistry()), now_s=lambda: 1.25)
     log.tell(event("a"))
@@ -77,7 +77,7 @@ def test_a_file_that_is_moved_is_followed_by_a_new_one(tmp_path: Path) -> None:
     assert [line["keys"] for line in lines(file)] == [["b"]]
 
 
-def test_lost_lines_are_told_now_and_then(caplog: pytest.LogCaptureFixture) -> None:
+def test_dropped_lines_are_logged_periodically(caplog: pytest.LogCaptureFixture) -> None:
     now_s = 1e9
     metrics = AuditMetrics(CollectorRegistry())
     log = AuditLog("/dev/full", "n", metrics, now_s=lambda: now_s, waiting_bytes_max=0)
@@ -114,7 +114,7 @@ def test_one_pipe_for_it_and_the_nodes_own_log_is_warned_of(
     assert "dropping lines" in caplog.text
 
 
-def test_a_full_disk_stops_nobody_and_lost_lines_are_counted(tmp_path: Path) -> None:
+def test_a_full_disk_does_not_block_and_dropped_lines_are_counted(tmp_path: Path) -> None:
     metrics = AuditMetrics(CollectorRegistry())
     log = AuditLog("/dev/full", "n", metrics, waiting_bytes_max=1000)
     for number in range(100_000):

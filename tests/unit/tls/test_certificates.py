@@ -74,7 +74,7 @@ async def test_a_new_pair_is_in_force_for_connections_from_then_on(tmp_path: Pat
     assert 90 <= found.lifetime_s / DAY_S < 91
 
 
-def test_a_certificate_ends_with_the_authority_that_signed_it(tmp_path: Path) -> None:
+def test_a_certificate_expires_with_the_ca_that_signed_it(tmp_path: Path) -> None:
     """Unrelated CAs in the bundle and older certificates of the same CA do not count."""
     own, other = Authority(tmp_path, "own"), Authority(tmp_path, "other")
     authorities = tmp_path / "authorities.crt"
@@ -130,7 +130,7 @@ async def test_a_pair_that_does_not_fit_leaves_the_old_one_in_force(
         PermissionError(13, "Permission denied"),
     ],
 )
-async def test_whatever_a_library_says_of_a_new_pair_the_node_goes_on(
+async def test_any_error_during_a_reload_keeps_the_old_certificate(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
 ) -> None:
     authority = Authority(tmp_path)
@@ -201,7 +201,7 @@ async def test_a_valid_certificate_is_not_replaced_by_one_that_is_not(
     assert "keeping the previous certificate" in told[0]
 
 
-async def test_an_old_authority_beside_a_new_certificate_does_not_matter(tmp_path: Path) -> None:
+async def test_an_expired_certificate_in_the_chain_does_not_block_a_reload(tmp_path: Path) -> None:
     """Cross-signed chains can contain an expired certificate."""
     authority = Authority(tmp_path)
     ended = authority.node(days=0).certificate.read_bytes()
@@ -254,7 +254,7 @@ async def test_a_nodes_own_certificate_has_to_be_for_its_address(
     assert misnamed.context(0) is not context, "neither is better"
 
 
-async def test_a_nodes_own_certificate_has_to_be_by_an_authority_of_the_nodes(
+async def test_a_node_certificate_must_be_signed_by_a_peer_ca(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     """This includes a CA rotation, during which two CAs are trusted."""
@@ -289,7 +289,7 @@ def test_nodes_trust_certificates_of_ordinary_recipes(
     assert caplog.messages == []
 
 
-def test_an_authority_between_belongs_into_the_certificates_file(
+def test_an_intermediate_ca_must_be_in_the_certificate_file(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     root = Authority(tmp_path, "root")
@@ -316,7 +316,7 @@ def test_an_intermediate_ca_alone_is_trusted_but_not_its_sibling(
     assert len(caplog.messages) == 1
 
 
-async def test_nodes_may_have_other_authorities_than_their_certificates(
+async def test_a_certificate_from_another_ca_only_causes_a_warning(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     """The peers' CA files decide then, and this node cannot see them."""
@@ -329,7 +329,7 @@ async def test_nodes_may_have_other_authorities_than_their_certificates(
     assert (found.context(0) is context, found.failures) == (False, 0)
 
 
-async def test_an_authority_is_removed_though_the_own_certificate_is_by_it(
+async def test_a_ca_can_be_removed_although_it_signed_the_own_certificate(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     old, new = Authority(tmp_path, "old"), Authority(tmp_path, "new")

@@ -134,7 +134,7 @@ async def test_both_are_served_on_one_port(authority: Authority) -> None:
         assert secret.transport.get_extra_info("ssl_object").selected_alpn_protocol() == "echo"
 
 
-async def test_plain_text_is_told_where_tls_is_required(authority: Authority) -> None:
+async def test_plain_text_gets_an_error_when_tls_is_required(authority: Authority) -> None:
     async with listening(authority, takes_plain=False) as port, asyncio.timeout(10):
         async with port.open() as (reader, writer):
             writer.write(b"hello")
@@ -226,7 +226,7 @@ async def test_a_node_that_dials_checks_the_name(authority: Authority) -> None:
             await dial(Client, "127.0.0.1", port.number, context=context, name="other")
 
 
-async def test_a_node_that_dials_plain_text_is_told(authority: Authority) -> None:
+async def test_dialling_a_plain_text_server_raises_an_ssl_error(authority: Authority) -> None:
     def answer(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
         writer.close()
@@ -272,7 +272,7 @@ class Loop:
         callback()
 
 
-def test_they_take_their_share_and_the_newest_goes_on_first() -> None:
+def test_handshakes_are_time_sliced_and_the_newest_runs_first() -> None:
     loop = Loop()
     taken = [loop.handshakes.take(loop.step(number)) for number in range(8)]
     assert taken == [True] * 3 + [False] * 5
@@ -294,7 +294,7 @@ def test_a_client_that_left_costs_nothing() -> None:
     assert loop.done == [0, 1, 2, 3]
 
 
-def test_nothing_is_left_behind_when_nobody_comes() -> None:
+def test_no_timer_remains_when_no_handshake_waits() -> None:
     loop = Loop()
     loop.handshakes.take(loop.step(0))
     loop.go_on()

@@ -56,7 +56,7 @@ async def test_an_oversized_message_is_dropped(outbox: Outbox) -> None:
     assert len(outbox) == 0
 
 
-async def test_takes_up_to_the_limit_but_at_least_one(outbox: Outbox) -> None:
+async def test_take_respects_the_byte_limit_but_returns_at_least_one(outbox: Outbox) -> None:
     for ticket in range(4):
         assert outbox.offer(propose(1_000, ticket)) is None
     size = message_bytes(propose(1_000))

@@ -79,7 +79,7 @@ def test_the_newest_are_kept_and_nothing_else_is_touched(kvorum: CommandLine, pl
     assert told["kept"] == 3
 
 
-def test_all_are_kept_unless_told_otherwise(kvorum: CommandLine, place: Path) -> None:
+def test_all_backups_are_kept_without_the_keep_option(kvorum: CommandLine, place: Path) -> None:
     (former,) = old(place, "kvorum-20200101T000000Z-r1.snapshot")
     told = kvorum("backup", str(place), "-o", "json").json
     assert former.exists()

@@ -107,7 +107,7 @@ def test_one_that_may_not_be_removed_is_a_warning(kvorum: CommandLine, bucket: T
         (Fault("GET", "/kvorum-2", change=lambda body: body[:-1]), "differs from what was"),
     ],
 )
-def test_what_goes_wrong_is_told_and_leaves_nothing(
+def test_an_object_store_fault_is_reported_and_leaves_no_object(
     kvorum: CommandLine,
     bucket: TestBucket,
     fault: Fault,
@@ -292,7 +292,7 @@ def test_a_token_service_that_is_down(
     assert TOKEN not in ran.err
 
 
-def test_something_else_answers(
+def test_an_endpoint_that_is_no_object_store_is_reported(
     kvorum: CommandLine, node: NodeProcess, server: S3Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("S3_ENDPOINT", f"http://{node.environ['REST_ADDRESS']}")

@@ -131,7 +131,9 @@ class TestLock:
                 ended(lock)
         assert tokens[0] < tokens[1]
 
-    def test_one_after_the_other(self, kvorum: CommandLine, name: str, tmp_path: Path) -> None:
+    def test_a_waiter_runs_its_command_after_the_holder_releases(
+        self, kvorum: CommandLine, name: str, tmp_path: Path
+    ) -> None:
         """A waiter acquires the lock when the holder releases it."""
         log = tmp_path / "log"
         program = f"print('x', file=open({str(log)!r}, 'a'))"

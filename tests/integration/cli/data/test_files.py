@@ -131,7 +131,9 @@ class TestImport:
         kvorum("import", str(path), "--prefix", own + "x", "--format", "json")
         assert keys(kvorum, own + "x") == {"key": "a", "value": 1}
 
-    def test_what_was_assumed_is_told(self, kvorum: CommandLine, own: str) -> None:
+    def test_the_guessed_format_is_reported_if_no_line_is_valid(
+        self, kvorum: CommandLine, own: str
+    ) -> None:
         ran = kvorum("import", "-", "--prefix", own, stdin=b"A=1\n", code=1)
         assert (
             "kvorum: - was read as jsonl; set the format with --format "
@@ -214,7 +216,7 @@ class TestImport:
 
     @pytest.mark.parametrize("indent", [None, 2])
     @pytest.mark.parametrize("options", [[], ["--format", "json"], ["--format", "jsonl"]])
-    def test_an_answer_of_a_node(
+    def test_an_api_response_is_rejected_as_input(
         self, kvorum: CommandLine, own: str, tmp_path: Path, options: list[str], indent: int | None
     ) -> None:
         """The input comes from `curl $NODE/keys`, piped or in a file without an extension."""
@@ -239,7 +241,7 @@ class TestImport:
         assert ran.err == "kvorum: line 2: expected NAME=value: what is this\n"
 
     @pytest.mark.parametrize("file", UNREADABLE)
-    def test_a_file_that_cannot_be_read_to_its_end_is_not_begun(
+    def test_a_file_with_a_fatal_error_imports_nothing(
         self, kvorum: CommandLine, own: str, tmp_path: Path, file: str
     ) -> None:
         raw, words = UNREADABLE[file]
@@ -290,7 +292,7 @@ class TestInterruptedImport:
         assert told.startswith("kvorum: stopped; the same command continues after the first ")
         return int(told.split()[-2])
 
-    def test_goes_on_where_it_stopped(self, kvorum: CommandLine, own: str, path: Path) -> None:
+    def test_resumes_at_the_saved_position(self, kvorum: CommandLine, own: str, path: Path) -> None:
         done = self.interrupted(kvorum, own, path)
         assert 0 < done < 5000
         first = kvorum("get", own + "00000", "-o", "json").json["version"]
@@ -315,7 +317,7 @@ class TestInterruptedImport:
         assert kvorum("ls", own, "--count").out == "5000\n"
 
     @pytest.mark.parametrize("left", ["a", "b", ""])
-    def test_goes_on_if_some_of_the_last_keys_are_left(
+    def test_resumes_if_some_of_the_last_keys_still_exist(
         self, kvorum: CommandLine, own: str, tmp_path: Path, left: str
     ) -> None:
         """The resume check ignores keys that were rejected or skipped for having a lease."""

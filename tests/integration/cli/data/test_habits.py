@@ -56,7 +56,9 @@ class TestRequestId:
         warning = f"kvorum: request ID {name} was already used: this is the result of the earlier"
         assert again.err.startswith(warning) is (words[0] != "lease")
 
-    def test_a_refusal_that_is_repeated_says_so(self, kvorum: CommandLine, own: str) -> None:
+    def test_a_replayed_rejection_is_reported_as_a_replay(
+        self, kvorum: CommandLine, own: str
+    ) -> None:
         kvorum("put", own, "1")
         words = ("put", own, "2", "--if-absent", "--request-id", own.strip("/"))
         assert "was already used" not in kvorum(*words, code=4).err

@@ -56,7 +56,7 @@ class TestPutAndGet:
         assert kvorum("put", own + "a", word, "--string").err == ""
         assert kvorum("put", own + "a", '{"a": 1}').err == ""
 
-    def test_refusals_in_words_of_the_command_line(
+    def test_errors_use_the_terms_of_the_command_line(
         self, kvorum: CommandLine, own: str, tmp_path: Path
     ) -> None:
         large = tmp_path / "large"
@@ -210,7 +210,7 @@ class TestFolders:
         assert told[2] == {"prefix": f"{filled}b/", "keys": 2}
         assert told[3]["key"] == f"{filled}c"
 
-    def test_a_level_of_several_answers(self, kvorum: CommandLine, own: str) -> None:
+    def test_a_listing_can_span_several_pages(self, kvorum: CommandLine, own: str) -> None:
         names = [f"{own}{number:04}{'/x' * (number % 2)}" for number in range(1500)]
         lines = "".join(f'{{"key": "{name}", "value": 1}}\n' for name in names)
         kvorum("import", "-", "--batch", "500", stdin=lines.encode())
@@ -235,7 +235,7 @@ def full_disk() -> int:
 
 
 class TestDelete:
-    def test_each_key_by_itself(self, kvorum: CommandLine, own: str) -> None:
+    def test_several_keys_are_deleted_independently(self, kvorum: CommandLine, own: str) -> None:
         for name in "ac":
             kvorum("put", own + name, "1")
         ran = kvorum("del", own + "a", own + "b", own + "c", code=3)

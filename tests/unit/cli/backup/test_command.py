@@ -58,7 +58,7 @@ def test_or_another_node(node: FakeNode, backup: bytes, tmp_path: Path) -> None:
         assert (behind.downloads, node.downloads) == (1, 1)
 
 
-def test_without_a_leader_nobody_vouches_for_it(node: FakeNode, tmp_path: Path) -> None:
+def test_no_backup_is_downloaded_without_a_leader(node: FakeNode, tmp_path: Path) -> None:
     node.has_leader = False
     ran = CommandLine(node.url)("backup", str(tmp_path), "--timeout", "300ms", code=5)
     assert ran.err.startswith("kvorum: gave up after")

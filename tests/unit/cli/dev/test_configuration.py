@@ -57,7 +57,7 @@ def test_ports_in_use_are_left_alone(tmp_path: Path, taken: str) -> None:
     assert settings.etcd_address == "localhost:2479"
 
 
-def test_with_users_it_begins_closed(tmp_path: Path) -> None:
+def test_the_users_option_creates_a_private_root_password(tmp_path: Path) -> None:
     files, _ = generated_files(tmp_path / "dev", 3, lambda _: False, has_users=True)
     nodes = plan_nodes(files, {})
     password = tmp_path / "dev" / "users" / "root"

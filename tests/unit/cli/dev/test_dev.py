@@ -106,7 +106,7 @@ async def test_logs_are_for_people_and_the_previous_one_is_kept(
     assert old.with_name("Node-1.log.old").read_text() == "the run before\n"
 
 
-async def test_death_of_a_node_is_reported_and_the_others_go_on(
+async def test_a_killed_node_is_reported_and_the_others_keep_running(
     fakes: Directory, start_dev: StartDev
 ) -> None:
     dev = await start_dev()

@@ -114,9 +114,7 @@ class TestVerdicts:
             (INFINITE, Level.UNFIT, "p99 too high to measure"),
         ],
     )
-    def test_a_number_is_told_with_its_threshold(
-        self, seconds: float, level: Level, words: str
-    ) -> None:
+    def test_a_rating_names_its_threshold(self, seconds: float, level: Level, words: str) -> None:
         finding = rated(DISK, "disk", seconds)
         assert finding.level is level
         assert words in finding.text
@@ -190,7 +188,7 @@ class TestDisk:
         assert file_system_of(Path(directory), "") == ""
 
 
-async def test_failures_are_counted_and_the_first_is_told() -> None:
+async def test_failures_are_counted_and_the_first_is_reported() -> None:
     calls = itertools.count()
 
     async def operation(number: int) -> object:
@@ -326,7 +324,7 @@ class TestCommand:
         assert ran.out == ""
         assert words in ran.err
 
-    def test_nobody_to_measure(self) -> None:
+    def test_an_unreachable_endpoint_exits_as_unavailable(self) -> None:
         with dead_endpoint() as endpoint:
             ran = self.kvorum("check", "--endpoint", endpoint, "--timeout", "200ms", code=5)
         assert ran.out == ""

@@ -33,7 +33,7 @@ def status(**changes: object) -> ClusterStatus:
     return msgspec.convert(documented() | changes, ClusterStatus)
 
 
-def test_one_endpoint_tells_of_all() -> None:
+def test_one_endpoint_gives_the_status_of_all_members() -> None:
     picture = Overview.of(ClusterSample(tuple(samples_of(status(), "http://h:8081"))))
     assert {row.name: row.state for row in picture.rows} == {
         "Node-1": Health.OK,
@@ -47,7 +47,7 @@ def test_one_endpoint_tells_of_all() -> None:
     assert "Node-3 voter silent - - 7 - - - - -" in lines
 
 
-def test_whoever_is_asked_speaks_for_himself() -> None:
+def test_each_queried_node_is_shown_with_its_own_report() -> None:
     first = samples_of(status(), "http://h:8081")
     second = samples_of(status(nodeId="Node-2"), "http://h:8082")
     nodes = list(unique_samples([*first, *second, dead(3)]))
@@ -77,14 +77,14 @@ def test_who_was_asked_earlier_is_not_behind() -> None:
     assert Kind.LAGGING not in {alarm.kind for alarm in picture.alarms}
 
 
-def test_who_is_behind_by_its_own_account_is_told() -> None:
+def test_the_lag_that_a_node_reports_raises_an_alarm() -> None:
     second = samples_of(told_later(0, lag=81), "http://h:8082")
     first = samples_of(status(), "http://h:8081")
     picture = Overview.of(ClusterSample(tuple(unique_samples([*first, *second]))))
     assert "Node-2 is 81 entries behind" in {alarm.text for alarm in picture.alarms}
 
 
-def test_a_voter_whose_disk_stands_still_does_not_count_as_well() -> None:
+def test_a_voter_with_a_stalled_disk_is_not_healthy() -> None:
     members = [member | {"isDiskStalled": member["name"] == "Node-2"} for member in told_members()]
     picture = Overview.of(
         ClusterSample(tuple(samples_of(status(members=members), "http://h:8081")))

@@ -93,7 +93,7 @@ class TestWell:
 
 
 class TestAlarms:
-    def test_nobody_answers(self) -> None:
+    def test_all_endpoints_unreachable(self) -> None:
         sample = ClusterSample((dead(1), dead(2)))
         assert set(kinds(sample)) == {Kind.UNREACHABLE}
         assert exit_of(Overview.of(sample)) is Exit.UNAVAILABLE

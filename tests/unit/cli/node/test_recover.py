@@ -101,7 +101,7 @@ def test_without_the_nodes_name_nothing_happens(
     assert identity(fs) == before
 
 
-def test_wrong_data_are_told_of_before_the_question(fs: MemoryFileSystem) -> None:
+def test_a_state_mismatch_is_shown_before_the_confirmation_prompt(fs: MemoryFileSystem) -> None:
     mark = b'{"member_id": "localhost:8001", "index": 30}'
     write_file(fs, DIRECTORY / "mismatch.json", mark)
     before = identity(fs)

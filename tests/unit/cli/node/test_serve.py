@@ -116,7 +116,7 @@ def test_every_host_name_makes_a_name(host: str, name: str) -> None:
     assert started({"SELF_ID": name, "OTHER_NODES": ""}, io.StringIO()).self_id == name
 
 
-def test_other_places_are_told_as_they_are() -> None:
+def test_the_banner_shows_a_custom_address_and_data_directory() -> None:
     stderr = Terminal()
     started({"REST_ADDRESS": "0.0.0.0:9000", "DATA_DIR": "/srv/kv"}, stderr)
     assert "kvorum get greeting --endpoint http://localhost:9000" in stderr.getvalue()

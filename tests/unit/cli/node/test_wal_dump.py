@@ -88,7 +88,7 @@ def a_directory() -> MemoryFileSystem:
     return asyncio.run(make())
 
 
-def test_everything_is_told_in_its_order() -> None:
+def test_identity_entries_and_verdict_are_printed_in_order() -> None:
     run = dumped(a_directory())
     assert (run.code, run.err) == (0, "")
     lines = run.out.splitlines()
@@ -145,7 +145,7 @@ def test_a_damaged_log_says_where_and_fails() -> None:
     assert dumped(fs, as_json=True).found("damage")[0]["offset"] == 1024
 
 
-def test_wrong_data_are_told_of_in_the_verdict() -> None:
+def test_a_state_mismatch_is_shown_in_the_verdict() -> None:
     """The quorum loss procedure uses this line to choose a survivor."""
     fs = asyncio.run(with_entries(until=9))
     write_file(fs, DATA / "mismatch.json", b'{"member_id": "localhost:8001", "index": 7}')
@@ -154,7 +154,7 @@ def test_wrong_data_are_told_of_in_the_verdict() -> None:
     assert dumped(fs, as_json=True).found("verdict")[0]["wrongAt"] == 7
 
 
-def test_what_a_rescue_would_keep_is_told_of_a_file_that_was_cut_short() -> None:
+def test_a_truncated_log_shows_what_recover_would_keep() -> None:
     fs = asyncio.run(with_entries(until=9))
     path = DATA / "wal" / segments(fs)[-1]
     fs.replace(path, fs.read(path)[:-512])
@@ -169,7 +169,7 @@ def test_what_a_rescue_would_keep_is_told_of_a_file_that_was_cut_short() -> None
     assert told == {"term": 1, "index": report.last.index}
 
 
-def test_snapshots_are_told_too() -> None:
+def test_snapshots_are_listed_and_verified() -> None:
     fs = asyncio.run(with_entries(until=40, snapshots=(10, 20)))
     run = dumped(fs, as_json=True)
     assert [(line["index"], line["sound"]) for line in run.found("snapshot")] == [

@@ -117,7 +117,7 @@ def test_but_not_with_a_leader_that_has_to_go() -> None:
         ("behind", a_member(2, lag=1065), "kv-2 is 1,065 entries behind"),
     ],
 )
-def test_a_voter_that_stays_has_to_be_well(what: str, member: Member, problem: str) -> None:
+def test_remaining_voters_must_be_healthy(what: str, member: Member, problem: str) -> None:
     step = before(a_view(3, *voters(0, 1), member))
     assert isinstance(step, Wait), what
     assert problem in step.why
@@ -143,11 +143,11 @@ def test_no_force_makes_up_for_a_majority() -> None:
     assert "only 1 of the 2 remaining voters are healthy, which is not a majority" in step.why
 
 
-def test_a_learner_that_does_not_run_yet_holds_nobody_up() -> None:
+def test_a_learner_that_has_not_started_does_not_block() -> None:
     assert brief(before(a_view(3, *voters(0, 1), silent(2, "learner")))) == "Finished"
 
 
-def test_one_that_runs_is_waited_for_if_nobody_could_be_spared_otherwise() -> None:
+def test_a_lagging_learner_is_awaited_if_no_voter_can_be_restarted() -> None:
     """After a lost disk, restarting either remaining voter would stop all writes."""
     behind = a_learner(2, lag=500)
     step = before(a_view(3, *voters(0, 1), behind))
@@ -188,7 +188,7 @@ def test_members_elsewhere_stay() -> None:
     assert brief(next_after(a_view(2, *voters(0, 1), elsewhere))) == "Finished"
 
 
-def test_a_pattern_that_fits_nobody_is_a_slip() -> None:
+def test_a_pattern_that_matches_no_member_aborts() -> None:
     elsewhere = replace(a_member(0), id="vm:8001", address="vm:8001")
     for step in (before(a_view(3, elsewhere)), next_after(a_view(3, elsewhere))):
         assert brief(step).startswith("Abort: no member of this cluster has an address matching")
@@ -297,7 +297,7 @@ def test_read_replicas_only_leave() -> None:
     assert next_replica_step(a_view(0)) == Finished("read replicas: none")
 
 
-def test_read_replicas_are_not_strangers_to_the_voters() -> None:
+def test_read_replicas_are_not_reported_as_foreign_members() -> None:
     readers = Ordinals.of("read-{}:8001")
     reader = a_learner(9, id="read-0:8001", address="read-0:8001")
     stranger = a_learner(8, id="vm:8001", address="vm:8001")

@@ -150,7 +150,7 @@ def _before(view: View) -> Step:
 THREE = an_answer(*voters(0, 1, 2))
 
 
-def test_each_step_is_told_with_its_time() -> None:
+def test_each_step_is_logged_with_its_time() -> None:
     run = Run(
         an_answer(*voters(0, 1, 2, 3, 4, leader=4)),
         an_answer(*voters(0, 1, 2, 3, 4)),
@@ -180,7 +180,7 @@ def test_nodes_that_go_serve_until_clients_have_heard_of_it() -> None:
     assert "kv-3 could not be drained: there is no such route" in run.told
 
 
-def test_nobody_waits_for_nodes_that_are_down_or_know_no_drain() -> None:
+def test_unreachable_nodes_and_those_without_drain_support_are_not_awaited() -> None:
     run = Run(an_answer(*voters(0, 1, 2, 3), silent(4)), an_answer(*voters(0, 1, 2, 3)), THREE)
     run.cluster.undrainable = {ORDINALS.address(3)}
     run.before()
@@ -202,7 +202,7 @@ def test_nothing_is_done_before_all_have_been_well_for_a_while() -> None:
     assert failed.code == Exit.FAILED
 
 
-def test_nobody_is_asked_to_lead_who_refuses_requests() -> None:
+def test_leadership_is_not_transferred_to_a_node_that_rejects_requests() -> None:
     """The transfer would fail, and each attempt blocks writes."""
     run = Run(an_answer(*voters(0, 1, 2, leader=1)))
     run.cluster.told = {ORDINALS.address(0): "rejects requests: its state differs"}
@@ -211,7 +211,7 @@ def test_nobody_is_asked_to_lead_who_refuses_requests() -> None:
     assert "a remaining voter is unhealthy: kv-0 rejects requests: its state differs" in str(failed)
 
 
-def test_it_is_silent_about_what_passes_at_once_and_tells_the_rest_now_and_then() -> None:
+def test_only_lasting_waits_are_logged_periodically() -> None:
     run = Run(THREE)
     run.cluster.at_first = [*[UNREACHED] * 2, *[an_answer(*voters(0, 1), silent(2))] * 25]
     run.before()
@@ -219,7 +219,7 @@ def test_it_is_silent_about_what_passes_at_once_and_tells_the_rest_now_and_then(
     assert waits == ["waiting: a remaining voter is unhealthy: kv-2 is not responding"] * 2
 
 
-def test_the_patience_with_one_trouble_does_not_count_for_the_next() -> None:
+def test_each_problem_gets_its_own_timeout() -> None:
     """The leader repeatedly reports a member as unresponsive for a moment."""
     run = Run(THREE)
     a_moment: list[Members | CommandFailed] = [an_answer(*voters(0, 1), silent(2)), *[THREE] * 30]
@@ -258,7 +258,7 @@ def test_a_change_that_failed_is_asked_for_again_if_it_is_still_due(code: Exit) 
     assert run.told[-1].startswith("the pods can now be changed")
 
 
-def test_one_that_came_to_pass_although_nobody_knew_is_not() -> None:
+def test_an_applied_change_with_unknown_outcome_is_not_repeated() -> None:
     run = Run(THREE, GROWN, replicas=4)
     run.cluster.refusals, run.cluster.happens = [CommandFailed(Exit.UNKNOWN, "who knows")], True
     run.before()
@@ -266,7 +266,7 @@ def test_one_that_came_to_pass_although_nobody_knew_is_not() -> None:
     assert run.told[-1].startswith("the pods can now be changed")
 
 
-def test_a_change_that_is_refused_for_ever_is_given_up_with_its_reason() -> None:
+def test_a_change_that_is_always_rejected_fails_with_its_reason() -> None:
     run = Run(THREE, GROWN, replicas=4)
     run.cluster.refusals = [CommandFailed(Exit.FAILED, "no majority could decide this now")] * 1000
     failed = run.fails(run.before)

@@ -66,7 +66,9 @@ async def _acquire(lock: Any) -> None:
         await asyncio.to_thread(lock.acquire)
 
 
-async def test_whoever_waits_in_vain_leaves_nothing_behind(kind: str, cluster: FakeCluster) -> None:
+async def test_a_timed_out_wait_leaves_no_lease_or_queue_entry(
+    kind: str, cluster: FakeCluster
+) -> None:
     async with entered(make_client(kind, cluster)) as client, entered(client.lock("l")) as held:
         for wait_s in (0, 0.2):
             with pytest.raises(Taken):
@@ -75,7 +77,7 @@ async def test_whoever_waits_in_vain_leaves_nothing_behind(kind: str, cluster: F
         assert len(cluster.queues["locks/l"]) == 1
 
 
-async def test_nothing_is_taken_back_where_nobody_ever_was(kind: str) -> None:
+async def test_nothing_is_released_if_no_node_was_reached(kind: str) -> None:
     def refuse(request: httpx.Request) -> httpx.Response:
         raise httpx.ConnectError("refused", request=request)
 
@@ -86,7 +88,7 @@ async def test_nothing_is_taken_back_where_nobody_ever_was(kind: str) -> None:
     assert {request.method for request in log.requests} == {"POST"}
 
 
-async def test_whoever_waits_without_an_end_is_told_of_an_outage(
+async def test_an_unbounded_wait_logs_an_outage(
     kind: str, cluster: FakeCluster, caplog: pytest.LogCaptureFixture
 ) -> None:
     cluster.is_out = True
@@ -135,7 +137,7 @@ async def test_a_client_that_closes_leaves_the_queue(kind: str, cluster: FakeClu
         assert len(cluster.queues["locks/l"]) == 1
 
 
-async def test_nobody_holds_what_closing_took_back(cluster: FakeCluster) -> None:
+async def test_closing_the_client_during_acquire_releases_the_lock(cluster: FakeCluster) -> None:
     """The node has granted the lock, but the client closes before it gets the response."""
 
     def node(request: httpx.Request) -> httpx.Response:
@@ -203,7 +205,7 @@ async def test_holders_of_one_lease_exclude_each_other(kind: str, cluster: FakeC
         assert second.token > 101
 
 
-async def test_nobody_waits_for_the_same_lease_in_silence(
+async def test_waiting_for_a_lock_held_under_the_same_lease_logs_a_warning(
     kind: str,
     cluster: FakeCluster,
     caplog: pytest.LogCaptureFixture,
@@ -247,7 +249,9 @@ async def test_a_lease_that_was_revoked_keeps_no_place(kind: str, cluster: FakeC
                 await settled(kept[-1].acquire())
 
 
-async def test_a_holder_that_was_forgotten_excludes_nobody(kind: str, cluster: FakeCluster) -> None:
+async def test_a_garbage_collected_holder_does_not_block_its_lease(
+    kind: str, cluster: FakeCluster
+) -> None:
     async with entered(make_client(kind, cluster)) as client, entered(client.lease(60)) as lease:
         for _ in range(2):
             await settled(client.lock("l", lease=lease, wait_s=0).acquire())

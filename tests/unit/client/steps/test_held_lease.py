@@ -51,7 +51,7 @@ async def test_a_lease_that_ends_is_reported_lost_once(kind: str, cluster: FakeC
     assert told == ["lost"]
 
 
-async def test_a_coroutine_is_told_of_a_loss_too(cluster: FakeCluster) -> None:
+async def test_on_lost_may_be_a_coroutine(cluster: FakeCluster) -> None:
     told = asyncio.Event()
 
     async def tell() -> None:
@@ -64,7 +64,7 @@ async def test_a_coroutine_is_told_of_a_loss_too(cluster: FakeCluster) -> None:
         await asyncio.wait_for(told.wait(), 20)
 
 
-async def test_whoever_is_told_may_close_the_lease(cluster: FakeCluster) -> None:
+async def test_on_lost_may_close_the_lease(cluster: FakeCluster) -> None:
     ended = asyncio.Event()
 
     async def stop() -> None:
@@ -80,7 +80,7 @@ async def test_whoever_is_told_may_close_the_lease(cluster: FakeCluster) -> None
             await asyncio.wait_for(ended.wait(), 20)
 
 
-async def test_a_lock_under_a_lease_of_the_callers_is_told_as_long_as_it_is_held(
+async def test_on_lost_is_called_only_for_locks_still_held_under_a_shared_lease(
     kind: str, cluster: FakeCluster
 ) -> None:
     told: list[str] = []
@@ -98,7 +98,9 @@ async def test_a_lock_under_a_lease_of_the_callers_is_told_as_long_as_it_is_held
     assert told == ["b"]
 
 
-async def test_one_who_fails_keeps_nobody_from_being_told(kind: str, cluster: FakeCluster) -> None:
+async def test_a_failing_on_lost_does_not_skip_other_callbacks(
+    kind: str, cluster: FakeCluster
+) -> None:
     told: list[str] = []
 
     def fail() -> None:
@@ -116,7 +118,7 @@ async def test_one_who_fails_keeps_nobody_from_being_told(kind: str, cluster: Fa
     assert sorted(told) == ["a", "b"]
 
 
-async def test_a_loss_is_told_soon_after_the_machine_was_suspended(
+async def test_a_loss_is_detected_soon_after_a_suspend(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next renewal is ten seconds away, on a clock that stopped during the suspension."""
@@ -141,7 +143,7 @@ async def test_a_lease_out_of_reach_is_lost_when_its_time_is_over(
         assert lease.id in cluster.leases  # The revoke failed, so the lease has to expire.
 
 
-async def test_a_lost_lease_names_the_refusal_only_if_that_was_the_last_answer(
+async def test_a_lost_lease_names_a_rejection_only_if_that_was_the_last_response(
     kind: str, cluster: FakeCluster
 ) -> None:
     log = Log(cluster)
@@ -192,7 +194,7 @@ async def test_a_token_that_cannot_be_read_for_a_moment_loses_no_lease(
         assert not lease.lost.is_set()
 
 
-async def test_an_unexpected_end_of_the_renewals_is_told(
+async def test_an_exception_in_the_renewal_marks_the_lease_as_lost(
     kind: str, cluster: FakeCluster, caplog: pytest.LogCaptureFixture
 ) -> None:
     log, told = Log(cluster), threading.Event()

@@ -45,7 +45,7 @@ def test_time_counts_from_when_the_keepalive_was_sent() -> None:
     assert keeper.has_ended(112.0)
 
 
-def test_an_answer_to_an_earlier_keepalive_takes_nothing_back() -> None:
+def test_a_late_keepalive_response_does_not_shorten_the_lease() -> None:
     keeper = Keeper("l", 9.0, 100.0)
     keeper.renewed(105.0, 9.0)
     keeper.renewed(103.0, 9.0)
@@ -166,7 +166,7 @@ def test_with_a_lease_of_the_callers_it_only_waits() -> None:
     assert withdrawn(wanted) == ["lock_release"]
 
 
-def test_it_waits_no_longer_than_it_was_told() -> None:
+def test_acquire_gives_up_after_its_wait_time() -> None:
     cluster = Cluster(WAITS)
     with pytest.raises(Taken, match="position 1"):
         cluster.run(plan(cluster), 10.0)
@@ -193,7 +193,7 @@ def test_a_lease_that_ended_meanwhile_is_replaced() -> None:
     assert wanted.lease == second
 
 
-def test_a_grant_that_was_not_answered_does_not_stand_in_the_way() -> None:
+def test_a_lost_grant_response_is_retried_with_a_new_lease() -> None:
     cluster = Cluster(HELD)
     cluster.lost_grants = 2
     wanted = plan(cluster)
@@ -202,7 +202,9 @@ def test_a_grant_that_was_not_answered_does_not_stand_in_the_way() -> None:
 
 
 @pytest.mark.parametrize("answer", [HELD, Taken("the claim is gone")])
-def test_an_answer_that_outlasts_its_lease_costs_the_place(answer: Claim | Exception) -> None:
+def test_a_response_that_arrives_after_the_lease_expired_is_retried(
+    answer: Claim | Exception,
+) -> None:
     """Another client may hold the lock by then."""
     cluster = Cluster(answer, HELD)
     cluster.delays = [10.0]
@@ -212,7 +214,7 @@ def test_an_answer_that_outlasts_its_lease_costs_the_place(answer: Claim | Excep
     assert wanted.lease == cluster.granted[1]
 
 
-def test_a_claim_that_somebody_released_is_not_made_again() -> None:
+def test_a_waiter_released_by_another_client_is_not_requeued() -> None:
     cluster = Cluster(WAITS, Taken("the claim is gone"))
     with pytest.raises(Taken, match="gone"):
         cluster.run(plan(cluster), None)
@@ -295,7 +297,7 @@ def test_a_claim_that_may_come_later_is_withdrawn_under_its_own_id() -> None:
 
 
 @pytest.mark.parametrize("outcome", [WAITS, Taken("by another"), Unavailable("nobody")])
-def test_a_claim_that_was_answered_is_withdrawn_once(outcome: Claim | Exception) -> None:
+def test_a_failed_acquire_is_withdrawn_once(outcome: Claim | Exception) -> None:
     cluster = Cluster(outcome)
     wanted = plan(cluster, "mine")
     with pytest.raises((Taken, Unavailable)):

@@ -257,7 +257,7 @@ class TestWaiting:
 
 
 class TestProgress:
-    async def test_goes_on_with_what_does_not_concern_it(self, kit: HubKit) -> None:
+    async def test_advances_with_changes_to_other_keys(self, kit: HubKit) -> None:
         watch = kit.hub.open(single_key(b"a"))
         for _ in range(10):
             kit.put(b"b")
@@ -281,7 +281,7 @@ class TestProgress:
         await watch.next(SOON_S)
         assert watch.progress == 6
 
-    async def test_goes_on_while_it_reads_the_past(self, kit: HubKit) -> None:
+    async def test_advances_while_reading_history(self, kit: HubKit) -> None:
         for _ in range(5000):
             kit.put(b"b")
         watch = kit.hub.open(single_key(b"a"), from_revision=10)
