@@ -221,13 +221,18 @@ def with_authentication(address: str, endpoint: str, directory: Path) -> None:
     login = ("--etcd-user", "mover", "--etcd-password-file", str(file), "--replace")
     there = ("import", "--from-etcd", address, "--only", PREFIX)
     EtcdKeys(address).change({"secured": b"1"})
-    run(*there, *login, "--once")  # The credentials are ignored until authentication is enabled.
+    # The credentials are ignored until authentication is enabled.
+    assert run(*there, *login, "--once", "-o", "json").json["notCopied"] == []
     with _secured(address):
         root = EtcdKeys(address, user="root")
         assert "use --etcd-user" in run(*there, "--once", code=1).err
         wrong = run(*there, "--once", "--etcd-user", "mover:wrong", code=1).err
         assert "cannot log in to etcd as mover: etcdserver: authentication failed" in wrong
         assert "permission denied. The user must" in run(*there[:3], *login, code=1).err
+
+        assert "not copied: any users and roles of etcd" in run(*there, *login, "--once").err
+        as_root = run(*there, "--once", "--etcd-user", "root:of root")
+        assert re.search(r"not copied: 2 users and \d roles? of etcd.*snapshot", as_root.err)
 
         def revoke_tokens() -> None:
             root.ask("auth/user/changepw", name="mover", password="of mover")

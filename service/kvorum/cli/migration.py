@@ -119,7 +119,7 @@ def _print_result(
         fields["sourceRevision"] = migration.source_revision
     if handover:
         fields |= {"addedUsers": handover.added_users, "addedRoles": handover.added_roles}
-        fields["notCopied"] = migration.not_copied()
+    fields["notCopied"] = migration.not_copied()
     console.say(json_block(fields))
 
 

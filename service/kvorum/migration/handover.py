@@ -1,7 +1,7 @@
-"""What `export --to-etcd` does beside copying keys: users, roles, and a list of what is left.
+"""What a migration does besides copying keys: users, roles, and a list of what is left.
 
-Users and roles are only added. Those that etcd already has are never changed, and authentication is
-never enabled, because either could lock out the clients of that cluster.
+An import copies no users or roles. An export only adds them. Those that etcd already has are never
+changed, and authentication is never enabled, because either could lock out that cluster's clients.
 """
 
 import re
@@ -22,6 +22,10 @@ ROOT: Final = "root"
 NAMES_SHOWN: Final = 20
 REVISION_MARGIN: Final = 1_000_000
 """How far above kvorum's revision etcd should continue, in case kvorum is still being written."""
+_USERS_ADVICE: Final = (
+    "Create them with `kvorum user` and `kvorum role`, or restore an etcd snapshot with `kvorum "
+    "snapshot restore` instead, which keeps them. Authentication in kvorum is unchanged"
+)
 _ESCAPED_BYTE: Final = re.compile(r"\\x[89a-f][0-9a-f]")
 
 
@@ -37,6 +41,16 @@ def revision_advice(ours: int, theirs: int) -> str:
         "run `etcdctl snapshot save etcd.db`, and restore each etcd member with `etcdutl snapshot "
         f"restore etcd.db --bump-revision {ours + REVISION_MARGIN} --mark-compacted`"
     )
+
+
+async def users_left_in(etcd: EtcdAuth) -> list[str]:
+    """Describe the users and roles that an import leaves in etcd, if there are any."""
+    try:
+        users, roles = await etcd.users(), await etcd.roles()
+    except (StoreFailed, Unreachable) as error:  # Only the role root may list them.
+        return [f"any users and roles of etcd, which cannot be listed ({error}). {_USERS_ADVICE}"]
+    found = f"{counted(len(users), 'user')} and {counted(len(roles), 'role')} of etcd"
+    return [f"{found}. {_USERS_ADVICE}"] if users or roles else []
 
 
 class Handover:

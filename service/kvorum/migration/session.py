@@ -3,7 +3,7 @@
 import asyncio
 import ssl
 import time
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -19,7 +19,7 @@ from kvorum.etcd.remote import (
     Unreachable,
 )
 from kvorum.etcd.remote_auth import EtcdAuth
-from kvorum.migration.handover import Handover, revision_advice
+from kvorum.migration.handover import Handover, revision_advice, users_left_in
 from kvorum.migration.kvorum_store import KvorumStore
 from kvorum.migration.migrator import MARKER_PREFIX, Callbacks, Migrator
 from kvorum.text import counted
@@ -56,6 +56,7 @@ class Migration:
         self._options = options
         self._reporter = reporter
         self._reported_s = 0.0
+        self._left_in_etcd = ["any users and roles of etcd: an import does not copy them"]
         self._revision_advice = "revisions: etcd counts its own, so resumed watches may hang"
 
     async def run(self, client: AsyncClient) -> None:
@@ -67,13 +68,18 @@ class Migration:
         try:
             etcd = EtcdStore(calls, options.prefix.encode(), self._reporter.warn)
             ours = KvorumStore(client, options.prefix)
-            if not options.is_import:
-                self.handover = Handover(client, EtcdAuth(calls), options.prefix)
-            await self._migrate(*((etcd, ours) if options.is_import else (ours, etcd)))
+            auth = EtcdAuth(calls)
+            if options.is_import:
+                await self._migrate(etcd, ours, partial(self._list_users, auth))
+            else:
+                self.handover = Handover(client, auth, options.prefix)
+                await self._migrate(ours, etcd, partial(self._hand_over, self.handover, ours, etcd))
         finally:
             await calls.close()
 
-    async def _migrate(self, source: Store, target: Store) -> None:
+    async def _migrate(
+        self, source: Store, target: Store, after_first_copy: Callable[[], Awaitable[None]]
+    ) -> None:
         cluster_id = await source.cluster_id()
         if cluster_id == await target.cluster_id():
             raise StoreFailed("both addresses belong to the same cluster")
@@ -84,7 +90,7 @@ class Migration:
             copying=partial(self._reporter.progress, "copying"),
             copied=self._report_copied,
             reached=self._report_reached,
-            after_first_copy=partial(self._hand_over, source, target),
+            after_first_copy=after_first_copy,
         )
         self.migrator = Migrator(source, target, MARKER_PREFIX + mark, callbacks)
         follows, replaces = not self._options.once, self._options.replace
@@ -98,11 +104,13 @@ class Migration:
                     await self._compare_revisions(source, target)
             raise
 
-    async def _hand_over(self, source: Store, target: Store) -> None:
-        if self.handover is not None:
-            await self.handover.run()
-            with suppress(Unreachable):  # The migration itself deals with an outage.
-                await self._compare_revisions(source, target)
+    async def _list_users(self, etcd: EtcdAuth) -> None:
+        self._left_in_etcd = await users_left_in(etcd)
+
+    async def _hand_over(self, handover: Handover, source: Store, target: Store) -> None:
+        await handover.run()
+        with suppress(Unreachable):  # The migration itself deals with an outage.
+            await self._compare_revisions(source, target)
 
     async def _compare_revisions(self, source: Store, target: Store) -> None:
         if self.handover is not None:
@@ -110,9 +118,9 @@ class Migration:
             self._revision_advice = revision_advice(ours, theirs)
 
     def not_copied(self) -> list[str]:
-        """Describe what an export to etcd has left behind."""
+        """Describe what the migration has left behind, apart from rejected keys."""
         if self.handover is None:
-            return []
+            return self._left_in_etcd
         return [*self.handover.left, self._revision_advice]
 
     def _report_copied(self) -> None:
