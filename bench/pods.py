@@ -18,7 +18,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from tests.chaos.rest_client import RestClient
-from tests.deploy.pods.cluster import Cluster, Habits
+from tests.deploy.pods.cluster import FakeKubernetes, Habits
 from tests.deploy.pods.image import Image, compile_package, read_image
 from tests.deploy.pods.objects import Manifest
 from tests.deploy.pods.releases import Release
@@ -47,7 +47,7 @@ def node_start_s(init: int) -> float:
     return int(fields[19]) / 100  # clock ticks
 
 
-async def ready(cluster: Cluster) -> float:
+async def ready(cluster: FakeKubernetes) -> float:
     """Wait for all pods. Return the seconds from the first process start until all were ready."""
     await cluster.settled(within_s=120.0)
     behind_s = time.clock_gettime(time.CLOCK_BOOTTIME) - time.monotonic()
@@ -56,7 +56,7 @@ async def ready(cluster: Cluster) -> float:
     return max(pod.ready_since_s for pod in pods) + behind_s - min(started)
 
 
-async def fill(cluster: Cluster) -> None:
+async def fill(cluster: FakeKubernetes) -> None:
     with RestClient({0: (cluster.pod(0).ip, 8081)}) as client:
         for first in range(0, KEYS, OPERATIONS):
             puts = [
@@ -67,7 +67,7 @@ async def fill(cluster: Cluster) -> None:
             assert response.status == 200, response.text
 
 
-async def restarted(cluster: Cluster, manifests: list[Manifest], *, orderly: bool) -> float:
+async def restarted(cluster: FakeKubernetes, manifests: list[Manifest], *, orderly: bool) -> float:
     if not orderly:
         cluster.held |= {0, 1, 2}
         await asyncio.gather(*(pod.kill() for pod in cluster.pods()))
@@ -78,7 +78,7 @@ async def restarted(cluster: Cluster, manifests: list[Manifest], *, orderly: boo
 
 
 async def trial(image: Image, measured: Measured) -> None:
-    async with Cluster(image, HABITS) as cluster:
+    async with FakeKubernetes(image, HABITS) as cluster:
         manifests = await Release(cluster).manifests(VALUES)
         cluster.apply(manifests)
         measured.first.append(await ready(cluster))

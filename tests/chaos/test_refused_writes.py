@@ -7,7 +7,6 @@ if it were on disk, until the machine restarts.
 import mmap
 import os
 import shutil
-import signal
 import tempfile
 from collections.abc import Collection, Iterator
 from itertools import count
@@ -20,12 +19,14 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.inspection import FoundRecord, read_log
 from tests.chaos.commands import DIRECTORY_PREFIX
 from tests.chaos.volume import BLOCK_BYTES, Volume, why_no_volume
-from tests.support.nodes import PodCluster
+from tests.support.nodes import LocalCluster
 from tests.support.wait import eventually
 
 SEGMENT_BYTES = 4 << 20
 BEGIN_BYTES = 1 << 20
 """The size of the start of each log segment that stays writable."""
+TIMEOUTS = {"MIN_ELECTION_TIMEOUT_MS": "500", "MAX_ELECTION_TIMEOUT_MS": "700"}
+"""The default election timeouts, which leave time for syncs on the volume."""
 OLD, NEW = b"o" * BLOCK_BYTES, b"n" * BLOCK_BYTES
 
 
@@ -79,79 +80,66 @@ def test_a_failed_write_is_not_read_while_its_page_is_memory_mapped(volume: Volu
     writing.close()
 
 
-class Cluster:
-    """A cluster in which the nodes ``there`` keep their data on the volume."""
+class VolumeCluster(LocalCluster):
+    """A cluster in which the nodes numbered in ``on_volume`` keep their data on the volume."""
 
     def __init__(
-        self, nodes: PodCluster, volume: Volume, there: Collection[int], client: httpx.Client
+        self, directory: Path, size: int, volume: Volume, on_volume: Collection[int]
     ) -> None:
-        self.nodes = nodes
-        self.there = there
-        self._volume = volume
-        self._client = client
+        super().__init__(directory, size, WAL_SEGMENT_BYTES=str(SEGMENT_BYTES), **TIMEOUTS)
+        self.on_volume = [self[number] for number in on_volume]
+        for number in on_volume:
+            self[number].environ["DATA_DIR"] = str(volume.path / f"data-{number}")
 
-    def data(self, number: int) -> Path:
-        return self._volume.path / f"data-{number}"
-
-    def start(self, numbers: Collection[int]) -> None:
-        for number in numbers:
-            place = {"DATA_DIR": str(self.data(number))} if number in self.there else {}
-            self.nodes.start(number, WAL_SEGMENT_BYTES=str(SEGMENT_BYTES), **place)
+    def start_on_volume(self) -> None:
+        for node in self.on_volume:
+            node.launch()
+        for node in self.on_volume:
+            node.await_ready()
 
     def put(self, key: str, value: str) -> bool:
         """Write a key and return whether the write was acknowledged."""
-        url = f"{self.nodes.url(min(self.there))}/key/{key}"
         try:
-            return self._client.put(url, json={"value": value}).status_code == 200
+            return self.on_volume[0].put(key, value).status_code == 200
         except httpx.TransportError:
             return False
 
     def get(self, key: str) -> object:
-        answer = self._client.get(f"{self.nodes.url(min(self.there))}/key/{key}")
-        return answer.json().get("value")
+        return self.on_volume[0].request("GET", f"/key/{key}").json().get("value")
 
-    def write_until_refused(self) -> None:
+    def write_until_disk_is_full(self) -> None:
         """Write until every node on the volume has exited with a disk full error."""
         numbers = count()
 
-        def ended() -> bool:
+        def have_exited() -> bool:
             self.put(f"large-{next(numbers)}", "x" * 100_000)
-            return not any(self.nodes[number].is_running for number in self.there)
+            return not any(node.is_running for node in self.on_volume)
 
-        eventually("the nodes on the volume end", ended)
-        for number in self.there:
-            assert "No space left on device" in self.nodes[number].full_log
+        eventually("the nodes on the volume exit", have_exited)
+        for node in self.on_volume:
+            assert "No space left on device" in node.full_log
 
 
-@pytest.mark.parametrize(("founders", "there"), [(1, (0,)), (3, (0, 1))])
+@pytest.mark.parametrize(("size", "on_volume"), [(1, (1,)), (3, (1, 2))])
 def test_acknowledged_writes_survive(
-    founders: int, there: tuple[int, ...], volume: Volume, tmp_path: Path
+    size: int, on_volume: tuple[int, ...], volume: Volume, tmp_path: Path
 ) -> None:
-    everybody = range(founders)
-    with (
-        PodCluster(tmp_path, founders) as nodes,
-        httpx.Client(timeout=10) as client,
-    ):
-        cluster = Cluster(nodes, volume, there, client)
-        cluster.start(everybody)
-        nodes.await_ready(everybody)
-        logs = [next(cluster.data(number).glob("wal/*.wal")) for number in there]
+    with VolumeCluster(tmp_path, size, volume, on_volume) as cluster:
+        cluster.start_all()
+        logs = [node.wal for node in cluster.on_volume]
         volume.run_out(logs, begin_bytes=BEGIN_BYTES)
-        cluster.write_until_refused()
+        cluster.write_until_disk_is_full()
         dumped = list(read_log(OsFileSystem(), logs[0].parent))  # as `kvorum wal-dump` does
         assert any(isinstance(found, FoundRecord) for found in dumped)
 
         volume.make_room()
-        cluster.start(there)
-        nodes.await_ready(there)
+        cluster.start_on_volume()
         keys = [f"small-{number}" for number in range(20)]
         assert all(cluster.put(key, key) for key in keys)
 
-        for number in everybody:
-            nodes[number].stop(signal.SIGKILL)
+        for node in cluster.nodes:
+            cluster.kill(node)
         volume.restart()
-        cluster.start(there)
-        nodes.await_ready(there)
+        cluster.start_on_volume()
         assert [cluster.get(key) for key in keys] == keys
-        cluster.start(set(everybody) - set(there))
-        nodes.await_ready(everybody)
+        cluster.start_all()

@@ -15,7 +15,7 @@ from kvorum.backup.archive import Archive, Point, Users
 from kvorum.backup.choice import TOLERANCE_MS, Request
 from kvorum.backup.errors import BackupError
 from kvorum.backup.files import File
-from tests.support.backup_world import Cluster, World
+from tests.support.backup_world import RecordingCluster, World
 
 ADDRESSES = st.sampled_from([0, 0, 0, 1])
 PROCESSES = st.sampled_from([0, 0, 1])
@@ -128,13 +128,13 @@ class Backups(RuleBasedStateMachine):
 
     # --- The model ---------------------------------------------------------------------------
 
-    def files(self) -> dict[Cluster, list[File]]:
+    def files(self) -> dict[RecordingCluster, list[File]]:
         found = defaultdict(list)
         for file in self.world.target.files:
             found[self.world.owner_of(file)].append(file)
         return found
 
-    def restorable(self) -> dict[Cluster, int]:
+    def restorable(self) -> dict[RecordingCluster, int]:
         """Return the last log index that each cluster's newest chain reaches."""
         found = {}
         for cluster, files in self.files().items():
@@ -219,7 +219,7 @@ class Backups(RuleBasedStateMachine):
         assert point.backup.machine.revision in allowed, "it is the state of another time"
 
 
-def ancestors_of(cluster: Cluster) -> list[Cluster]:
+def ancestors_of(cluster: RecordingCluster) -> list[RecordingCluster]:
     return [] if cluster.parent is None else [cluster.parent, *ancestors_of(cluster.parent)]
 
 

@@ -140,11 +140,15 @@ class Offer(Struct):
         yield self.content
 
 
-class Cluster:
+class RecordingCluster:
     """A state machine that remembers every state it had."""
 
     def __init__(
-        self, clock: Clock, cluster_id: str, machine: StateMachine, parent: "Cluster | None" = None
+        self,
+        clock: Clock,
+        cluster_id: str,
+        machine: StateMachine,
+        parent: "RecordingCluster | None" = None,
     ) -> None:
         self.clock, self.id, self.machine, self.parent = clock, cluster_id, machine, parent
         self.states: list[State] = []
@@ -154,7 +158,7 @@ class Cluster:
         self._note()
 
     @property
-    def root(self) -> "Cluster":
+    def root(self) -> "RecordingCluster":
         return self if self.parent is None else self.parent.root
 
     @property
@@ -200,7 +204,7 @@ class Cluster:
 class Address:
     """What a backup process connects to. The cluster behind it can be replaced."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: RecordingCluster) -> None:
         self.cluster = cluster
 
     def changes(self, after: int | None, users_index: int | None) -> tuple[BatchHead, memoryview]:
@@ -249,17 +253,17 @@ class World:
         defaults = {"max_lag_ms": 1000, "full_every_ms": 10**8}
         self.options = FollowOptions(**defaults | options)
         self.identities: Keys = ()
-        self.clusters: list[Cluster] = []
+        self.clusters: list[RecordingCluster] = []
         self.addresses = [Address(self._create(f"c{number}")) for number in range(2)]
         self.processes: dict[int, Follower] = {}
         self._tokens = (f"{number:06x}" for number in count(1))
 
     @property
-    def cluster(self) -> Cluster:
+    def cluster(self) -> RecordingCluster:
         return self.addresses[0].cluster
 
-    def _create(self, cluster_id: str) -> Cluster:
-        self.clusters.append(Cluster(self.clock, cluster_id, StateMachine(level=7)))
+    def _create(self, cluster_id: str) -> RecordingCluster:
+        self.clusters.append(RecordingCluster(self.clock, cluster_id, StateMachine(level=7)))
         return self.clusters[-1]
 
     def empty(self, address: int = 0) -> None:
@@ -311,13 +315,15 @@ class World:
         machine.rebase(_first_revision(machine.revision, BUMP, restore_id) - machine.revision)
         machine.apply_level(machine.applied_index + 1, 7)
         self.clock.now_ms += 2000
-        cluster = Cluster(self.clock, f"r{len(self.clusters)}", machine, self.source_of(point))
+        cluster = RecordingCluster(
+            self.clock, f"r{len(self.clusters)}", machine, self.source_of(point)
+        )
         self.clusters.append(cluster)
         self.addresses[address].cluster = cluster
 
-    def owner_of(self, file: File) -> Cluster:
+    def owner_of(self, file: File) -> RecordingCluster:
         [owner] = (one for one in self.clusters if file.timeline in one.timelines)
         return owner
 
-    def source_of(self, point: Point) -> Cluster:
+    def source_of(self, point: Point) -> RecordingCluster:
         return self.owner_of(point.full)

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from tests.deploy.kubelet import host, release
 from tests.deploy.kubelet.checks import CHECKS
-from tests.deploy.kubelet.cluster import Cluster
+from tests.deploy.kubelet.cluster import KubeletCluster
 
 STARTED = time.monotonic()
 
@@ -22,7 +22,7 @@ def report(text):
 
 def run_checks(names):
     host.shield_host()
-    cluster = Cluster()
+    cluster = KubeletCluster()
     cluster.start()
     report("Kubernetes is running")
     failed = []

@@ -48,7 +48,7 @@ def spawn(program, *arguments):
         return subprocess.Popen([program, *arguments], stdout=log, stderr=log, cwd=STATE)
 
 
-class Cluster:
+class KubeletCluster:
     def __init__(self):
         self._controllers = None
 

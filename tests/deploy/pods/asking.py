@@ -6,14 +6,14 @@ from typing import Any
 
 from tests.chaos.rest_client import Access, Broken, NotSent, RestClient
 from tests.chaos.waiting import eventually
-from tests.deploy.pods.cluster import Cluster
+from tests.deploy.pods.cluster import FakeKubernetes
 
 REST_PORT = 8081
 Members = dict[str, str]
 """Roles by pod name, or by address for a member whose name is not known yet."""
 
 
-def access(cluster: Cluster, *, user: str = "root", name: str = "kvorum") -> Access:
+def access(cluster: FakeKubernetes, *, user: str = "root", name: str = "kvorum") -> Access:
     """Return the CA and credentials of a user that the chart generates, if it generates any."""
     if not cluster.has("Secret", f"{name}-users"):
         return Access()
@@ -27,7 +27,7 @@ def access(cluster: Cluster, *, user: str = "root", name: str = "kvorum") -> Acc
 class Nodes:
     """A REST client for the pods of one StatefulSet, addressed by ordinal."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: FakeKubernetes) -> None:
         self._cluster = cluster
 
     async def ask(self, ordinal: int, path: str) -> dict[str, Any] | None:

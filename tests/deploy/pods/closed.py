@@ -12,7 +12,7 @@ import httpx
 import yaml
 
 from tests.deploy.chart.helm import helm
-from tests.deploy.pods.cluster import Cluster
+from tests.deploy.pods.cluster import FakeKubernetes
 from tests.deploy.pods.objects import Manifest, name_of, selects, the
 from tests.deploy.pods.releases import CHART
 from tests.deploy.pods.stage import HASTY
@@ -43,7 +43,7 @@ def commands() -> list[str]:
     return _COMMAND.findall(told.partition("NOTES:\n")[2])
 
 
-def piece_of_secret(cluster: Cluster, words: Sequence[str]) -> str:
+def piece_of_secret(cluster: FakeKubernetes, words: Sequence[str]) -> str:
     """Emulate `kubectl get secret NAME --output go-template=…`."""
     name, template = words[words.index("secret") + 1], words[words.index("--output") + 1]
     found = _PIECE.fullmatch(template)
@@ -51,7 +51,7 @@ def piece_of_secret(cluster: Cluster, words: Sequence[str]) -> str:
     return cluster.content("Secret", name)[found[1]]
 
 
-async def scrape(cluster: Cluster, manifests: Sequence[Manifest]) -> list[httpx.Response]:
+async def scrape(cluster: FakeKubernetes, manifests: Sequence[Manifest]) -> list[httpx.Response]:
     """Scrape each pod as the Prometheus operator would, following the ServiceMonitor."""
     spec = the(manifests, "ServiceMonitor")["spec"]
     (endpoint,) = spec["endpoints"]

@@ -48,7 +48,7 @@ class JobFailed(Exception):
     """A failed Job or test pod. The message contains the output of its last pod."""
 
 
-class Cluster:
+class FakeKubernetes:
     """The simulated cluster, an async context manager that removes all but its logs on exit."""
 
     def __init__(self, image: Image, habits: Habits | None = None) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 
 import yaml
 
-from tests.deploy.pods.cluster import Cluster, JobFailed
+from tests.deploy.pods.cluster import FakeKubernetes, JobFailed
 from tests.deploy.pods.objects import Manifest, annotation, name_of, of_kind
 from tests.deploy.pods.sandbox import ROOT, VENV
 
@@ -58,7 +58,7 @@ class Release:
     ``said`` has the output of each hook. ``rendered`` has the manifests applied last.
     """
 
-    def __init__(self, cluster: Cluster, *, name: str = "kvorum") -> None:
+    def __init__(self, cluster: FakeKubernetes, *, name: str = "kvorum") -> None:
         self.name = name
         self.said: dict[str, str] = {}
         self._cluster = cluster

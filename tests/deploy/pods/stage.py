@@ -11,7 +11,7 @@ from msgspec import Struct
 from tests.chaos.rest_client import Broken, NotSent, RestClient
 from tests.chaos.waiting import eventually
 from tests.deploy.pods.asking import REST_PORT, Nodes, access
-from tests.deploy.pods.cluster import Cluster, Habits
+from tests.deploy.pods.cluster import FakeKubernetes, Habits
 from tests.deploy.pods.image import Image
 from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.releases import Release
@@ -43,7 +43,7 @@ class Row(Struct, frozen=True):
 class Stage:
     """A release under load. ``rows`` receives the result of each chapter."""
 
-    def __init__(self, cluster: Cluster, values: Values, rows: list[Row]) -> None:
+    def __init__(self, cluster: FakeKubernetes, values: Values, rows: list[Row]) -> None:
         self.cluster = cluster
         self.release = Release(cluster)
         self.nodes = Nodes(cluster)
@@ -162,7 +162,7 @@ async def staged(
     image: Image, rows: list[Row], *, values: Values = HASTY, habits: Habits | None = None
 ) -> AsyncIterator[Stage]:
     """Install the chart and start the writers. On exit, check that no write was lost."""
-    async with Cluster(image, habits) as cluster:
+    async with FakeKubernetes(image, habits) as cluster:
         stage = Stage(cluster, values, rows)
         await stage.install()
         await stage.let_write()

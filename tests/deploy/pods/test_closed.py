@@ -17,7 +17,7 @@ from kvorum.http2.calls import Status
 from tests.chaos.waiting import eventually
 from tests.deploy.pods import closed, scan
 from tests.deploy.pods.asking import REST_PORT
-from tests.deploy.pods.cluster import Cluster
+from tests.deploy.pods.cluster import FakeKubernetes
 from tests.deploy.pods.image import Image
 from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.sandbox import ROOT
@@ -39,7 +39,7 @@ NAMED_CALLS = {
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def stage(image: Image, rows: list[Row]) -> AsyncIterator[Stage]:
-    async with Cluster(image) as cluster:
+    async with FakeKubernetes(image) as cluster:
         stage = Stage(cluster, closed.VALUES, rows)
         await stage.install()
         yield stage

@@ -7,7 +7,7 @@ import pytest
 from tests.chaos.waiting import eventually
 from tests.deploy.pods import chapters, closed
 from tests.deploy.pods.asking import Nodes, readers, voters
-from tests.deploy.pods.cluster import Cluster
+from tests.deploy.pods.cluster import FakeKubernetes
 from tests.deploy.pods.image import Image
 from tests.deploy.pods.probes import http_status
 from tests.deploy.pods.releases import Release
@@ -42,7 +42,7 @@ async def test_a_closed_release_is_upgraded_in_use(image: Image, rows: list[Row]
 @pytest.mark.long
 async def test_the_service_can_have_another_port_and_its_own_again(image: Image) -> None:
     """Hooks run while the Service has the port that it is about to lose."""
-    async with Cluster(image) as cluster:
+    async with FakeKubernetes(image) as cluster:
         release, values = Release(cluster), {**HASTY, "replicaCount": 1}
         await release.install(values)
         await release.upgrade({**values, "service": {"port": 80}})
@@ -53,7 +53,7 @@ async def test_the_service_can_have_another_port_and_its_own_again(image: Image)
 
 async def test_read_replicas_may_be_there_from_the_beginning(image: Image) -> None:
     """They start while the cluster is bootstrapping, and must not become initial members."""
-    async with Cluster(image) as cluster:
+    async with FakeKubernetes(image) as cluster:
         await Release(cluster).install({**HASTY, "readReplicas": 1})
         await Nodes(cluster).become(voters(3) | readers(1))
 
@@ -85,7 +85,7 @@ async def test_a_lone_founder_that_lost_its_disk_waits_for_the_others(image: Ima
 
 
 async def test_pods_wait_for_names_that_do_not_resolve_yet(image: Image) -> None:
-    async with Cluster(image) as cluster:
+    async with FakeKubernetes(image) as cluster:
         cluster.held |= {1, 2}
         release = Release(cluster)
         cluster.apply(await release.manifests(HASTY))
@@ -106,7 +106,7 @@ async def test_pods_wait_for_names_that_do_not_resolve_yet(image: Image) -> None
 
 
 async def test_a_node_runs_without_privileges(image: Image) -> None:
-    async with Cluster(image) as cluster:
+    async with FakeKubernetes(image) as cluster:
         await Release(cluster).install({**HASTY, "replicaCount": 1})
         container = cluster.pod(0).container
         assert container is not None
@@ -120,7 +120,7 @@ async def test_a_node_runs_without_privileges(image: Image) -> None:
 
 
 async def test_what_was_acknowledged_and_is_not_there_is_found(image: Image) -> None:
-    async with Cluster(image) as cluster:
+    async with FakeKubernetes(image) as cluster:
         stage = Stage(cluster, {**HASTY, "replicaCount": 1}, [])
         await stage.install()
         await stage.let_write()

@@ -9,7 +9,7 @@ from tests.chaos.waiting import eventually
 from tests.deploy.chart.test_procedures import PAGE, blocks, made
 from tests.deploy.pods import closed
 from tests.deploy.pods.asking import readers, voters
-from tests.deploy.pods.cluster import Cluster, Habits
+from tests.deploy.pods.cluster import FakeKubernetes, Habits
 from tests.deploy.pods.image import Image
 from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.stage import Stage
@@ -21,7 +21,7 @@ RECOVER = "kvorum, recover, --data-dir, /var/lib/kvorum, --yes"
 MEMBERS = "kvorum-{}.kvorum-headless.kvorum.svc.cluster.local:8001"
 
 
-async def scale(cluster: Cluster, which: StatefulSet, replicas: int) -> None:
+async def scale(cluster: FakeKubernetes, which: StatefulSet, replicas: int) -> None:
     manifest = copy.deepcopy(which.manifest)
     manifest["spec"] |= {"replicas": replicas, "persistentVolumeClaimRetentionPolicy": KEEP}
     which.apply(manifest)
@@ -61,7 +61,7 @@ def on_volume() -> str:
 @pytest.mark.long
 @pytest.mark.timeout(400)
 async def test_a_read_replica_can_outlive_all_voters(image: Image, tmp_path: Path) -> None:
-    async with Cluster(image, Habits(namespace="kvorum")) as cluster:
+    async with FakeKubernetes(image, Habits(namespace="kvorum")) as cluster:
         stage = Stage(cluster, {**closed.VALUES, "readReplicas": 1}, [])
         await stage.install()
         voting, reading = cluster.stateful_set, cluster.readers

@@ -17,17 +17,17 @@ from tests.support.ports import free_port
 from tests.support.wait import eventually, soon
 
 
-class EtcdCluster:
+class EtcdApiCluster(PodCluster):
     """Nodes that serve the etcd API on the same port of their own addresses."""
 
-    def __init__(self, nodes: PodCluster) -> None:
-        self.nodes = nodes
+    def __init__(self, directory: Path, founders: int) -> None:
+        super().__init__(directory, founders)
         self.port = free_port()
         self.clients: dict[int, Server] = {}
 
-    def start(self, number: int) -> None:
-        address = f"{self.nodes.host(number)}:{self.port}"
-        self.nodes.start(number, ETCD_ADDRESS=address)
+    def start(self, number: int, **changes: str) -> None:
+        address = f"{self.host(number)}:{self.port}"
+        super().start(number, ETCD_ADDRESS=address, **changes)
         self.clients[number] = Server(address)
 
     def leader(self) -> int:
@@ -51,22 +51,17 @@ class EtcdCluster:
     def close(self) -> None:
         for client in self.clients.values():
             client.close()
+        super().close()
 
 
 @pytest.fixture
-def cluster(tmp_path: Path) -> Iterator[EtcdCluster]:
-    with PodCluster(tmp_path, founders=3) as nodes:
-        cluster = EtcdCluster(nodes)
-        try:
-            for number in range(3):
-                cluster.start(number)
-            nodes.await_ready(range(3))
-            yield cluster
-        finally:
-            cluster.close()
+def cluster(tmp_path: Path) -> Iterator[EtcdApiCluster]:
+    with EtcdApiCluster(tmp_path, founders=3) as cluster:
+        cluster.start_founders()
+        yield cluster
 
 
-def test_leadership_moves_and_a_new_member_comes_to_vote(cluster: EtcdCluster) -> None:
+def test_leadership_moves_and_a_new_member_comes_to_vote(cluster: EtcdApiCluster) -> None:
     leader = cluster.leader()
     first = cluster.clients[0]
     members = first.call("MemberList", pb.MemberListRequest()).members
@@ -79,13 +74,13 @@ def test_leadership_moves_and_a_new_member_comes_to_vote(cluster: EtcdCluster) -
     leading.call("MoveLeader", pb.MoveLeaderRequest(targetID=target.ID))
     assert cluster.leader() == target.ID
 
-    url = f"http://{cluster.nodes.peer(3)}"
+    url = f"http://{cluster.peer(3)}"
     added = first.call("MemberAdd", pb.MemberAddRequest(peerURLs=[url])).member
     assert not added.isLearner  # As in etcd, although it votes only once it has caught up.
     cluster.start(3)
 
     def votes() -> bool:
-        members = cluster.nodes[0].request("GET", "/cluster/members").json()["members"]
+        members = cluster[0].request("GET", "/cluster/members").json()["members"]
         return [member["role"] for member in members] == ["voter"] * 4
 
     eventually("the new member votes", votes)
@@ -96,7 +91,7 @@ def test_leadership_moves_and_a_new_member_comes_to_vote(cluster: EtcdCluster) -
 class Writer:
     """A client that connects to the node ``target``, as if through a load balancer."""
 
-    def __init__(self, cluster: EtcdCluster, target: int) -> None:
+    def __init__(self, cluster: EtcdApiCluster, target: int) -> None:
         self.target = target
         self.writes: Counter[int] = Counter()  # by node
         self._cluster = cluster
@@ -106,20 +101,22 @@ class Writer:
         put = pb.PutRequest(key=b"a", value=b"1").SerializeToString()
         while True:
             number = self.target
-            async with connect(self._cluster.nodes.host(number), self._cluster.port) as client:
+            async with connect(self._cluster.host(number), self._cluster.port) as client:
                 while client.connection.accepts_calls:
                     await client.unary(METHODS["Put"].path, put)
                     self.writes[number] += 1
 
 
-async def test_no_write_fails_while_a_member_is_drained_and_removed(cluster: EtcdCluster) -> None:
-    leaving, nodes = 2, cluster.nodes
+async def test_no_write_fails_while_a_member_is_drained_and_removed(
+    cluster: EtcdApiCluster,
+) -> None:
+    leaving = 2
     writers = [Writer(cluster, leaving) for _ in range(8)]
     async with asyncio.TaskGroup() as tasks:
         writing = [tasks.create_task(writer.run()) for writer in writers]
         await soon(lambda: all(writer.writes[leaving] for writer in writers))
-        async with httpx.AsyncClient(base_url=nodes.url(leaving)) as rest:
-            path = f"/cluster/members/{nodes.peer(leaving)}/drain"
+        async with httpx.AsyncClient(base_url=cluster.url(leaving)) as rest:
+            path = f"/cluster/members/{cluster.peer(leaving)}/drain"
             (await rest.post(path, json={"seconds": 60})).raise_for_status()
         for writer in writers:
             writer.target = 0

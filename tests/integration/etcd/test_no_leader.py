@@ -27,7 +27,7 @@ PUT, GET = pb.PutRequest(key=b"k", value=b"2"), pb.RangeRequest(key=b"k")
 OUTAGE_S = 30
 
 
-class Node:
+class IsolatedFollower:
     """A follower that a test can cut off from the other members."""
 
     def __init__(self, cluster: NodeCluster, leader: Any) -> None:
@@ -68,9 +68,9 @@ class Node:
 
 
 @asynccontextmanager
-async def follower() -> AsyncIterator[Node]:
+async def follower() -> AsyncIterator[IsolatedFollower]:
     async with cluster_of(3) as cluster:
-        node = Node(cluster, await cluster.leader())
+        node = IsolatedFollower(cluster, await cluster.leader())
         await node.call("Put", pb.PutRequest(key=b"k", value=b"1"))
         await node.call("LeaseGrant", pb.LeaseGrantRequest(ID=LEASE, TTL=600))
         await cluster.level()

@@ -10,13 +10,13 @@ import pytest
 from kvorum.tls.certificates import Certificates, Files
 from kvorum.tls.connection import Gate, Handshakes, Rules
 from kvorum.transport.connections import PeerTls
-from tests.integration.transport.harness import Cluster, MakeTls
+from tests.integration.transport.harness import MakeTls, PeerGroup
 from tests.support.certificates import Authority
 
 
 @pytest.fixture
-async def cluster() -> AsyncIterator[Cluster]:
-    cluster = Cluster()
+async def cluster() -> AsyncIterator[PeerGroup]:
+    cluster = PeerGroup()
     yield cluster
     await cluster.stop()
 

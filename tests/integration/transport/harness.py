@@ -130,7 +130,7 @@ class Recorder:
         self.calls[method, code] += 1
 
 
-class Node:
+class Peer:
     """A running transport and the inbox that a driver would have."""
 
     def __init__(
@@ -189,7 +189,7 @@ class Node:
         self.own_node.commit = index if commit is None else commit
         self.transport.set_members(Index(index), members)
 
-    async def start(self) -> "Node":
+    async def start(self) -> "Peer":
         await self.transport.start()
         self._running = asyncio.create_task(self.transport.run())
         return self
@@ -199,17 +199,17 @@ class Node:
         if self._running is not None:
             await self._running
 
-    async def linked_to(self, *others: "Node") -> None:
+    async def linked_to(self, *others: "Peer") -> None:
         await eventually(lambda: all(other.member in self.recorder.up for other in others))
 
 
-class Cluster:
+class PeerGroup:
     """A set of nodes that are stopped at the end of a test."""
 
     def __init__(self) -> None:
-        self.nodes: list[Node] = []
+        self.nodes: list[Peer] = []
 
-    async def start(self, *options: TransportOptions) -> list[Node]:
+    async def start(self, *options: TransportOptions) -> list[Peer]:
         return [await self.start_one(each) for each in options]
 
     async def start_one(
@@ -218,12 +218,12 @@ class Cluster:
         own_node: FakeOwnFacts | None = None,
         *,
         tls: PeerTls | None = None,
-    ) -> Node:
-        node = Node(options, own_node, tls=tls)
+    ) -> Peer:
+        node = Peer(options, own_node, tls=tls)
         self.nodes.append(node)
         return await node.start()
 
-    async def start_linked(self, size: int, **changes: object) -> list[Node]:
+    async def start_linked(self, size: int, **changes: object) -> list[Peer]:
         """Start ``size`` nodes and wait until each is connected to all others."""
         addresses = free_addresses(size)
         nodes = await self.start(

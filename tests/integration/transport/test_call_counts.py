@@ -14,8 +14,8 @@ from kvorum.transport.pb import kvorum_pb2 as kvorum
 from kvorum.transport.pb import kvorum_pb2_grpc, raft_pb2_grpc
 from kvorum.transport.pb import raft_pb2 as raft
 from tests.integration.transport.harness import (
-    Cluster,
-    Node,
+    Peer,
+    PeerGroup,
     eventually,
     free_addresses,
     node_options,
@@ -30,14 +30,14 @@ WATCH = "kvorum.v1.Watch/Watch"
 
 
 @pytest.fixture
-async def node(cluster: Cluster) -> Node:
+async def node(cluster: PeerGroup) -> Peer:
     """Start only the first node of a two-node cluster."""
     (node,) = await cluster.start(node_options(free_addresses(2), 1, unary_timeout_ms=300))
     return node
 
 
 @pytest.fixture
-async def channel(node: Node) -> AsyncIterator[aio.Channel]:
+async def channel(node: Peer) -> AsyncIterator[aio.Channel]:
     async with aio.insecure_channel(node.address) as channel:
         yield channel
 
@@ -49,7 +49,7 @@ async def refused_with(call: Any) -> grpc.StatusCode:
     return code
 
 
-async def test_calls_are_counted_by_method_and_status(node: Node, channel: aio.Channel) -> None:
+async def test_calls_are_counted_by_method_and_status(node: Peer, channel: aio.Channel) -> None:
     health: Any = health_pb2_grpc.HealthStub(channel)
     votes: Any = raft_pb2_grpc.RaftServiceStub(channel)
     await health.Check(health_pb2.HealthCheckRequest())
@@ -71,7 +71,7 @@ async def test_calls_are_counted_by_method_and_status(node: Node, channel: aio.C
     assert not node.recorder.open_streams
 
 
-async def test_a_caller_that_hangs_up(node: Node, channel: aio.Channel) -> None:
+async def test_a_caller_that_hangs_up(node: Peer, channel: aio.Channel) -> None:
     method: Any = channel.unary_unary(f"/{VOTE}")
     metadata = (("kvorum-cluster-id", "cluster-a"),)
     sender = next(iter(node.transport._links.by_member))
@@ -82,7 +82,7 @@ async def test_a_caller_that_hangs_up(node: Node, channel: aio.Channel) -> None:
     await eventually(lambda: node.recorder.calls[VOTE, "CANCELLED"] == 1)
 
 
-async def test_streams_count_while_they_are_open(node: Node, channel: aio.Channel) -> None:
+async def test_streams_count_while_they_are_open(node: Peer, channel: aio.Channel) -> None:
     watch: Any = kvorum_pb2_grpc.WatchStub(channel)
     call = watch.Watch(kvorum.WatchRequest(prefix=b""))
     assert (await call.read()).WhichOneof("response") == "opened"
@@ -93,7 +93,7 @@ async def test_streams_count_while_they_are_open(node: Node, channel: aio.Channe
     assert node.recorder.open_streams[WATCH] == 0
 
 
-async def test_streams_of_others(node: Node, channel: aio.Channel) -> None:
+async def test_streams_of_others(node: Peer, channel: aio.Channel) -> None:
     """Reflection yields its responses, whereas the health service writes them."""
     stub_of: Any = reflection_pb2_grpc.ServerReflectionStub
     reflection = stub_of(channel)
@@ -112,7 +112,7 @@ async def test_streams_of_others(node: Node, channel: aio.Channel) -> None:
     assert set(node.recorder.open_streams.values()) == {0}
 
 
-async def test_a_stream_of_a_peer_that_stops(cluster: Cluster) -> None:
+async def test_a_stream_of_a_peer_that_stops(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     one, two = await cluster.start(node_options(addresses, 1), node_options(addresses, 2))
     await eventually(lambda: one.recorder.open_streams[STREAM] == 1)
@@ -122,7 +122,7 @@ async def test_a_stream_of_a_peer_that_stops(cluster: Cluster) -> None:
     assert method == STREAM
 
 
-async def test_a_refused_stream_is_over_at_once(node: Node, channel: aio.Channel) -> None:
+async def test_a_refused_stream_is_over_at_once(node: Peer, channel: aio.Channel) -> None:
     stream: Any = channel.stream_stream(f"/{STREAM}")()
     async with asyncio.timeout(30):
         await stream.write(b"nonsense")

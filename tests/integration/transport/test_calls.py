@@ -20,8 +20,8 @@ from kvorum.transport.options import PROTOCOL_VERSION
 from kvorum.transport.pb import raft_pb2 as pb
 from kvorum.transport.pb import raft_pb2_grpc
 from tests.integration.transport.harness import (
-    Cluster,
-    Node,
+    Peer,
+    PeerGroup,
     ack,
     eventually,
     free_addresses,
@@ -33,23 +33,23 @@ OURS = (("kvorum-cluster-id", "cluster-a"),)
 
 
 @pytest.fixture
-async def node(cluster: Cluster) -> Node:
+async def node(cluster: PeerGroup) -> Peer:
     """Start only the first node of a two-node cluster."""
     (node,) = await cluster.start(node_options(free_addresses(2), 1, unary_timeout_ms=300))
     return node
 
 
 @pytest.fixture
-async def channel(node: Node) -> AsyncIterator[aio.Channel]:
+async def channel(node: Peer) -> AsyncIterator[aio.Channel]:
     async with aio.insecure_channel(node.address) as channel:
         yield channel
 
 
-def peer_of(node: Node) -> str:
+def peer_of(node: Peer) -> str:
     return node.transport._links.by_member.copy().popitem()[0]
 
 
-def answer_like_a_core(node: Node) -> None:
+def answer_like_a_core(node: Peer) -> None:
     """Make the node grant every vote and accept every append."""
 
     def answer(message: Message) -> None:
@@ -74,7 +74,7 @@ async def failure(call: Any) -> tuple[grpc.StatusCode, str]:
     return caught.value.code(), caught.value.details() or ""
 
 
-async def test_request_for_vote(node: Node, channel: aio.Channel) -> None:
+async def test_request_for_vote(node: Peer, channel: aio.Channel) -> None:
     answer_like_a_core(node)
     stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
     request = pb.RequestForVoteRequest(
@@ -94,7 +94,7 @@ async def test_request_for_vote(node: Node, channel: aio.Channel) -> None:
     assert not node.recorder.drops, "the answer must not go to the (absent) peer's stream"
 
 
-async def test_append_entries(node: Node, channel: aio.Channel) -> None:
+async def test_append_entries(node: Peer, channel: aio.Channel) -> None:
     answer_like_a_core(node)
     stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
     request = pb.AppendEntriesRequest(
@@ -115,7 +115,7 @@ async def test_append_entries(node: Node, channel: aio.Channel) -> None:
 
 @pytest.mark.parametrize("metadata", [(), (("kvorum-cluster-id", "cluster-b"),)])
 async def test_unary_calls_need_our_cluster_id(
-    node: Node, channel: aio.Channel, metadata: tuple[tuple[str, str], ...]
+    node: Peer, channel: aio.Channel, metadata: tuple[tuple[str, str], ...]
 ) -> None:
     stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
     request = pb.RequestForVoteRequest(term=7, candidateId=peer_of(node))
@@ -126,7 +126,7 @@ async def test_unary_calls_need_our_cluster_id(
     assert node.inbox == []
 
 
-async def test_unary_calls_need_a_member_as_sender(node: Node, channel: aio.Channel) -> None:
+async def test_unary_calls_need_a_member_as_sender(node: Peer, channel: aio.Channel) -> None:
     stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
     for sender in ("localhost:1", node.address, ""):
         request = pb.AppendEntriesRequest(term=7, leaderId=sender)
@@ -136,7 +136,7 @@ async def test_unary_calls_need_a_member_as_sender(node: Node, channel: aio.Chan
 
 
 async def test_a_node_that_lost_its_disk_rejects_unary_calls(
-    node: Node, channel: aio.Channel
+    node: Peer, channel: aio.Channel
 ) -> None:
     node.transport._known.exclude("the disk is lost")
     stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
@@ -146,7 +146,7 @@ async def test_a_node_that_lost_its_disk_rejects_unary_calls(
     assert node.inbox == []
 
 
-async def test_a_unary_call_without_a_response_times_out(node: Node, channel: aio.Channel) -> None:
+async def test_a_unary_call_without_a_response_times_out(node: Peer, channel: aio.Channel) -> None:
     stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
     request = pb.RequestForVoteRequest(term=7, candidateId=peer_of(node))
     code, details = await failure(stub.RequestForVote(request, metadata=OURS))
@@ -155,7 +155,7 @@ async def test_a_unary_call_without_a_response_times_out(node: Node, channel: ai
     await eventually(lambda: not node.transport._calls.waiting)
 
 
-async def test_too_many_unary_calls_are_refused(cluster: Cluster) -> None:
+async def test_too_many_unary_calls_are_refused(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     (node,) = await cluster.start(node_options(addresses, 1, unary_calls_max=1))
     async with aio.insecure_channel(node.address) as channel:
@@ -172,7 +172,7 @@ async def test_too_many_unary_calls_are_refused(cluster: Cluster) -> None:
         assert await first == pb.RequestForVoteResponse(term=9)
 
 
-async def test_other_responses_still_use_the_stream_during_a_unary_call(cluster: Cluster) -> None:
+async def test_other_responses_still_use_the_stream_during_a_unary_call(cluster: PeerGroup) -> None:
     """Only the response type that the unary call is waiting for is diverted from the stream."""
     one, two = await cluster.start_linked(2)
     async with aio.insecure_channel(one.address) as channel:
@@ -200,7 +200,7 @@ async def test_other_responses_still_use_the_stream_during_a_unary_call(cluster:
     ],
 )
 async def test_nonsense_in_a_unary_call(
-    node: Node, channel: aio.Channel, method: str, raw: bytes
+    node: Peer, channel: aio.Channel, method: str, raw: bytes
 ) -> None:
     call: Any = channel.unary_unary(f"/raft_protocol.RaftService/{method}", None, None)
     code, _ = await failure(call(raw, metadata=OURS))
@@ -209,7 +209,7 @@ async def test_nonsense_in_a_unary_call(
     assert node.inbox == []
 
 
-def hello_to(node: Node) -> bytes:
+def hello_to(node: Peer) -> bytes:
     return encode_hello(
         Hello(
             protocol_version=PROTOCOL_VERSION,
@@ -248,7 +248,7 @@ def vote_of(sender: str) -> bytes:
     ],
 )
 async def test_nonsense_on_a_stream_ends_only_that_stream(
-    node: Node, channel: aio.Channel, frame: bytes, complaint: str
+    node: Peer, channel: aio.Channel, frame: bytes, complaint: str
 ) -> None:
     call: Any = channel.stream_stream(STREAM, None, None)(None)
     await call.write(hello_to(node))
@@ -267,7 +267,7 @@ async def test_nonsense_on_a_stream_ends_only_that_stream(
 
 
 async def test_tools_may_ask_for_several_things_on_one_connection(
-    node: Node, channel: aio.Channel
+    node: Peer, channel: aio.Channel
 ) -> None:
     """A tool such as grpcurl uses reflection to learn a stream's message types."""
     health: Any = health_pb2_grpc.HealthStub(channel)
@@ -294,7 +294,7 @@ async def test_tools_may_ask_for_several_things_on_one_connection(
 
 @pytest.mark.parametrize("first", [b"\xff\xff\xff", vote_of("localhost:1"), bytes(100_000)])
 async def test_a_stream_must_start_with_a_hello(
-    node: Node, channel: aio.Channel, first: bytes
+    node: Peer, channel: aio.Channel, first: bytes
 ) -> None:
     call: Any = channel.stream_stream(STREAM, None, None)(None)
     await call.write(first)
@@ -302,7 +302,7 @@ async def test_a_stream_must_start_with_a_hello(
     assert node.inbox == []
 
 
-async def test_a_caller_that_says_nothing_is_hung_up_on(cluster: Cluster) -> None:
+async def test_a_caller_that_says_nothing_is_hung_up_on(cluster: PeerGroup) -> None:
     options = node_options(free_addresses(2), 1, handshake_timeout_ms=50)
     (node,) = await cluster.start(options)
     async with aio.insecure_channel(node.address) as channel:
@@ -311,7 +311,7 @@ async def test_a_caller_that_says_nothing_is_hung_up_on(cluster: Cluster) -> Non
         assert await call.details() == "no hello in time"
 
 
-async def test_health_follows_readiness(node: Node, channel: aio.Channel) -> None:
+async def test_health_follows_readiness(node: Peer, channel: aio.Channel) -> None:
     stub: Any = health_pb2_grpc.HealthStub(channel)
 
     async def status(service: str) -> int:
@@ -337,7 +337,7 @@ async def test_health_follows_readiness(node: Node, channel: aio.Channel) -> Non
     await stopping
 
 
-async def test_reflection_describes_the_protocol(node: Node, channel: Any) -> None:
+async def test_reflection_describes_the_protocol(node: Peer, channel: Any) -> None:
     # The stubs know only the blocking channel.
     stub: Any = reflection_pb2_grpc.ServerReflectionStub(channel)
     call = stub.ServerReflectionInfo()
@@ -364,29 +364,29 @@ async def test_reflection_describes_the_protocol(node: Node, channel: Any) -> No
     await call.done_writing()
 
 
-async def test_a_second_server_on_one_port_is_refused(node: Node, cluster: Cluster) -> None:
-    second = Node(node_options([node.address], 1))
+async def test_a_second_server_on_one_port_is_refused(node: Peer, cluster: PeerGroup) -> None:
+    second = Peer(node_options([node.address], 1))
     cluster.nodes.append(second)
     with pytest.raises(StartError, match=f"SELF_ADDRESS {node.address} is already in use"):
         await second.start()
 
 
 @pytest.mark.parametrize("listen", ["127.0.0.1", "[::1]"])
-async def test_half_a_port_is_not_enough(cluster: Cluster, listen: str) -> None:
+async def test_half_a_port_is_not_enough(cluster: PeerGroup, listen: str) -> None:
     """`localhost` has two addresses, and a listener on either is a conflict."""
     addresses = free_addresses(2)
     port = addresses[0].rpartition(":")[2]
     await cluster.start(node_options(addresses, 1, listen_address=f"{listen}:{port}"))
-    second = Node(node_options([addresses[0]], 1))
+    second = Peer(node_options([addresses[0]], 1))
     cluster.nodes.append(second)
     with pytest.raises(StartError, match="already in use"):
         await second.start()
 
 
 @pytest.mark.parametrize("listen", ["no-such-host.invalid:8001", "192.0.2.1:8001"])
-async def test_an_address_of_another_machine_is_explained(cluster: Cluster, listen: str) -> None:
+async def test_an_address_of_another_machine_is_explained(cluster: PeerGroup, listen: str) -> None:
     options = msgspec.structs.replace(node_options(free_addresses(1), 1), listen_address=listen)
-    node = Node(options)
+    node = Peer(options)
     cluster.nodes.append(node)
     with pytest.raises(StartError, match=f"LISTEN_ADDRESS {listen}.*set LISTEN_ADDRESS"):
         await node.start()

@@ -6,9 +6,9 @@ from kvorum.raft.types import Index, NodeId
 from kvorum.transport.hello import RejectionKind
 from kvorum.transport.options import TransportOptions
 from tests.integration.transport.harness import (
-    Cluster,
     MakeTls,
-    Node,
+    Peer,
+    PeerGroup,
     ack,
     eventually,
     node_options,
@@ -23,7 +23,9 @@ def addresses() -> list[str]:
     return [f"{host}:{free_port()}" for host in HOSTS]
 
 
-async def pair(cluster: Cluster, tls: MakeTls, places: list[str], *hosts: str) -> tuple[Node, Node]:
+async def pair(
+    cluster: PeerGroup, tls: MakeTls, places: list[str], *hosts: str
+) -> tuple[Peer, Peer]:
     """Start two members with a shared certificate for ``hosts``, or else with one each."""
     one, two = [
         await cluster.start_one(
@@ -44,7 +46,7 @@ def replica(places: list[str]) -> TransportOptions:
 
 
 async def test_a_program_with_a_certificate_of_its_own_adds_itself_to_no_cluster(
-    cluster: Cluster, tls: MakeTls, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, tls: MakeTls, caplog: pytest.LogCaptureFixture
 ) -> None:
     places = addresses()
     one, _ = await pair(cluster, tls, places)
@@ -64,7 +66,7 @@ async def test_a_program_with_a_certificate_of_its_own_adds_itself_to_no_cluster
 
 
 async def test_a_read_replica_with_the_shared_certificate_adds_itself(
-    cluster: Cluster, tls: MakeTls
+    cluster: PeerGroup, tls: MakeTls
 ) -> None:
     places = addresses()
     one, _ = await pair(cluster, tls, places, *HOSTS)
@@ -79,7 +81,7 @@ def later_member(places: list[str]) -> TransportOptions:
 
 
 async def test_a_peer_that_only_claims_to_be_a_member_is_rejected(
-    cluster: Cluster, tls: MakeTls
+    cluster: PeerGroup, tls: MakeTls
 ) -> None:
     """Any accepted peer could claim to lead, since a member may not know its leader yet."""
     places = addresses()
@@ -92,7 +94,7 @@ async def test_a_peer_that_only_claims_to_be_a_member_is_rejected(
 
 
 async def test_a_new_member_is_accepted_once_a_known_member_lists_it(
-    cluster: Cluster, tls: MakeTls
+    cluster: PeerGroup, tls: MakeTls
 ) -> None:
     places = addresses()
     one, two = await pair(cluster, tls, places)
@@ -108,7 +110,7 @@ async def test_a_new_member_is_accepted_once_a_known_member_lists_it(
 
 
 async def test_member_lists_are_refreshed_while_there_is_no_leader(
-    cluster: Cluster, tls: MakeTls, monkeypatch: pytest.MonkeyPatch
+    cluster: PeerGroup, tls: MakeTls, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Their connections may predate the leader's membership."""
     places = addresses()
@@ -124,7 +126,7 @@ async def test_member_lists_are_refreshed_while_there_is_no_leader(
 
 
 async def test_a_node_that_was_added_believes_other_nodes_and_whom_they_name(
-    cluster: Cluster, tls: MakeTls
+    cluster: PeerGroup, tls: MakeTls
 ) -> None:
     """Its log is empty, so it knows no members."""
     places = addresses()

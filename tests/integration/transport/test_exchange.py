@@ -10,8 +10,8 @@ from kvorum.raft.messages import AppendEntries, AppendResponse
 from kvorum.transport.options import DropReason
 from tests.integration.transport.harness import (
     DEADLINE_S,
-    Cluster,
-    Node,
+    Peer,
+    PeerGroup,
     ack,
     append,
     eventually,
@@ -21,7 +21,7 @@ from tests.integration.transport.harness import (
 from tests.integration.transport.proxy import Proxy
 
 
-async def test_three_nodes_exchange_messages_in_order(cluster: Cluster) -> None:
+async def test_three_nodes_exchange_messages_in_order(cluster: PeerGroup) -> None:
     nodes = await cluster.start_linked(3)
     sent = {
         (a.address, b.address): [ack(a.address, b.address, i) for i in range(1, 301)]
@@ -42,11 +42,11 @@ async def test_three_nodes_exchange_messages_in_order(cluster: Cluster) -> None:
                 assert heard == sent[other.address, node.address]
 
 
-async def received(node: Node, count: int) -> None:
+async def received(node: Peer, count: int) -> None:
     await eventually(lambda: len(node.inbox) >= count)
 
 
-async def test_what_waits_leaves_in_one_frame(cluster: Cluster) -> None:
+async def test_what_waits_leaves_in_one_frame(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2)
     one.transport.send([ack(one.address, two.address, i) for i in range(1, 1001)])
     await eventually(lambda: len(two.inbox) == 1000)
@@ -54,7 +54,7 @@ async def test_what_waits_leaves_in_one_frame(cluster: Cluster) -> None:
     assert two.recorder.messages_received[one.address] == 1000
 
 
-async def test_a_large_backlog_is_split_into_frames(cluster: Cluster) -> None:
+async def test_a_large_backlog_is_split_into_frames(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2, frame_bytes_max=64 << 10)
     messages = [append(one.address, two.address, bytes(20_000), i) for i in range(1, 11)]
     one.transport.send(messages)
@@ -63,7 +63,7 @@ async def test_a_large_backlog_is_split_into_frames(cluster: Cluster) -> None:
     await eventually(lambda: one.recorder.frames_sent[two.address] == 4)
 
 
-async def test_one_message_may_be_as_large_as_the_limit(cluster: Cluster) -> None:
+async def test_one_message_may_be_as_large_as_the_limit(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2)
     message = append(one.address, two.address, bytes((16 << 20) - 1024))
     one.transport.send([message])
@@ -71,7 +71,7 @@ async def test_one_message_may_be_as_large_as_the_limit(cluster: Cluster) -> Non
 
 
 async def test_a_message_over_the_limit_is_dropped_and_the_stream_survives(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     one, two = await cluster.start_linked(2)
     small = ack(one.address, two.address, 1)
@@ -84,7 +84,7 @@ async def test_a_message_over_the_limit_is_dropped_and_the_stream_survives(
     )
 
 
-async def test_the_newest_is_dropped_when_the_queue_is_full(cluster: Cluster) -> None:
+async def test_the_newest_is_dropped_when_the_queue_is_full(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2, queue_messages_max=10)
     messages = [ack(one.address, two.address, i) for i in range(1, 26)]
     one.transport.send(messages)
@@ -93,7 +93,7 @@ async def test_the_newest_is_dropped_when_the_queue_is_full(cluster: Cluster) ->
     assert one.recorder.drops == {(two.address, DropReason.QUEUE_FULL): 15}
 
 
-async def test_nothing_is_kept_for_a_peer_that_is_away(cluster: Cluster) -> None:
+async def test_nothing_is_kept_for_a_peer_that_is_away(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     (one,) = await cluster.start(node_options(addresses, 1))
     one.transport.send([ack(addresses[0], addresses[1], 1)])
@@ -106,14 +106,14 @@ async def test_nothing_is_kept_for_a_peer_that_is_away(cluster: Cluster) -> None
     assert two.inbox == [fresh]
 
 
-async def test_a_message_for_an_unknown_peer_is_counted_and_dropped(cluster: Cluster) -> None:
+async def test_a_message_for_an_unknown_peer_is_counted_and_dropped(cluster: PeerGroup) -> None:
     (one,) = await cluster.start(node_options(free_addresses(1), 1))
     one.transport.send([ack(one.address, "localhost:1", 1), ack(one.address, one.address, 1)])
     assert one.recorder.drops == {("", DropReason.UNKNOWN_PEER): 2}
 
 
 async def test_links_come_back_after_a_restart(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     one, two = await cluster.start_linked(2)
     await two.stop()
@@ -128,7 +128,7 @@ async def test_links_come_back_after_a_restart(
     assert again.inbox == [ack(one.address, two.address, 7)]
 
 
-async def test_a_returning_peer_is_dialled_at_once(cluster: Cluster) -> None:
+async def test_a_returning_peer_is_dialled_at_once(cluster: PeerGroup) -> None:
     """Its incoming call shows that it is back, so the back-off is skipped."""
     addresses = free_addresses(2)
     slow = {"reconnect_min_ms": 60_000, "reconnect_max_ms": 60_000}
@@ -138,7 +138,7 @@ async def test_a_returning_peer_is_dialled_at_once(cluster: Cluster) -> None:
     await one.linked_to(two)
 
 
-async def test_a_silent_peer_is_noticed_and_found_again(cluster: Cluster) -> None:
+async def test_a_silent_peer_is_noticed_and_found_again(cluster: PeerGroup) -> None:
     """The peer's process is paused (SIGSTOP), or the network drops all packets."""
     address_one, listen_two = free_addresses(2)
     fast = {
@@ -168,7 +168,7 @@ async def test_a_silent_peer_is_noticed_and_found_again(cluster: Cluster) -> Non
             await node.stop()
 
 
-async def test_a_peer_that_hangs_up_is_dialled_on(cluster: Cluster) -> None:
+async def test_a_peer_that_hangs_up_is_dialled_on(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     loop = asyncio.get_running_loop()
     _, _, port = addresses[1].rpartition(":")
@@ -187,7 +187,7 @@ class HangingUp(asyncio.Protocol):
         transport.close()
 
 
-async def test_a_peer_that_does_not_read_is_cut_off(cluster: Cluster) -> None:
+async def test_a_peer_that_does_not_read_is_cut_off(cluster: PeerGroup) -> None:
     """Its send queue stays bounded until the disconnect."""
     one, two = await cluster.start_linked(
         2, keepalive_interval_ms=100, keepalive_timeout_ms=300, queue_bytes_max=4 << 20
@@ -201,7 +201,7 @@ async def test_a_peer_that_does_not_read_is_cut_off(cluster: Cluster) -> None:
     assert not two.inbox
 
 
-async def test_responses_travel_on_the_stream_of_the_responder(cluster: Cluster) -> None:
+async def test_responses_travel_on_the_stream_of_the_responder(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2)
 
     def follow(message: object) -> None:
@@ -215,14 +215,14 @@ async def test_responses_travel_on_the_stream_of_the_responder(cluster: Cluster)
     assert [m.match for m in one.inbox if isinstance(m, AppendResponse)] == [*range(1, 101)]
 
 
-async def test_ids_are_learned_in_both_directions(cluster: Cluster) -> None:
+async def test_ids_are_learned_in_both_directions(cluster: PeerGroup) -> None:
     nodes = await cluster.start_linked(3)
     for node in nodes:
         known = [node.transport.names.id_of(other.address) for other in nodes]
         assert known == ["Node-1", "Node-2", "Node-3"]
 
 
-async def test_stop_is_prompt_and_idempotent_and_leaves_no_tasks(cluster: Cluster) -> None:
+async def test_stop_is_prompt_and_idempotent_and_leaves_no_tasks(cluster: PeerGroup) -> None:
     before = asyncio.all_tasks()
     nodes = await cluster.start_linked(3, stop_grace_ms=600_000)
     async with asyncio.timeout(DEADLINE_S):
@@ -233,7 +233,7 @@ async def test_stop_is_prompt_and_idempotent_and_leaves_no_tasks(cluster: Cluste
     await eventually(lambda: asyncio.all_tasks() == before)
 
 
-async def test_cancelling_run_stops_the_server(cluster: Cluster) -> None:
+async def test_cancelling_run_stops_the_server(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2)
     assert two._running is not None
     two._running.cancel()
@@ -243,7 +243,7 @@ async def test_cancelling_run_stops_the_server(cluster: Cluster) -> None:
     await eventually(lambda: two.address not in one.recorder.up)
 
 
-async def test_a_peer_whose_name_does_not_resolve_is_dialled_on(cluster: Cluster) -> None:
+async def test_a_peer_whose_name_does_not_resolve_is_dialled_on(cluster: PeerGroup) -> None:
     """On Kubernetes a peer's name appears with its pod."""
     addresses = [*free_addresses(2), "no-such-host.invalid:8001"]
     one, two = await cluster.start(node_options(addresses, 1), node_options(addresses, 2))
@@ -252,7 +252,7 @@ async def test_a_peer_whose_name_does_not_resolve_is_dialled_on(cluster: Cluster
     assert one.recorder.up == {two.address}
 
 
-async def test_a_single_node_needs_no_peers(cluster: Cluster) -> None:
+async def test_a_single_node_needs_no_peers(cluster: PeerGroup) -> None:
     options = node_options(free_addresses(1), 1)
     (one,) = await cluster.start(msgspec.structs.replace(options, listen_address="127.0.0.1:0"))
     assert one.recorder.dials == {}
@@ -260,7 +260,7 @@ async def test_a_single_node_needs_no_peers(cluster: Cluster) -> None:
 
 def test_it_works_under_uvloop() -> None:
     async def exchange() -> None:
-        cluster = Cluster()
+        cluster = PeerGroup()
         one, two = await cluster.start_linked(2)
         messages = [append(one.address, two.address, b"x", i) for i in range(1, 101)]
         one.transport.send(messages)

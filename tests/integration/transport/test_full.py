@@ -9,7 +9,7 @@ from grpc import aio
 
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
-from tests.integration.transport.harness import Cluster, free_addresses, node_options
+from tests.integration.transport.harness import PeerGroup, free_addresses, node_options
 from tests.integration.transport.test_watches import opened, refusal
 
 CLIENTS = 2
@@ -18,7 +18,7 @@ EVERYTHING = pb.WatchRequest(prefix=b"")
 
 
 async def test_clients_beyond_the_limit_are_sent_away_and_peers_are_not(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     first, second = (
         node_options(free, number, connections_max=CLIENTS)

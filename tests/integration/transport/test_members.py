@@ -12,8 +12,8 @@ from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.transport.hello import RejectionKind
 from kvorum.transport.options import DropReason, TransportOptions
 from tests.integration.transport.harness import (
-    Cluster,
-    Node,
+    Peer,
+    PeerGroup,
     ack,
     append,
     eventually,
@@ -28,7 +28,7 @@ def options_with_id(addresses: list[str], number: int, member: NodeId) -> Transp
     return msgspec.structs.replace(node_options(addresses, number), member_id=member, members=())
 
 
-async def pair(cluster: Cluster, **changes: object) -> tuple[Node, Node, list[str]]:
+async def pair(cluster: PeerGroup, **changes: object) -> tuple[Peer, Peer, list[str]]:
     """Start a two-node cluster. Return its nodes and three addresses, of which one is spare."""
     addresses = free_addresses(3)
     one, two = await cluster.start(
@@ -41,7 +41,7 @@ async def pair(cluster: Cluster, **changes: object) -> tuple[Node, Node, list[st
     return one, two, addresses
 
 
-async def exchange(sender: Node, receiver: Node, index: int) -> None:
+async def exchange(sender: Peer, receiver: Peer, index: int) -> None:
     """Resend one message, as Raft does, until it arrives."""
     message = ack(sender.member, receiver.member, index)
 
@@ -52,7 +52,7 @@ async def exchange(sender: Node, receiver: Node, index: int) -> None:
     await eventually(arrived)
 
 
-async def test_a_member_is_added_at_run_time(cluster: Cluster) -> None:
+async def test_a_member_is_added_at_run_time(cluster: PeerGroup) -> None:
     """It accepts peers that know it, and can respond although it knows no members."""
     one, two, addresses = await pair(cluster)
     member = NodeId(f"{addresses[2]}#17")
@@ -74,7 +74,7 @@ async def test_a_member_is_added_at_run_time(cluster: Cluster) -> None:
 
 
 async def test_a_removed_member_is_notified_and_disconnected(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     one, two, _ = await pair(cluster)
     one.set_members(0x20, one.member)
@@ -92,7 +92,7 @@ async def test_a_removed_member_is_notified_and_disconnected(
     assert name not in {task.get_name() for task in asyncio.all_tasks()}
 
 
-async def test_what_waits_for_a_removed_member_still_leaves(cluster: Cluster) -> None:
+async def test_what_waits_for_a_removed_member_still_leaves(cluster: PeerGroup) -> None:
     """The last message that it receives has the commit index of its removal (§4.2.2)."""
     one, two, _ = await pair(cluster, leave_grace_ms=0, stop_grace_ms=60_000)
     last = [append(one.member, two.member, bytes(1 << 20), index) for index in range(1, 9)]
@@ -103,7 +103,7 @@ async def test_what_waits_for_a_removed_member_still_leaves(cluster: Cluster) ->
     await eventually(lambda: one.recorder.forgot[two.member])
 
 
-async def test_an_uncommitted_removal_closes_no_link(cluster: Cluster) -> None:
+async def test_an_uncommitted_removal_closes_no_link(cluster: PeerGroup) -> None:
     """A leader that removes itself must stay connected until the removal commits (§4.2.2)."""
     one, two, _ = await pair(cluster, leave_grace_ms=0)
     two.set_members(0x20, two.member, commit=0x1F)
@@ -116,7 +116,7 @@ async def test_an_uncommitted_removal_closes_no_link(cluster: Cluster) -> None:
     await eventually(lambda: one.own_node.removed)
 
 
-async def test_a_newcomer_gets_its_id(cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
+async def test_a_newcomer_gets_its_id(cluster: PeerGroup, caplog: pytest.LogCaptureFixture) -> None:
     """It starts as the initial member of another cluster, connects, and is assigned its ID."""
     one, two, addresses = await pair(cluster)
     newcomer = await cluster.start_one(
@@ -136,7 +136,7 @@ async def test_a_newcomer_gets_its_id(cluster: Cluster, caplog: pytest.LogCaptur
     await exchange(again, one, 2)
 
 
-async def test_a_newcomer_whose_id_is_out_of_date_learns_the_next_one(cluster: Cluster) -> None:
+async def test_a_newcomer_whose_id_is_out_of_date_learns_the_next_one(cluster: PeerGroup) -> None:
     """It was added, removed and added again, and knows no member to connect to."""
     one, two, addresses = await pair(cluster)
     old, new = NodeId(f"{addresses[2]}#17"), NodeId(f"{addresses[2]}#2a")
@@ -150,7 +150,7 @@ async def test_a_newcomer_whose_id_is_out_of_date_learns_the_next_one(cluster: C
 
 
 async def test_who_is_not_ready_to_judge_is_asked_again_soon(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     one, two, addresses = await pair(cluster)
     member = NodeId(f"{addresses[2]}#17")
@@ -168,7 +168,7 @@ async def test_who_is_not_ready_to_judge_is_asked_again_soon(
 
 
 async def test_emptied_nodes_stop_talking_once_they_hear_of_another_cluster(
-    cluster: Cluster,
+    cluster: PeerGroup,
 ) -> None:
     """They cannot wait for the next connection sweep, because even one vote would be unsafe."""
     addresses = free_addresses(3)
@@ -193,7 +193,7 @@ async def test_emptied_nodes_stop_talking_once_they_hear_of_another_cluster(
     assert len(three.inbox) == heard
 
 
-async def test_a_lost_disk_is_noticed_and_the_node_replaced(cluster: Cluster) -> None:
+async def test_a_lost_disk_is_noticed_and_the_node_replaced(cluster: PeerGroup) -> None:
     one, two, addresses = await pair(cluster)
     for node in (one, two):
         node.own_node.uids = {one.member: "uid-1", two.member: "uid-2"}
@@ -228,7 +228,7 @@ async def test_a_lost_disk_is_noticed_and_the_node_replaced(cluster: Cluster) ->
     assert one.recorder.up == {successor}
 
 
-async def test_a_data_directory_that_turns_out_wrong_is_cut_off(cluster: Cluster) -> None:
+async def test_a_data_directory_that_turns_out_wrong_is_cut_off(cluster: PeerGroup) -> None:
     """The node was behind when it accepted the peer."""
     one, two, _ = await pair(cluster)
     await exchange(one, two, 1)
@@ -241,7 +241,7 @@ async def test_a_data_directory_that_turns_out_wrong_is_cut_off(cluster: Cluster
 
 
 async def test_callers_of_whom_nothing_is_known_are_bounded(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     addresses = free_addresses(4)
     one = await cluster.start_one(node_options(addresses[:1], 1, guests_max=2))
@@ -263,7 +263,7 @@ async def test_callers_of_whom_nothing_is_known_are_bounded(
 
 
 async def test_a_link_to_a_removed_member_that_never_responded_ends_at_once(
-    cluster: Cluster,
+    cluster: PeerGroup,
 ) -> None:
     addresses = free_addresses(2)
     one = await cluster.start_one(node_options(addresses, 1, leave_grace_ms=0))
@@ -277,10 +277,10 @@ async def test_a_link_to_a_removed_member_that_never_responded_ends_at_once(
     assert one.recorder.dials[addresses[1]] == dials
 
 
-async def test_members_may_change_before_and_after_the_links_run(cluster: Cluster) -> None:
+async def test_members_may_change_before_and_after_the_links_run(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     options = node_options(addresses[:1], 1)
-    one = Node(options)
+    one = Peer(options)
     cluster.nodes.append(one)
     one.set_members(5, one.member, NodeId(addresses[1]))
     one.set_members(6, one.member)
@@ -293,7 +293,7 @@ async def test_members_may_change_before_and_after_the_links_run(cluster: Cluste
     one.set_members(9, one.member, NodeId(addresses[1]))
 
 
-async def test_a_snapshot_travels_beside_heartbeats(cluster: Cluster) -> None:
+async def test_a_snapshot_travels_beside_heartbeats(cluster: PeerGroup) -> None:
     one, two, _ = await pair(cluster)
     data = bytes(range(256)) * 4096
     snapshot = Snapshot(

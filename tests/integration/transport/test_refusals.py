@@ -10,8 +10,8 @@ from kvorum.raft.types import NodeId
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import Hello, RejectionKind
 from tests.integration.transport.harness import (
-    Cluster,
-    Node,
+    Peer,
+    PeerGroup,
     ack,
     eventually,
     free_addresses,
@@ -27,13 +27,13 @@ def warnings_of(caplog: pytest.LogCaptureFixture, node_id: str) -> list[str]:
     ]
 
 
-async def refused(receiver: Node, kind: RejectionKind, times: int = 2) -> None:
+async def refused(receiver: Peer, kind: RejectionKind, times: int = 2) -> None:
     """Wait for ``times`` rejections, enough to show that warnings are not repeated."""
     await eventually(lambda: receiver.recorder.refusals[kind] >= times)
 
 
 async def test_a_node_of_another_cluster(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     addresses = free_addresses(2)
     one, two = await cluster.start(
@@ -52,7 +52,7 @@ async def test_a_node_of_another_cluster(
 
 
 async def test_a_non_member_is_rejected_and_both_sides_log_it(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     addresses = free_addresses(3)
     one, _ = await cluster.start(node_options(addresses[:2], 1), node_options(addresses, 3))
@@ -65,7 +65,7 @@ async def test_a_non_member_is_rejected_and_both_sides_log_it(
 
 
 async def test_two_spellings_of_one_address(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     addresses = free_addresses(2)
     other_spelling = addresses[0].replace("localhost", "127.0.0.1")
@@ -78,7 +78,7 @@ async def test_two_spellings_of_one_address(
     assert any(expected in warning for warning in warnings_of(caplog, "Node-2"))
 
 
-async def test_a_peer_with_our_own_id(cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
+async def test_a_peer_with_our_own_id(cluster: PeerGroup, caplog: pytest.LogCaptureFixture) -> None:
     addresses = free_addresses(2)
     one, two = await cluster.start(
         node_options(addresses, 1), node_options(addresses, 2, node_id="Node-1")
@@ -94,7 +94,7 @@ async def test_a_peer_with_our_own_id(cluster: Cluster, caplog: pytest.LogCaptur
     assert f"peer {addresses[0]} refuses this node: {expected}" in texts
 
 
-async def test_two_peers_with_one_id(cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
+async def test_two_peers_with_one_id(cluster: PeerGroup, caplog: pytest.LogCaptureFixture) -> None:
     addresses = free_addresses(3)
     one, two = await cluster.start(node_options(addresses, 1), node_options(addresses, 2))
     await two.linked_to(one)
@@ -107,7 +107,9 @@ async def test_two_peers_with_one_id(cluster: Cluster, caplog: pytest.LogCapture
     assert two.recorder.up == {one.address}
 
 
-async def test_another_key_for_outcomes(cluster: Cluster, caplog: pytest.LogCaptureFixture) -> None:
+async def test_another_key_for_outcomes(
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
+) -> None:
     addresses = free_addresses(2)
     one, _ = await cluster.start(
         node_options(addresses, 1), node_options(addresses, 2, executed_commands_key="_done")
@@ -128,12 +130,12 @@ class NewerHandshake(Handshake):
 
 
 async def test_another_version_of_the_protocol(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     addresses = free_addresses(2)
     (one,) = await cluster.start(node_options(addresses, 1))
     options = node_options(addresses, 2)
-    two = Node(options)
+    two = Peer(options)
     link = two.transport._links.by_member[one.member]
     link._handshake = NewerHandshake(options, two.own_node)
     cluster.nodes.append(await two.start())
@@ -145,7 +147,7 @@ async def test_another_version_of_the_protocol(
         )
 
 
-async def test_a_rejected_peer_is_accepted_once_its_settings_are_fixed(cluster: Cluster) -> None:
+async def test_a_rejected_peer_is_accepted_once_its_settings_are_fixed(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     one, two = await cluster.start(
         node_options(addresses, 1), node_options(addresses, 2, executed_commands_key="_done")
@@ -158,7 +160,7 @@ async def test_a_rejected_peer_is_accepted_once_its_settings_are_fixed(cluster: 
 
 
 async def test_a_restarted_peer_must_keep_its_id(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     """A new ID at an old address indicates a new data directory, which has lost its state."""
     one, two = await cluster.start_linked(2)
@@ -175,12 +177,12 @@ async def test_a_restarted_peer_must_keep_its_id(
 
 
 async def test_two_processes_with_one_address_and_id(
-    cluster: Cluster, caplog: pytest.LogCaptureFixture
+    cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     """They listen on different ports, and each one's stream replaces the other's."""
     one, two = await cluster.start_linked(2)
     addresses = [one.address, two.address]
-    twin = await Node(node_options(addresses, 2, listen_address=free_addresses(1)[0])).start()
+    twin = await Peer(node_options(addresses, 2, listen_address=free_addresses(1)[0])).start()
     cluster.nodes.append(twin)
     await twin.linked_to(one)
     two.transport.send([ack(two.address, one.address, 1)])
@@ -192,7 +194,7 @@ async def test_two_processes_with_one_address_and_id(
     )
 
 
-async def test_a_rejection_ends_the_stream_but_not_the_node(cluster: Cluster) -> None:
+async def test_a_rejection_ends_the_stream_but_not_the_node(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2)
     stranger = free_addresses(1)[0]
     await cluster.start(node_options([one.address, two.address, stranger], 3))

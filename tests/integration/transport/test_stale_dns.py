@@ -7,9 +7,9 @@ import pytest
 from kvorum.transport.connections import PeerTls
 from kvorum.transport.hello import PeerAuthenticator, RejectionKind
 from tests.integration.transport.harness import (
-    Cluster,
     MakeTls,
-    Node,
+    Peer,
+    PeerGroup,
     ack,
     eventually,
     node_options,
@@ -41,7 +41,7 @@ def addresses() -> list[str]:
 
 
 async def start(
-    cluster: Cluster,
+    cluster: PeerGroup,
     addresses: list[str],
     number: int,
     *,
@@ -49,13 +49,13 @@ async def start(
     own_node: FakeOwnFacts | None = None,
     tls: PeerTls | None = None,
     **changes: object,
-) -> Node:
+) -> Peer:
     listen_address = f"{host}:{addresses[number - 1].partition(':')[2]}"
     options = node_options(addresses, number, listen_address=listen_address, **changes)
     return await cluster.start_one(options, own_node, tls=tls)
 
 
-async def is_never_linked(node: Node, peer: Node) -> bool:
+async def is_never_linked(node: Peer, peer: Peer) -> bool:
     dials = node.recorder.dials[peer.member]
     await eventually(lambda: node.recorder.dials[peer.member] > dials + 3)
     return not node.recorder.sessions[peer.member]
@@ -63,7 +63,7 @@ async def is_never_linked(node: Node, peer: Node) -> bool:
 
 @pytest.mark.parametrize("secure", [False, True], ids=["plain", "tls"])
 async def test_one_current_record_connects_all_members(
-    cluster: Cluster, addresses: list[str], tls: MakeTls, secure: bool
+    cluster: PeerGroup, addresses: list[str], tls: MakeTls, secure: bool
 ) -> None:
     nodes = [
         await start(cluster, addresses, number, tls=tls(name) if secure else None)
@@ -78,7 +78,7 @@ async def test_one_current_record_connects_all_members(
 
 @pytest.mark.parametrize("secure", [False, True], ids=["plain", "tls"])
 async def test_an_alias_connects_members_whose_records_are_all_stale(
-    cluster: Cluster, addresses: list[str], dns: dict[str, str], tls: MakeTls, secure: bool
+    cluster: PeerGroup, addresses: list[str], dns: dict[str, str], tls: MakeTls, secure: bool
 ) -> None:
     dns |= {"one.test": STALE, "one-peer.test": CURRENT}
     one, two = [
@@ -93,7 +93,7 @@ async def test_an_alias_connects_members_whose_records_are_all_stale(
 
 @pytest.mark.parametrize("alias", [{}, {"one-peer.test": STALE}], ids=["missing", "unreachable"])
 async def test_a_broken_alias_falls_back_to_the_name(
-    cluster: Cluster,
+    cluster: PeerGroup,
     addresses: list[str],
     dns: dict[str, str],
     alias: dict[str, str],
@@ -106,7 +106,7 @@ async def test_a_broken_alias_falls_back_to_the_name(
 
 
 async def test_a_caller_behind_a_proxy_is_dialled_by_its_name(
-    cluster: Cluster, addresses: list[str], dns: dict[str, str], monkeypatch: pytest.MonkeyPatch
+    cluster: PeerGroup, addresses: list[str], dns: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The connection seems to come from another address than the one that the caller states.
     monkeypatch.setattr("kvorum.http2.server.format_peer", lambda _: "127.0.0.6:40000")
@@ -118,7 +118,7 @@ async def test_a_caller_behind_a_proxy_is_dialled_by_its_name(
 
 
 async def test_a_rejected_caller_is_not_dialled_at_its_address(
-    cluster: Cluster, addresses: list[str]
+    cluster: PeerGroup, addresses: list[str]
 ) -> None:
     one = await start(cluster, addresses, 1)
     two = await start(cluster, addresses, 2, cluster_id="cluster-b")
@@ -128,7 +128,7 @@ async def test_a_rejected_caller_is_not_dialled_at_its_address(
 
 
 async def test_the_cluster_secret_is_not_sent_to_an_address_from_a_third_node(
-    cluster: Cluster, addresses: list[str], monkeypatch: pytest.MonkeyPatch
+    cluster: PeerGroup, addresses: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
         "tests.integration.transport.harness.PeerAuthenticator",
@@ -141,7 +141,7 @@ async def test_the_cluster_secret_is_not_sent_to_an_address_from_a_third_node(
 
 
 async def test_an_empty_node_at_a_reused_address_is_not_a_lost_disk(
-    cluster: Cluster, dns: dict[str, str]
+    cluster: PeerGroup, dns: dict[str, str]
 ) -> None:
     port = free_port()
     addresses = [f"{name}:{port}" for name in NAMES]

@@ -18,8 +18,8 @@ from kvorum.transport.pb import kvorum_pb2_grpc
 from kvorum.transport.watch import WATCH_SERVICE
 from tests.integration.transport.harness import (
     DEADLINE_S,
-    Cluster,
-    Node,
+    Peer,
+    PeerGroup,
     eventually,
     free_addresses,
     node_options,
@@ -31,20 +31,20 @@ PUT, DELETE = pb.EVENT_KIND_PUT, pb.EVENT_KIND_DELETE
 
 
 @pytest.fixture
-async def node(cluster: Cluster) -> Node:
+async def node(cluster: PeerGroup) -> Peer:
     """Start only the first node of a two-node cluster."""
     (node,) = await cluster.start(node_options(free_addresses(2), 1))
     return node
 
 
 @pytest.fixture
-async def stub(node: Node) -> AsyncIterator[Any]:
+async def stub(node: Peer) -> AsyncIterator[Any]:
     async with aio.insecure_channel(node.address) as channel:
         yield kvorum_pb2_grpc.WatchStub(channel)
 
 
 @pytest.fixture
-async def etcd_stub(node: Node) -> AsyncIterator[Any]:
+async def etcd_stub(node: Peer) -> AsyncIterator[Any]:
     """Yield a Watch stub that connects through the server behind ETCD_ADDRESS."""
     server = Server(Handlers({}, node.transport.for_clients))
     listener = await asyncio.get_running_loop().create_server(server, "127.0.0.1", 0)
@@ -84,7 +84,7 @@ async def read_all(call: Call) -> tuple[int, pb.WatchCancelled]:
     return seen, response.cancelled
 
 
-async def test_opened_and_changes(node: Node, stub: Any) -> None:
+async def test_opened_and_changes(node: Peer, stub: Any) -> None:
     node.watches.put(b"a")
     call = stub.Watch(Request(prefix=b"k/"))
     assert (await read(call)).opened.revision == 1
@@ -104,7 +104,7 @@ async def test_opened_and_changes(node: Node, stub: Any) -> None:
     assert not deletion.HasField("previous")
 
 
-async def test_previous_values(node: Node, stub: Any) -> None:
+async def test_previous_values(node: Peer, stub: Any) -> None:
     plain = await opened(stub, Request(key=b"a"))
     previous = await opened(stub, Request(key=b"a", previous=True))
     node.watches.put(b"a", b"1")
@@ -129,7 +129,7 @@ async def test_previous_values(node: Node, stub: Any) -> None:
     ],
 )
 async def test_selectors(
-    node: Node, stub: Any, keys: Request, kinds: list[pb.EventKind.ValueType], told: list[int]
+    node: Peer, stub: Any, keys: Request, kinds: list[pb.EventKind.ValueType], told: list[int]
 ) -> None:
     for key in (b"a", b"b", b"c", b"aaa"):
         node.watches.put(key)
@@ -140,7 +140,7 @@ async def test_selectors(
     assert [(await read(call)).change.revision for _ in told] == told
 
 
-async def test_a_large_change_comes_in_parts(node: Node, stub: Any) -> None:
+async def test_a_large_change_comes_in_parts(node: Peer, stub: Any) -> None:
     call = await opened(stub, Request(prefix=b""))
     written = [(b"%d" % number, b"x" * 400_000) for number in range(5)]
     node.watches.write(*written)
@@ -152,20 +152,20 @@ async def test_a_large_change_comes_in_parts(node: Node, stub: Any) -> None:
     assert (await read(call)).change.revision == 2
 
 
-async def test_heartbeats_carry_the_current_revision(node: Node, stub: Any) -> None:
+async def test_heartbeats_carry_the_current_revision(node: Peer, stub: Any) -> None:
     call = await opened(stub, Request(key=b"a", heartbeat_seconds=1))
     node.watches.put(b"b")
     assert (await read(call)).heartbeat.revision == 1
 
 
-async def test_a_client_that_hangs_up_is_forgotten(node: Node, stub: Any) -> None:
+async def test_a_client_that_hangs_up_is_forgotten(node: Peer, stub: Any) -> None:
     call = await opened(stub, Request(prefix=b""))
     assert node.watches.hub.watchers == 1
     call.cancel()
     await eventually(lambda: node.watches.hub.watchers == 0)
 
 
-async def test_a_client_that_does_not_read_is_cut_off(node: Node, stub: Any) -> None:
+async def test_a_client_that_does_not_read_is_cut_off(node: Peer, stub: Any) -> None:
     call = await opened(stub, Request(prefix=b""))
     service = node.transport._server._watches
     written = 0
@@ -183,7 +183,7 @@ async def test_a_client_that_does_not_read_is_cut_off(node: Node, stub: Any) -> 
     assert (await read(again)).change.revision == seen + 1
 
 
-async def test_a_full_stream_counts(cluster: Cluster) -> None:
+async def test_a_full_stream_counts(cluster: PeerGroup) -> None:
     """Otherwise clients that do not read could use up all of the server's calls."""
     (node,) = await cluster.start(node_options(free_addresses(2), 1, watch_streams_max=1))
     async with aio.insecure_channel(node.address) as channel:
@@ -198,7 +198,7 @@ async def test_a_full_stream_counts(cluster: Cluster) -> None:
 
 
 class TestEnds:
-    async def test_a_node_that_stops_says_so(self, node: Node, stub: Any) -> None:
+    async def test_a_node_that_stops_says_so(self, node: Peer, stub: Any) -> None:
         node.watches.put(b"a")
         call = await opened(stub, Request(prefix=b""))
         node.watches.hub.close()
@@ -209,7 +209,7 @@ class TestEnds:
         assert await call.read() is aio.EOF
         assert await call.code() == grpc.StatusCode.OK
 
-    async def test_compacted_meanwhile(self, node: Node, stub: Any) -> None:
+    async def test_compacted_meanwhile(self, node: Peer, stub: Any) -> None:
         call = await opened(stub, Request(prefix=b""))
         node.watches.history.put(b"a")
         node.watches.history.compact(1)
@@ -233,13 +233,13 @@ class TestRefusals:
             (Request(prefix=b"", heartbeat_seconds=301), "heartbeat_seconds"),
         ],
     )
-    async def test_bad_requests(self, node: Node, stub: Any, request_: Request, names: str) -> None:
+    async def test_bad_requests(self, node: Peer, stub: Any, request_: Request, names: str) -> None:
         code, detail, _ = await refusal(stub, request_)
         assert code == grpc.StatusCode.INVALID_ARGUMENT
         assert names in detail
         assert node.watches.hub.watchers == 0
 
-    async def test_what_is_no_request(self, node: Node) -> None:
+    async def test_what_is_no_request(self, node: Peer) -> None:
         async with aio.insecure_channel(node.address) as channel:
             watch: Any = channel.unary_stream(f"/{WATCH_SERVICE}/Watch")
             call = watch(b"\xff\xff")
@@ -247,7 +247,7 @@ class TestRefusals:
                 await call.read()
         assert caught.value.code() == grpc.StatusCode.INVALID_ARGUMENT
 
-    async def test_too_old(self, node: Node, stub: Any, etcd_stub: Any) -> None:
+    async def test_too_old(self, node: Peer, stub: Any, etcd_stub: Any) -> None:
         for _ in range(5):
             node.watches.put(b"a")
         node.watches.history.compact(3)
@@ -257,7 +257,7 @@ class TestRefusals:
             assert metadata["kvorum-oldest-revision"] == "4"
             assert "before revision 4" in detail
 
-    async def test_too_many_watches(self, node: Node, stub: Any) -> None:
+    async def test_too_many_watches(self, node: Peer, stub: Any) -> None:
         calls = [await opened(stub, Request(prefix=b"")) for _ in range(3)]
         code, detail, _ = await refusal(stub, Request(prefix=b""))
         assert code == grpc.StatusCode.RESOURCE_EXHAUSTED
@@ -266,14 +266,14 @@ class TestRefusals:
         await eventually(lambda: node.watches.hub.watchers == 2)
         await opened(stub, Request(prefix=b""))
 
-    async def test_a_stopping_node_returns_unavailable(self, node: Node, stub: Any) -> None:
+    async def test_a_stopping_node_returns_unavailable(self, node: Peer, stub: Any) -> None:
         node.watches.hub.close()
         code, detail, _ = await refusal(stub, Request(prefix=b""))
         assert code == grpc.StatusCode.UNAVAILABLE
         assert "stopping" in detail
 
 
-async def test_watches_do_not_use_up_the_calls_of_peers(cluster: Cluster) -> None:
+async def test_watches_do_not_use_up_the_calls_of_peers(cluster: PeerGroup) -> None:
     """A node full of watches still talks to its peers."""
     options = [
         node_options(free, number, concurrent_rpcs_max=4, watch_streams_max=3)
@@ -289,7 +289,7 @@ async def test_watches_do_not_use_up_the_calls_of_peers(cluster: Cluster) -> Non
         assert len(calls) == first.watches.hub.watchers
 
 
-async def test_a_burst_of_calls_all_get_a_response(node: Node, stub: Any) -> None:
+async def test_a_burst_of_calls_all_get_a_response(node: Peer, stub: Any) -> None:
     """After another node dies, more calls can arrive than gRPC queues by default."""
     calls = [stub.Watch(Request(prefix=b"")) for _ in range(1500)]
     codes = Counter[object]()
@@ -301,7 +301,7 @@ async def test_a_burst_of_calls_all_get_a_response(node: Node, stub: Any) -> Non
     assert codes == {"opened": 3, grpc.StatusCode.RESOURCE_EXHAUSTED: 1497}
 
 
-async def test_health_knows_the_service(node: Node) -> None:
+async def test_health_knows_the_service(node: Peer) -> None:
     async with aio.insecure_channel(node.address) as channel:
         health: Any = health_pb2_grpc.HealthStub(channel)
         request = health_pb2.HealthCheckRequest(service=WATCH_SERVICE)
@@ -314,7 +314,7 @@ async def test_health_knows_the_service(node: Node) -> None:
 
 
 async def test_credentials_reach_the_authenticator_and_errors_keep_their_codes(
-    node: Node, stub: Any
+    node: Peer, stub: Any
 ) -> None:
     """The authenticator gets the client's credentials and address, and its errors keep codes."""
     call = stub.Watch(Request(prefix=b""), metadata=(("authorization", "Bearer kvt_x"),))

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from tests.unit.client.byte_node import ByteNode
-from tests.unit.client.http_node import Node, running_node
+from tests.unit.client.http_node import EchoServer, running_node
 from tests.unit.client.scripted import KINDS
 
 
@@ -29,6 +29,6 @@ def start() -> Iterator[Callable[..., ByteNode]]:
 
 
 @pytest.fixture
-def node() -> Iterator[Node]:
+def node() -> Iterator[EchoServer]:
     with running_node() as server:
         yield server

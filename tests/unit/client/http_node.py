@@ -12,7 +12,7 @@ from tests.unit.client.scripted import ok
 from tests.unit.client.steps.fake_cluster import FakeCluster
 
 
-class Node(ThreadingHTTPServer):
+class EchoServer(ThreadingHTTPServer):
     """A server that returns each key's name as its value, and records the connection used."""
 
     daemon_threads = True
@@ -29,9 +29,9 @@ class Node(ThreadingHTTPServer):
 
 
 @contextmanager
-def running_node() -> Iterator[Node]:
+def running_node() -> Iterator[EchoServer]:
     """Run the fake node in a thread."""
-    with Node() as server:
+    with EchoServer() as server:
         thread = threading.Thread(target=server.serve_forever, daemon=True)
         thread.start()
         yield server
@@ -42,7 +42,7 @@ def running_node() -> Iterator[Node]:
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True  # Nagle's algorithm delays each response body by 40 ms.
-    server: Node
+    server: EchoServer
 
     def handle_one_request(self) -> None:
         self.raw_requestline = self.rfile.readline()

@@ -12,7 +12,7 @@ import pytest
 from kvorum.client import AsyncClient
 from kvorum.client.aio import pool
 from kvorum.client.http import CONNECTING_MAX
-from tests.unit.client.http_node import Node
+from tests.unit.client.http_node import EchoServer
 
 
 @pytest.fixture(autouse=True)
@@ -27,18 +27,18 @@ async def _busy_threads(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[None]:
     await job
 
 
-async def test_calls_work_while_the_default_executor_is_busy(node: Node) -> None:
+async def test_calls_work_while_the_default_executor_is_busy(node: EchoServer) -> None:
     async with AsyncClient(node.url, timeout_s=5) as client:
         assert [await client.value("k") for _ in range(2)] == ["k"] * 2
     assert len({port for port, _ in node.asked}) == 2
 
 
-async def test_a_watch_opens_while_the_default_executor_is_busy(node: Node) -> None:
+async def test_a_watch_opens_while_the_default_executor_is_busy(node: EchoServer) -> None:
     async with AsyncClient(node.url, timeout_s=5) as client, client.watch("k") as watch:
         assert (await asyncio.wait_for(anext(watch), 10)).revision == 1
 
 
-async def test_a_lock_stays_held(node: Node) -> None:
+async def test_a_lock_stays_held(node: EchoServer) -> None:
     async with (
         AsyncClient(node.url, timeout_s=5) as client,
         client.lock("name", ttl_s=5, wait_s=5) as lock,
@@ -50,7 +50,7 @@ async def test_a_lock_stays_held(node: Node) -> None:
 
 
 async def test_a_name_that_is_not_resolved_keeps_no_other_host_waiting(
-    node: Node, monkeypatch: pytest.MonkeyPatch
+    node: EchoServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The lookup hangs, as it does when a name server is down."""
     is_over, resolve = threading.Event(), socket.getaddrinfo

@@ -10,7 +10,7 @@ import pytest
 from kvorum.client import AsyncClient
 from kvorum.client.aio import connections
 from kvorum.client.errors import Taken
-from tests.unit.client.http_node import Node
+from tests.unit.client.http_node import EchoServer
 from tests.unit.client.scripted import Pieces, frame, streamed
 from tests.unit.client.steps.fake_cluster import FakeCluster, until
 
@@ -196,7 +196,7 @@ async def test_a_client_closes_though_nothing_can_be_given_back(
     assert not caplog.messages
 
 
-def test_a_loop_that_ends_lets_it_be_given_back(node: Node) -> None:
+def test_a_loop_that_ends_lets_it_be_given_back(node: EchoServer) -> None:
     client = AsyncClient(node.url)
 
     async def main() -> None:

@@ -15,7 +15,7 @@ import pytest
 from kvorum.client import AsyncClient
 from kvorum.client.http import tls_context
 from tests.support.certificates import Authority, PairFiles, check_strictly
-from tests.unit.client.http_node import Node
+from tests.unit.client.http_node import EchoServer
 from tests.unit.client.scripted import client_of, entered, first_of, settled
 
 
@@ -43,7 +43,7 @@ def server_context(authority: Authority, own: PairFiles | None = None) -> ssl.SS
 
 
 async def test_calls_and_watches_show_the_new_one(
-    kind: str, node: Node, authority: Authority, own: PairFiles
+    kind: str, node: EchoServer, authority: Authority, own: PairFiles
 ) -> None:
     node.socket = server_context(authority).wrap_socket(node.socket, server_side=True)
     accept: Any = node.get_request
@@ -73,7 +73,7 @@ async def test_calls_and_watches_show_the_new_one(
 
 
 def test_a_client_created_before_the_patch_of_gevent_uses_tls(
-    node: Node, authority: Authority
+    node: EchoServer, authority: Authority
 ) -> None:
     program = """if True:
         import sys
@@ -93,7 +93,7 @@ def test_a_client_created_before_the_patch_of_gevent_uses_tls(
 
 
 async def test_a_name_may_end_with_a_dot(
-    kind: str, node: Node, authority: Authority, monkeypatch: pytest.MonkeyPatch
+    kind: str, node: EchoServer, authority: Authority, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A trailing dot disables the DNS search list. Names in certificates never have one."""
     look_up = socket.getaddrinfo
@@ -111,7 +111,7 @@ async def test_a_name_may_end_with_a_dot(
 
 
 async def test_a_certificate_of_an_ordinary_recipe_is_trusted(
-    kind: str, node: Node, authority: Authority, monkeypatch: pytest.MonkeyPatch
+    kind: str, node: EchoServer, authority: Authority, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     context = server_context(authority, authority.ordinary())
     node.socket = context.wrap_socket(node.socket, server_side=True)
@@ -123,7 +123,9 @@ async def test_a_certificate_of_an_ordinary_recipe_is_trusted(
         assert await settled(client.value("k")) == "k"
 
 
-async def test_a_watch_needs_no_thread_of_the_application(node: Node, authority: Authority) -> None:
+async def test_a_watch_needs_no_thread_of_the_application(
+    node: EchoServer, authority: Authority
+) -> None:
     """All threads in anyio's pool may be busy."""
     node.socket = server_context(authority).wrap_socket(node.socket, server_side=True)
     cert, key = authority.user("alice")

@@ -14,7 +14,7 @@ from kvorum.client.aio import pool as aio_pool
 from kvorum.client.errors import Unavailable
 from kvorum.client.sync import pool as sync_pool
 from tests.support.wait import soon
-from tests.unit.client.http_node import Node
+from tests.unit.client.http_node import EchoServer
 from tests.unit.client.scripted import client_of, settled
 
 CALLS = 30
@@ -88,7 +88,7 @@ async def at_once(client: Any, call: Callable[[int], Any]) -> "asyncio.Future[li
     return asyncio.gather(*calls, return_exceptions=True)
 
 
-async def test_few_connections_are_made_at_a_time(kind: str, node: Node, gate: Gate) -> None:
+async def test_few_connections_are_made_at_a_time(kind: str, node: EchoServer, gate: Gate) -> None:
     client = client_of(kind, node.url)
     calls = await at_once(client, lambda number: client.value(f"k{number}"))
     await soon(lambda: gate.at_once == 2)
@@ -100,7 +100,7 @@ async def test_few_connections_are_made_at_a_time(kind: str, node: Node, gate: G
 
 
 async def test_one_connection_that_fails_is_one_call_s_affair(
-    kind: str, node: Node, gate: Gate
+    kind: str, node: EchoServer, gate: Gate
 ) -> None:
     gate.failures = [ConnectionResetError("reset")]
     client = client_of(kind, node.url)
@@ -112,7 +112,7 @@ async def test_one_connection_that_fails_is_one_call_s_affair(
 
 
 async def test_concurrent_calls_to_an_unreachable_node_fail_together(
-    kind: str, node: Node, gate: Gate
+    kind: str, node: EchoServer, gate: Gate
 ) -> None:
     """Calls fail within the connect timeout, although only a few try to connect."""
     gate.failures = [TimeoutError()] * CALLS

@@ -16,7 +16,7 @@ import pytest
 
 from kvorum.client import AsyncClient, Client
 from kvorum.client.errors import ClientClosed, Taken
-from tests.unit.client.http_node import Node
+from tests.unit.client.http_node import EchoServer
 from tests.unit.client.scripted import ok
 from tests.unit.client.steps.fake_cluster import FakeCluster
 
@@ -59,7 +59,7 @@ def in_fork(work: Callable[[], Any]) -> Any:
     return said
 
 
-def test_a_fork_has_connections_of_its_own(node: Node) -> None:
+def test_a_fork_has_connections_of_its_own(node: EchoServer) -> None:
     with Client(node.url) as client:
         assert client.value("parent") == "parent"
         assert in_fork(lambda: client.value("child")) == "child"
@@ -115,21 +115,21 @@ make, msgspec.json.Decoder = msgspec.json.Decoder, slow
 """
 
 
-def said_by(program: str, node: Node) -> str:
+def said_by(program: str, node: EchoServer) -> str:
     """Run ``program`` in a fresh interpreter and return its output."""
     command = [sys.executable, "-c", program, node.url]
     return subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
 
 
-def test_a_fork_during_the_first_watch_can_watch_too(node: Node) -> None:
+def test_a_fork_during_the_first_watch_can_watch_too(node: EchoServer) -> None:
     assert said_by(FORK_MEANWHILE.format(what=DURING_AN_IMPORT), node) == "0\n"
 
 
-def test_a_process_forked_during_the_first_response_can_make_calls(node: Node) -> None:
+def test_a_process_forked_during_the_first_response_can_make_calls(node: EchoServer) -> None:
     assert said_by(FORK_MEANWHILE.format(what=DURING_AN_ANSWER), node) == "0\n"
 
 
-def test_the_first_call_imports_nothing(node: Node) -> None:
+def test_the_first_call_imports_nothing(node: EchoServer) -> None:
     """A fork could happen in the middle of an import."""
     program = """
 import sys
@@ -142,7 +142,7 @@ print(set(sys.modules) - before, "httpx" in sys.modules)
     assert said_by(program, node) == "set() False\n"
 
 
-def test_the_state_of_all_nodes_can_be_asked_at_exit(node: Node) -> None:
+def test_the_state_of_all_nodes_can_be_asked_at_exit(node: EchoServer) -> None:
     program = """
 import atexit, sys
 from kvorum.client import Client
@@ -152,7 +152,7 @@ atexit.register(lambda: print(len(client.cluster.status())))
     assert said_by(program, node) == "2\n"
 
 
-def test_a_fork_may_close_the_client_for_itself(node: Node) -> None:
+def test_a_fork_may_close_the_client_for_itself(node: EchoServer) -> None:
     with Client(node.url) as client:
         changes = client.watch(prefix="")
         assert next(changes).revision == 1
@@ -161,7 +161,7 @@ def test_a_fork_may_close_the_client_for_itself(node: Node) -> None:
         assert client.value("parent") == "parent"
 
 
-def test_a_forked_watch_continues_on_its_own_connection(node: Node) -> None:
+def test_a_forked_watch_continues_on_its_own_connection(node: EchoServer) -> None:
     with Client(node.url) as client, client.watch(prefix="") as changes:
         assert next(changes).revision == 1
         assert in_fork(lambda: [next(changes).revision, next(changes).revision]) == [2, 3]
@@ -169,7 +169,7 @@ def test_a_forked_watch_continues_on_its_own_connection(node: Node) -> None:
         assert next(changes).revision == 2
 
 
-def test_a_lock_belongs_to_the_process_that_acquired_it(node: Node) -> None:
+def test_a_lock_belongs_to_the_process_that_acquired_it(node: EchoServer) -> None:
     def look() -> list[object]:
         seen: list[object] = [lock.is_held, lock.lost.is_set(), lock.lost.wait()]
         seen.append(lease.remaining_s)
@@ -185,7 +185,7 @@ def test_a_lock_belongs_to_the_process_that_acquired_it(node: Node) -> None:
     assert node.cluster.leases == {}
 
 
-def test_a_lock_made_before_a_fork_can_be_acquired_after_it(node: Node) -> None:
+def test_a_lock_made_before_a_fork_can_be_acquired_after_it(node: EchoServer) -> None:
     def hold() -> bool:
         with lock:
             return lock.is_held
@@ -196,7 +196,7 @@ def test_a_lock_made_before_a_fork_can_be_acquired_after_it(node: Node) -> None:
         assert hold() is True
 
 
-def test_an_event_loop_has_connections_of_its_own(node: Node) -> None:
+def test_an_event_loop_has_connections_of_its_own(node: EchoServer) -> None:
     client = AsyncClient(node.url)
     said = [asyncio.run(client.value(name)) for name in ("one", "two")]
     assert said == ["one", "two"]
@@ -204,7 +204,7 @@ def test_an_event_loop_has_connections_of_its_own(node: Node) -> None:
     assert first != second
 
 
-def test_event_loops_side_by_side_share_a_client(node: Node) -> None:
+def test_event_loops_side_by_side_share_a_client(node: EchoServer) -> None:
     client = AsyncClient(node.url)
     said: dict[str, set[str]] = {}
 
@@ -222,7 +222,7 @@ def test_event_loops_side_by_side_share_a_client(node: Node) -> None:
     assert said == {"one": {"one"}, "two": {"two"}}
 
 
-def test_a_lease_of_a_loop_that_ended_is_lost(node: Node) -> None:
+def test_a_lease_of_a_loop_that_ended_is_lost(node: EchoServer) -> None:
     client = AsyncClient(node.url)
     lease = client.lease(60)
 
@@ -250,7 +250,7 @@ def test_loops_that_ended_are_not_kept() -> None:
 
 
 def test_a_loop_may_be_closed_with_a_lease_in_it(
-    node: Node, monkeypatch: pytest.MonkeyPatch
+    node: EchoServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     errors: list[object] = []
     monkeypatch.setattr(sys, "unraisablehook", errors.append)
@@ -282,13 +282,13 @@ def test_a_closed_client_leaves_the_loop_nothing_to_do(monkeypatch: pytest.Monke
     assert asked == []
 
 
-def test_a_transport_follows_the_client_from_loop_to_loop(node: Node) -> None:
+def test_a_transport_follows_the_client_from_loop_to_loop(node: EchoServer) -> None:
     for transport in (httpx.AsyncHTTPTransport(), Answering()):
         client = AsyncClient(node.url, transport=transport)
         assert [asyncio.run(client.value(name)) for name in ("one", "two")] == ["one", "two"]
 
 
-def test_a_transport_with_connections_stays_where_it_is_used(node: Node) -> None:
+def test_a_transport_with_connections_stays_where_it_is_used(node: EchoServer) -> None:
     client = AsyncClient(node.url, transport=httpx.AsyncHTTPTransport())
 
     async def read() -> None:
@@ -302,7 +302,7 @@ def test_a_transport_with_connections_stays_where_it_is_used(node: Node) -> None
         assert "one client per process" in in_fork(lambda: threads.value("child"))
 
 
-def test_a_fork_can_leave_what_needs_the_transport_of_its_parent(node: Node) -> None:
+def test_a_fork_can_leave_what_needs_the_transport_of_its_parent(node: EchoServer) -> None:
     client = Client(node.url, transport=httpx.HTTPTransport())
     with client, client.watch(prefix="") as changes:
         assert next(changes).revision == 1
@@ -337,7 +337,7 @@ def test_a_transport_ends_with_a_client_that_was_never_used() -> None:
     assert loop.is_closed
 
 
-def test_a_fork_holds_locks_under_a_lease_of_its_parent(node: Node) -> None:
+def test_a_fork_holds_locks_under_a_lease_of_its_parent(node: EchoServer) -> None:
     def hold() -> list[bool]:
         with client.lock("name", lease=lease) as lock:
             return [lock.is_held, lock.lost.is_set()]

@@ -21,7 +21,7 @@ from kvorum.client.errors import (
     WriteUnconfirmed,
 )
 from tests.unit.client.byte_node import BODY, OPENED, WHOLE, refusing
-from tests.unit.client.http_node import Node
+from tests.unit.client.http_node import EchoServer
 from tests.unit.client.scripted import client_of, entered, first_of, settled
 
 
@@ -349,7 +349,7 @@ async def test_a_node_that_cannot_serve_does_not_hide_the_next_address(
 
 
 async def test_a_look_up_may_take_longer_than_connecting(
-    kind: str, node: Node, monkeypatch: pytest.MonkeyPatch
+    kind: str, node: EchoServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     resolve, never = socket.getaddrinfo, threading.Event()
 
@@ -367,7 +367,7 @@ async def test_a_look_up_may_take_longer_than_connecting(
 
 @pytest.mark.parametrize("is_late", ["resolved", "connected"])
 async def test_nothing_is_sent_when_its_time_is_over(
-    kind: str, node: Node, monkeypatch: pytest.MonkeyPatch, is_late: str
+    kind: str, node: EchoServer, monkeypatch: pytest.MonkeyPatch, is_late: str
 ) -> None:
     slow, name = {
         "resolved": (socket, "getaddrinfo"),

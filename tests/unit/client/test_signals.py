@@ -14,7 +14,7 @@ import pytest
 from kvorum.client import Client
 from kvorum.client.errors import ClientClosed
 from kvorum.client.sync import connections
-from tests.unit.client.http_node import Node
+from tests.unit.client.http_node import EchoServer
 
 SOURCE = str(Path(connections.__file__).parent)
 
@@ -51,7 +51,7 @@ def read_twice(client: Client) -> None:
         client.value("k")
 
 
-def test_a_call_can_be_closed_at_any_line(node: Node) -> None:
+def test_a_call_can_be_closed_at_any_line(node: EchoServer) -> None:
     line, is_over = 0, False
     while not is_over:
         line += 1
@@ -64,7 +64,7 @@ def test_a_call_can_be_closed_at_any_line(node: Node) -> None:
 
 
 @pytest.mark.parametrize("closed", ["client", "watch"])
-def test_a_watch_can_be_closed_at_any_line(closed: str, node: Node) -> None:
+def test_a_watch_can_be_closed_at_any_line(closed: str, node: EchoServer) -> None:
     line, is_over = 0, False
     while not is_over:
         line += 1

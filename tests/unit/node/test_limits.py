@@ -57,7 +57,7 @@ def sent_by(peer: str) -> Iterator[None]:
         PEER.reset(token)
 
 
-class Node:
+class LimitsBench:
     """A follower whose requests stay pending, with 1000 MiB of memory."""
 
     def __init__(self, **changes: object) -> None:
@@ -85,7 +85,7 @@ class Node:
         with sent_by(peer):
             self.service.submit(request, Future())
 
-    def take_all(self, take: Callable[["Node", str], object]) -> int:
+    def take_all(self, take: Callable[["LimitsBench", str], object]) -> int:
         """Repeat a request of the leaking client until it is rejected, and count the others."""
         with sent_by(LEAKER):
             for taken in range(100_000):
@@ -110,31 +110,31 @@ class Node:
 # --- Reserves -------------------------------------------------------------------------
 
 
-def watch_key(node: Node, name: str) -> object:
+def watch_key(node: LimitsBench, name: str) -> object:
     return node.service.watch(single_key(f"{PEER.get()}/{name}".encode()))
 
 
-def watch_range(node: Node, name: str) -> object:
+def watch_range(node: LimitsBench, name: str) -> object:
     return node.service.watch(KeyRange(f"{PEER.get()}/{name}".encode(), b"z"))
 
 
-def put(node: Node, name: str) -> object:
+def put(node: LimitsBench, name: str) -> object:
     return node.service.put(name, b"k", b"1")
 
 
-def put_large(node: Node, name: str) -> object:
+def put_large(node: LimitsBench, name: str) -> object:
     return node.service.put(name, b"k", b"1" * 9980)
 
 
-def get(node: Node, name: str) -> object:
+def get(node: LimitsBench, name: str) -> object:
     return node.service.get(name, b"k")
 
 
-def get_range(node: Node, name: str) -> object:
+def get_range(node: LimitsBench, name: str) -> object:
     return node.service.range(name, EVERYTHING, limit=56)
 
 
-def grant(node: Node, name: str) -> None:
+def grant(node: LimitsBench, name: str) -> None:
     node.service.grant_lease(name, name, 60_000)
     node.apply(LeaseGrant(name, name, 60_000))
     node.limits.tick()
@@ -154,9 +154,9 @@ def grant(node: Node, name: str) -> None:
     ],
 )
 async def test_one_connection_leaves_a_reserve_and_is_named(
-    take: Callable[[Node, str], object], changes: dict[str, object], expected: int
+    take: Callable[[LimitsBench, str], object], changes: dict[str, object], expected: int
 ) -> None:
-    node = Node(**changes)
+    node = LimitsBench(**changes)
     assert node.take_all(take) == expected
     with sent_by(NEIGHBOUR):
         take(node, "other")
@@ -165,8 +165,8 @@ async def test_one_connection_leaves_a_reserve_and_is_named(
 
 
 @pytest.mark.parametrize("take", [watch_key, put, get])
-async def test_what_has_ended_no_longer_counts(take: Callable[[Node, str], object]) -> None:
-    node = Node(watchers_max=100, pending_writes_max=100, pending_reads_max=100)
+async def test_what_has_ended_no_longer_counts(take: Callable[[LimitsBench, str], object]) -> None:
+    node = LimitsBench(watchers_max=100, pending_writes_max=100, pending_reads_max=100)
     node.take_all(take)
     node.member.fail_pending_requests()
     node.pass_time(CHECK_S)
@@ -179,7 +179,7 @@ async def test_what_has_ended_no_longer_counts(take: Callable[[Node, str], objec
 
 
 async def test_revoked_leases_no_longer_count() -> None:
-    node = Node(pending_writes_max=1000, thresholds=Thresholds(leases_max=100))
+    node = LimitsBench(pending_writes_max=1000, thresholds=Thresholds(leases_max=100))
     node.take_all(grant)
     node.apply(*(LeaseRevoke(f"x{number}", f"r{number}") for number in range(80)))
     node.pass_time(60)
@@ -189,10 +189,10 @@ async def test_revoked_leases_no_longer_count() -> None:
 
 
 async def test_one_client_cannot_fill_the_queue_of_a_lock() -> None:
-    node = Node()
+    node = LimitsBench()
     waiters = LockWaiters(node.member._context, 100)
 
-    def wait(node: Node, name: str) -> None:
+    def wait(node: LimitsBench, name: str) -> None:
         waiters.admit(prefix_range(b"lock/"), f"lock/{name}".encode())
         node.apply(Put(name, f"lock/{name}".encode(), b"1"))
 
@@ -202,14 +202,14 @@ async def test_one_client_cannot_fill_the_queue_of_a_lock() -> None:
 
 
 async def test_the_node_itself_may_use_a_reserve() -> None:
-    node = Node(watchers_max=100)
+    node = LimitsBench(watchers_max=100)
     node.take_all(watch_key)
     with sent_by(LEAKER):  # Callbacks inherit the context of the request that scheduled them.
         node.member.auth.internal.watch(single_key(b"k"))
 
 
 async def test_an_issue_is_logged_once_a_minute(caplog: pytest.LogCaptureFixture) -> None:
-    node = Node(watchers_max=100)
+    node = LimitsBench(watchers_max=100)
     node.take_all(watch_key)
     with caplog.at_level(logging.WARNING):
         for _ in range(70):
@@ -219,7 +219,7 @@ async def test_an_issue_is_logged_once_a_minute(caplog: pytest.LogCaptureFixture
 
 @pytest.mark.parametrize("may_read", [True, False])
 async def test_the_status_names_a_prefix_only_to_callers_who_may_read_it(*, may_read: bool) -> None:
-    node = Node(watchers_max=100)
+    node = LimitsBench(watchers_max=100)
     node.take_all(lambda node, _: node.service.watch(single_key(b"se\x1bcret/k")))
     overviews = Overviews(node.member.reports, node.service.members, lambda _: may_read)
     [issue] = [one for one in (await overviews.collect()).findings if one.kind is Kind.NEAR_LIMIT]
@@ -239,7 +239,7 @@ RECENT = {"history_bytes_max": 10_000, "history_age_s_min": 30, "history_recent_
 async def test_the_key_or_prefix_that_consumes_the_history_is_named(
     keys: int, writes: int, ending: str | None
 ) -> None:
-    node = Node(**RECENT)
+    node = LimitsBench(**RECENT)
     for number in range(writes):
         hot = Put(f"h{number}", b"app/%d" % (number % keys), b"1" * 2000)
         node.apply(hot, Put(f"q{number}", b"quiet", b"1"))
@@ -247,7 +247,7 @@ async def test_the_key_or_prefix_that_consumes_the_history_is_named(
 
 
 async def test_no_minimum_age_is_stamped_before_all_members_can_read_it() -> None:
-    node = Node(**RECENT)
+    node = LimitsBench(**RECENT)
     assert node.member.stamps.now().history_age_s_min == 30
     node.machine.adopt(StateMachine(level=NEWEST_LEVEL - 1))
     assert node.member.stamps.now().history_age_s_min == 0
@@ -281,7 +281,7 @@ async def test_writes_are_rejected_by_the_memory_that_they_need(
     write: WriteRequest, rejected_from: int
 ) -> None:
     for used_mib in (rejected_from - 1, rejected_from)[: 1 + (rejected_from != NEVER)]:
-        node = Node(value_bytes_max=MIB, pending_bytes_max=64 * MIB)
+        node = LimitsBench(value_bytes_max=MIB, pending_bytes_max=64 * MIB)
         node.apply(Put("old", b"old", b"12"))
         node.use(used_mib)
         if used_mib < rejected_from:
@@ -293,7 +293,7 @@ async def test_writes_are_rejected_by_the_memory_that_they_need(
 
 
 async def test_memory_is_sampled_again_when_reads_may_have_taken_it() -> None:
-    node = Node()
+    node = LimitsBench()
     node.limits.memory.check_read(300 * MIB)
     node.used_mib = 700
     with pytest.raises(Overloaded, match="700 MiB of the memory limit"):
@@ -303,7 +303,7 @@ async def test_memory_is_sampled_again_when_reads_may_have_taken_it() -> None:
 
 
 async def test_the_memory_alarm_clears_with_hysteresis() -> None:
-    node, seen = Node(**RECENT), list[tuple[list[str], int]]()
+    node, seen = LimitsBench(**RECENT), list[tuple[list[str], int]]()
     for used_mib in (790, 890, 900, 860, 840):
         node.use(used_mib)
         kinds = [issue.kind for issue in node.limits.issues()]
@@ -313,7 +313,7 @@ async def test_the_memory_alarm_clears_with_hysteresis() -> None:
 
 
 async def test_a_store_that_has_shrunk_may_reuse_its_memory() -> None:
-    node = Node()
+    node = LimitsBench()
     node.apply(Put("a", b"a", b"1"), Put("b", b"b", b"1"))
     node.use(920)
     node.apply(Delete("c", b"a"))
@@ -322,7 +322,7 @@ async def test_a_store_that_has_shrunk_may_reuse_its_memory() -> None:
 
 
 async def test_a_retry_that_may_have_been_applied_is_not_reported_as_rejected() -> None:
-    node = Node()
+    node = LimitsBench()
     with sent_by(LEAKER):
         first = node.service.put("r", b"new", b"1")
         node.member.proposals.take_batches(node.member.stamps.now())

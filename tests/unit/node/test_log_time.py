@@ -16,7 +16,7 @@ from tests.unit.node.fakes import OPTIONS, FakeClock, node_context
 # --- Log time -------------------------------------------------------------------------
 
 
-class Node:
+class LogTimeBench:
     """A log clock, and whether this node is the leader that advances it."""
 
     def __init__(self, *, leads: bool = False) -> None:
@@ -25,7 +25,7 @@ class Node:
 
 
 def test_the_leaders_clock_advances_log_time() -> None:
-    node = Node(leads=True)
+    node = LogTimeBench(leads=True)
     assert node.time.stamp_ms() == 0
     node.clock.advance(2.0)
     assert node.time.stamp_ms() == 2000
@@ -35,7 +35,7 @@ def test_the_leaders_clock_advances_log_time() -> None:
 
 def test_a_follower_resets_a_clock_that_was_ahead() -> None:
     """Otherwise its first batch as leader would expire leases that were just granted."""
-    node = Node()
+    node = LogTimeBench()
     node.clock.advance(100.0)
     node.time.observe(3000)
     node.clock.advance(0.5)
@@ -45,7 +45,7 @@ def test_a_follower_resets_a_clock_that_was_ahead() -> None:
 
 
 def test_a_leader_starts_where_the_log_was() -> None:
-    node = Node()
+    node = LogTimeBench()
     node.time.observe(3000)
     node.clock.advance(5.0)
     assert node.time.stamp_ms() == 3000, "it does not know yet how late it is"
@@ -58,7 +58,7 @@ def test_a_leader_starts_where_the_log_was() -> None:
 
 
 def test_a_leader_that_comes_back_has_followed_meanwhile() -> None:
-    node = Node(leads=True)
+    node = LogTimeBench(leads=True)
     node.time.stamp_ms()
     node.clock.advance(60.0)
     node.leads = False
@@ -68,7 +68,7 @@ def test_a_leader_that_comes_back_has_followed_meanwhile() -> None:
 
 
 def test_a_reelected_leader_resumes_log_time_from_its_last_batch() -> None:
-    node = Node(leads=True)
+    node = LogTimeBench(leads=True)
     node.time.stamp_ms()
     node.clock.advance(60.0)
     node.time.observe(node.time.stamp_ms())

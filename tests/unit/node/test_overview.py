@@ -42,7 +42,7 @@ REPORT = MemberReport(
 LEADER = msgspec.structs.replace(REPORT, state="leader")
 
 
-class Cluster(DriverBench):
+class OverviewBench(DriverBench):
     """A node with two connected peers whose responses the test controls."""
 
     def __init__(self, *, old: Sequence[NodeId] = (), away: Sequence[NodeId] = ()) -> None:
@@ -80,7 +80,7 @@ def kinds(overview: Overview) -> list[Kind]:
 
 
 async def test_concurrent_callers_share_one_round_of_requests() -> None:
-    async with Cluster() as cluster:
+    async with OverviewBench() as cluster:
         assert cluster.notes() == []
         first, second = await cluster.begin(), await cluster.begin()
         asked = cluster.notes()
@@ -106,7 +106,7 @@ async def test_concurrent_callers_share_one_round_of_requests() -> None:
 
 
 async def test_a_request_gets_a_report() -> None:
-    async with Cluster() as cluster:
+    async with OverviewBench() as cluster:
         await cluster.tick(10)
         cluster.notes()
         await cluster.answer(OTHER, b"")
@@ -117,7 +117,7 @@ async def test_a_request_gets_a_report() -> None:
 
 
 async def test_an_old_release_is_shown_by_name() -> None:
-    async with Cluster(old=[OTHER]) as cluster:
+    async with OverviewBench(old=[OTHER]) as cluster:
         overview = await cluster.look(third=LEADER)
         assert [note.to for note in cluster.notes()] == [THIRD]
         old = by_id(overview)[OTHER]
@@ -127,7 +127,7 @@ async def test_an_old_release_is_shown_by_name() -> None:
 
 
 async def test_an_unresponsive_member_delays_only_one_round() -> None:
-    async with Cluster() as cluster:
+    async with OverviewBench() as cluster:
         await cluster.look(other=LEADER, third=REPORT)
         cluster.clock.advance(2)
         overview = await cluster.look(other=LEADER)  # Waits for the full timeout.
@@ -146,7 +146,7 @@ async def test_an_unresponsive_member_delays_only_one_round() -> None:
 async def test_the_leader_knows_since_when_a_member_is_silent() -> None:
     follower = FollowerReport(THIRD, silent_ms=700, answers=False, lag=12)
     leader = msgspec.structs.replace(LEADER, followers=(follower,))
-    async with Cluster(away=[THIRD]) as cluster:
+    async with OverviewBench(away=[THIRD]) as cluster:
         silent = by_id(await cluster.look(other=leader))[THIRD]
         assert (silent.answers, silent.age_ms, silent.lag) == (False, 700, 12)
 
@@ -155,7 +155,7 @@ async def test_health_issues_are_sorted_by_severity() -> None:
     full = MemberStoreItem(1, 100, 100, is_full=True)
     fenced = msgspec.structs.replace(REPORT, refusal="it was removed", store=full)
     lagging = msgspec.structs.replace(REPORT, lag=1000, mismatches=2)
-    async with Cluster() as cluster:
+    async with OverviewBench() as cluster:
         overview = await cluster.look(other=fenced, third=lagging)
         assert kinds(overview) == [
             *(Kind.NO_LEADER, Kind.FULL, Kind.MISMATCH, Kind.NO_MARGIN),
@@ -165,7 +165,7 @@ async def test_health_issues_are_sorted_by_severity() -> None:
 
 @pytest.mark.parametrize("report", [b"{", b"[]", b'{"state": "leader"}', b"\xff"])
 async def test_an_unreadable_report_is_ignored(report: bytes) -> None:
-    async with Cluster(away=[THIRD]) as cluster:
+    async with OverviewBench(away=[THIRD]) as cluster:
         looking = await cluster.begin()
         await cluster.answer(OTHER, report)
         assert not by_id(await looking)[OTHER].answers
@@ -173,7 +173,7 @@ async def test_an_unreadable_report_is_ignored(report: bytes) -> None:
 
 async def test_unknown_report_fields_are_ignored() -> None:
     more = msgspec.to_builtins(LEADER) | {"mood": "fine"}
-    async with Cluster(away=[THIRD]) as cluster:
+    async with OverviewBench(away=[THIRD]) as cluster:
         looking = await cluster.begin()
         await cluster.answer(OTHER, msgspec.json.encode(more))
         other = by_id(await looking)[OTHER]

@@ -25,7 +25,7 @@ WRITES = [
 ]
 
 
-class Node:
+class FrontEnd:
     def __init__(self, *, is_fast: bool) -> None:
         self.service = FakeService()
         self.service.machine._level = INCREMENT_LEVEL
@@ -54,14 +54,16 @@ class Node:
 
 
 @pytest.fixture(params=[True, False], ids=["fast path", "framework"])
-async def node(request: pytest.FixtureRequest) -> Node:
-    node = Node(is_fast=request.param)
+async def node(request: pytest.FixtureRequest) -> FrontEnd:
+    node = FrontEnd(is_fast=request.param)
     await node.send("PUT /key/k", {"value": 0})
     return node
 
 
 @pytest.mark.parametrize(("line", "body"), [*WRITES, ("GET /key/k", None), ("GET /watch", None)])
-async def test_a_request_for_another_cluster_gets_421(node: Node, line: str, body: object) -> None:
+async def test_a_request_for_another_cluster_gets_421(
+    node: FrontEnd, line: str, body: object
+) -> None:
     before = node.service.machine.applied_index
     status, headers = await node.send(line, body, x_kvorum_cluster="other:cluster")
     assert (status, node.service.machine.applied_index) == (421, before)
@@ -70,7 +72,7 @@ async def test_a_request_for_another_cluster_gets_421(node: Node, line: str, bod
 
 
 async def test_both_headers_keep_a_request_on_the_fast_path() -> None:
-    node = Node(is_fast=True)
+    node = FrontEnd(is_fast=True)
     tag = (await node.send("PUT /key/k", {"value": 0}))[1]["kvorum-cluster"]
     headers = {"x_kvorum_cluster": tag, "x_kvorum_after_index": 0, "idempotency_key": "id"}
     assert (await node.send("PUT /key/k", {"value": 1}, **headers))[0] == 200
@@ -78,7 +80,7 @@ async def test_both_headers_keep_a_request_on_the_fast_path() -> None:
 
 
 @pytest.mark.parametrize(("line", "body"), WRITES)
-async def test_a_late_attempt_is_not_applied_again(node: Node, line: str, body: object) -> None:
+async def test_a_late_attempt_is_not_applied_again(node: FrontEnd, line: str, body: object) -> None:
     attempt = {"idempotency_key": "id", "x_kvorum_after_index": 0}
     assert (await node.send(line, body, **attempt))[0] in (200, 201)
     node.evict_outcomes()
@@ -88,7 +90,7 @@ async def test_a_late_attempt_is_not_applied_again(node: Node, line: str, body: 
     assert headers["kvorum-index"] == str(before)
 
 
-async def test_a_retained_outcome_is_replayed_whatever_the_index(node: Node) -> None:
+async def test_a_retained_outcome_is_replayed_whatever_the_index(node: FrontEnd) -> None:
     """A newer index would postdate the outcome, and so not protect against a late duplicate."""
     node.evict_outcomes()
     write = ("PUT /key/k", {"value": 1})
@@ -101,6 +103,6 @@ async def test_a_retained_outcome_is_replayed_whatever_the_index(node: Node) -> 
 
 
 @pytest.mark.parametrize("index", ["-1", "1.5", "x", "9" * 30])
-async def test_an_invalid_index_gets_400(node: Node, index: str) -> None:
+async def test_an_invalid_index_gets_400(node: FrontEnd, index: str) -> None:
     attempt = {"idempotency_key": "id", "x_kvorum_after_index": index}
     assert (await node.send("PUT /key/k", {"value": 1}, **attempt))[0] == 400

@@ -6,11 +6,11 @@ import httpx
 import pytest
 
 from tests.support.command_line import CommandLine
-from tests.unit.client.http_node import Node, running_node
+from tests.unit.client.http_node import EchoServer, running_node
 from tests.unit.client.steps.fake_cluster import FakeCluster
 
 
-class Cluster(FakeCluster):
+class InterceptedCluster(FakeCluster):
     """A fake cluster that tries ``instead`` first, and falls through if it returns None."""
 
     instead: Callable[[httpx.Request], httpx.Response | None] = staticmethod(lambda _: None)
@@ -20,17 +20,17 @@ class Cluster(FakeCluster):
 
 
 @pytest.fixture
-def cluster() -> Cluster:
-    return Cluster()
+def cluster() -> InterceptedCluster:
+    return InterceptedCluster()
 
 
 @pytest.fixture
-def node(cluster: Cluster) -> Iterator[Node]:
+def node(cluster: InterceptedCluster) -> Iterator[EchoServer]:
     with running_node() as server:
         server.cluster = cluster
         yield server
 
 
 @pytest.fixture
-def kvorum(node: Node) -> CommandLine:
+def kvorum(node: EchoServer) -> CommandLine:
     return CommandLine(node.url)

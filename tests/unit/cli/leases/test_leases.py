@@ -9,7 +9,7 @@ import pytest
 from kvorum.cli import leases
 from kvorum.client import leasing
 from tests.support.command_line import CommandLine
-from tests.unit.cli.leases.conftest import Cluster
+from tests.unit.cli.leases.conftest import InterceptedCluster
 from tests.unit.client.scripted import ok, refusal
 
 # --- lease keepalive -------------------------------------------------------------------------
@@ -43,7 +43,7 @@ def waiting(monkeypatch: pytest.MonkeyPatch) -> Waiting:
     return fake
 
 
-def answering(cluster: Cluster, *answers: httpx.Response) -> None:
+def answering(cluster: InterceptedCluster, *answers: httpx.Response) -> None:
     """Respond to keepalives with ``answers`` in order, repeating the last."""
     left: Iterator[httpx.Response] = iter(answers)
 
@@ -55,7 +55,10 @@ def answering(cluster: Cluster, *answers: httpx.Response) -> None:
 
 @pytest.mark.parametrize("failure", [(REFUSED,), (FAULT,) * 3], ids=["token", "fault"])
 def test_a_renewal_that_failed_is_repeated_soon(
-    kvorum: CommandLine, cluster: Cluster, waiting: Waiting, failure: tuple[httpx.Response, ...]
+    kvorum: CommandLine,
+    cluster: InterceptedCluster,
+    waiting: Waiting,
+    failure: tuple[httpx.Response, ...],
 ) -> None:
     answering(cluster, RENEWED, *failure, *failure, RENEWED, ENDED)
     ran = kvorum(*KEEPALIVE, code=3)
@@ -64,7 +67,7 @@ def test_a_renewal_that_failed_is_repeated_soon(
 
 
 def test_a_token_that_stays_refused_ends_it_with_the_lease(
-    kvorum: CommandLine, cluster: Cluster, waiting: Waiting
+    kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
     answering(cluster, RENEWED, REFUSED)
     assert "the token has ended" in kvorum(*KEEPALIVE, code=1).err
@@ -72,7 +75,7 @@ def test_a_token_that_stays_refused_ends_it_with_the_lease(
 
 
 def test_an_outage_is_sat_out_for_longer_than_the_lease_lasts(
-    kvorum: CommandLine, cluster: Cluster, waiting: Waiting
+    kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
     away = refusal(503, "no-leader")
     away.headers["retry-after"] = "30"  # Longer than a call's timeout, so each tries once.
@@ -83,7 +86,7 @@ def test_an_outage_is_sat_out_for_longer_than_the_lease_lasts(
 
 
 def test_a_lease_that_cannot_be_revoked_does_not_hide_why_it_ends(
-    kvorum: CommandLine, cluster: Cluster, waiting: Waiting
+    kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
     def answer(request: httpx.Request) -> httpx.Response | None:
         if request.method == "DELETE":
@@ -101,7 +104,7 @@ def test_a_lease_that_cannot_be_revoked_does_not_hide_why_it_ends(
 @pytest.mark.parametrize("answer", [(401, "unauthenticated"), (500, "internal-error")])
 def test_a_lock_that_cannot_be_released_leaves_the_exit_code_as_it_is(
     kvorum: CommandLine,
-    cluster: Cluster,
+    cluster: InterceptedCluster,
     caplog: pytest.LogCaptureFixture,
     answer: tuple[int, str],
 ) -> None:

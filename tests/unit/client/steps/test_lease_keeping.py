@@ -52,7 +52,7 @@ def test_a_late_keepalive_response_does_not_shorten_the_lease() -> None:
     assert keeper.remaining_s(105.0) == pytest.approx(9.0)
 
 
-class Cluster:
+class ScriptedCluster:
     """A fake that responds to a plan's calls, and advances virtual time while they wait."""
 
     def __init__(self, *claims: Claim | Exception) -> None:
@@ -126,7 +126,7 @@ HELD = Claim("l", 7, held=True)
 WAITS = Claim("l", 7, position=1)
 
 
-def plan(cluster: Cluster, lease: str = "") -> ClaimPlan:
+def plan(cluster: ScriptedCluster, lease: str = "") -> ClaimPlan:
     return ClaimPlan(Kind.LOCK, "name", ttl_s=9.0, lease=lease, clock=cluster.clock)
 
 
@@ -139,7 +139,7 @@ def withdrawn(wanted: ClaimPlan) -> list[str]:
 
 
 def test_a_free_lock_takes_a_lease_and_a_claim() -> None:
-    cluster = Cluster(HELD)
+    cluster = ScriptedCluster(HELD)
     wanted = plan(cluster)
     assert cluster.run(wanted, None) == HELD
     assert cluster.asked == ["lease_grant", "lock_acquire"]
@@ -148,7 +148,7 @@ def test_a_free_lock_takes_a_lease_and_a_claim() -> None:
 
 
 def test_while_it_waits_its_lease_is_kept_alive_in_time() -> None:
-    cluster = Cluster(WAITS, WAITS, WAITS, WAITS, HELD)
+    cluster = ScriptedCluster(WAITS, WAITS, WAITS, WAITS, HELD)
     cluster.run(plan(cluster), None)
     assert cluster.asked.count("lease_grant") == 1
     assert cluster.asked.count("lease_keepalive") >= 3
@@ -157,7 +157,7 @@ def test_while_it_waits_its_lease_is_kept_alive_in_time() -> None:
 
 
 def test_with_a_lease_of_the_callers_it_only_waits() -> None:
-    cluster = Cluster(WAITS, WAITS, HELD)
+    cluster = ScriptedCluster(WAITS, WAITS, HELD)
     wanted = plan(cluster, "mine")
     cluster.run(wanted, None)
     assert cluster.asked == ["lock_acquire"] * 3
@@ -167,7 +167,7 @@ def test_with_a_lease_of_the_callers_it_only_waits() -> None:
 
 
 def test_acquire_gives_up_after_its_wait_time() -> None:
-    cluster = Cluster(WAITS)
+    cluster = ScriptedCluster(WAITS)
     with pytest.raises(Taken, match="position 1"):
         cluster.run(plan(cluster), 10.0)
     assert 10.0 <= cluster.now_s < 11.0
@@ -175,7 +175,7 @@ def test_acquire_gives_up_after_its_wait_time() -> None:
 
 
 def test_without_waiting_it_asks_once_and_stays_in_no_queue() -> None:
-    cluster = Cluster(WAITS)
+    cluster = ScriptedCluster(WAITS)
     wanted = plan(cluster, "mine")
     ask = next(wanted.acquire(None, 0))
     assert isinstance(ask, CallStep)
@@ -184,7 +184,7 @@ def test_without_waiting_it_asks_once_and_stays_in_no_queue() -> None:
 
 
 def test_a_lease_that_ended_meanwhile_is_replaced() -> None:
-    cluster = Cluster(WAITS, LeaseNotFound("gone"), HELD)
+    cluster = ScriptedCluster(WAITS, LeaseNotFound("gone"), HELD)
     wanted = plan(cluster)
     cluster.run(wanted, None)
     assert cluster.asked.count("lease_grant") == 2
@@ -194,7 +194,7 @@ def test_a_lease_that_ended_meanwhile_is_replaced() -> None:
 
 
 def test_a_lost_grant_response_is_retried_with_a_new_lease() -> None:
-    cluster = Cluster(HELD)
+    cluster = ScriptedCluster(HELD)
     cluster.lost_grants = 2
     wanted = plan(cluster)
     assert cluster.run(wanted, None) == HELD
@@ -206,7 +206,7 @@ def test_a_response_that_arrives_after_the_lease_expired_is_retried(
     answer: Claim | Exception,
 ) -> None:
     """Another client may hold the lock by then."""
-    cluster = Cluster(answer, HELD)
+    cluster = ScriptedCluster(answer, HELD)
     cluster.delays = [10.0]
     wanted = plan(cluster)
     assert cluster.run(wanted, None) == HELD
@@ -215,14 +215,14 @@ def test_a_response_that_arrives_after_the_lease_expired_is_retried(
 
 
 def test_a_waiter_released_by_another_client_is_not_requeued() -> None:
-    cluster = Cluster(WAITS, Taken("the claim is gone"))
+    cluster = ScriptedCluster(WAITS, Taken("the claim is gone"))
     with pytest.raises(Taken, match="gone"):
         cluster.run(plan(cluster), None)
 
 
 def test_a_claim_that_went_with_its_lease_is_made_under_another() -> None:
     """No local time has passed, because a VM was suspended or the lease was revoked."""
-    cluster = Cluster(Taken("the claim is gone"), HELD)
+    cluster = ScriptedCluster(Taken("the claim is gone"), HELD)
     wanted = plan(cluster)
     flow = wanted.acquire("me", None)
     next(flow)
@@ -233,15 +233,15 @@ def test_a_claim_that_went_with_its_lease_is_made_under_another() -> None:
 
 
 def test_a_lease_of_the_callers_that_ended_is_an_error() -> None:
-    cluster = Cluster(WAITS, LeaseNotFound("gone"), HELD)
+    cluster = ScriptedCluster(WAITS, LeaseNotFound("gone"), HELD)
     with pytest.raises(LeaseNotFound):
         cluster.run(plan(cluster, "mine"), None)
 
 
 def test_an_endless_wait_sits_out_an_outage_and_a_limited_one_does_not() -> None:
-    cluster = Cluster(WAITS, Unavailable("nobody"), HELD)
+    cluster = ScriptedCluster(WAITS, Unavailable("nobody"), HELD)
     assert cluster.run(plan(cluster, "mine"), None) == HELD
-    cluster = Cluster(Unavailable("nobody"))
+    cluster = ScriptedCluster(Unavailable("nobody"))
     with pytest.raises(Unavailable):
         cluster.run(plan(cluster, "mine"), 5.0)
 
@@ -251,7 +251,7 @@ def test_an_endless_wait_sits_out_an_outage_and_a_limited_one_does_not() -> None
 def test_a_refused_token_or_a_fault_costs_no_place_in_the_queue(
     lease: str, error: ClientError
 ) -> None:
-    cluster = Cluster(WAITS, error, error, HELD)
+    cluster = ScriptedCluster(WAITS, error, error, HELD)
     assert cluster.run(plan(cluster, lease), None) == HELD
     assert cluster.asked.count("lease_grant") == (not lease)
     assert cluster.pauses == pytest.approx([0.45, 0.45])
@@ -261,7 +261,7 @@ def test_a_refused_token_or_a_fault_costs_no_place_in_the_queue(
 @pytest.mark.parametrize("lease", ["", "mine"])
 def test_a_token_that_is_not_renewed_ends_the_wait(lease: str, wait_s: float | None) -> None:
     """The wait ends even if the lease can still be renewed."""
-    cluster = Cluster(WAITS, NotSignedIn("old token"))
+    cluster = ScriptedCluster(WAITS, NotSignedIn("old token"))
     cluster.may_wait = False
     with pytest.raises(NotSignedIn):
         cluster.run(plan(cluster, lease), wait_s)
@@ -279,7 +279,7 @@ def test_a_token_that_is_not_renewed_ends_the_wait(lease: str, wait_s: float | N
 def test_what_cannot_pass_ends_the_wait_at_once(
     before: tuple[Claim, ...], error: ClientError
 ) -> None:
-    cluster = Cluster(*before, error)
+    cluster = ScriptedCluster(*before, error)
     with pytest.raises(type(error)):
         cluster.run(plan(cluster, "mine"), None)
     assert len(cluster.asked) == len(before) + 1
@@ -287,7 +287,7 @@ def test_what_cannot_pass_ends_the_wait_at_once(
 
 def test_a_claim_that_may_come_later_is_withdrawn_under_its_own_id() -> None:
     """The node then treats the late request as a retry and acquires nothing."""
-    wanted = plan(Cluster(), "mine")
+    wanted = plan(ScriptedCluster(), "mine")
     flow = wanted.acquire(None, None)
     asked = [asked_by(next(flow)), asked_by(flow.throw(WriteUnconfirmed("silence")))]
     first, second, last = calls_of(wanted.withdrawal())
@@ -298,7 +298,7 @@ def test_a_claim_that_may_come_later_is_withdrawn_under_its_own_id() -> None:
 
 @pytest.mark.parametrize("outcome", [WAITS, Taken("by another"), Unavailable("nobody")])
 def test_a_failed_acquire_is_withdrawn_once(outcome: Claim | Exception) -> None:
-    cluster = Cluster(outcome)
+    cluster = ScriptedCluster(outcome)
     wanted = plan(cluster, "mine")
     with pytest.raises((Taken, Unavailable)):
         cluster.run(wanted, 0)
@@ -317,7 +317,7 @@ def test_an_outage_costs_five_seconds_more_than_it_may_wait(
     wait_s: float, answers: int, lease: str
 ) -> None:
     """After ``answers`` responses, the nodes hang for the whole timeout of each call."""
-    cluster = Cluster(WAITS)
+    cluster = ScriptedCluster(WAITS)
     wanted = ClaimPlan(Kind.LOCK, "name", ttl_s=60.0, lease=lease, clock=cluster.clock)
     flow = wanted.acquire(None, wait_s)
     step = next(flow)
@@ -331,7 +331,7 @@ def test_an_outage_costs_five_seconds_more_than_it_may_wait(
     assert wait_s < cluster.now_s <= wait_s + 5.0
 
 
-def hang(cluster: Cluster, flow: Flow[Claim], step: CallStep | Pause) -> None:
+def hang(cluster: ScriptedCluster, flow: Flow[Claim], step: CallStep | Pause) -> None:
     while True:
         cluster.now_s += time_of(step)
         step = flow.throw(Unavailable("nobody"))
@@ -345,11 +345,11 @@ def time_of(step: CallStep | Pause) -> float:
 
 
 def test_a_node_that_does_not_wait_is_not_asked_all_the_time() -> None:
-    cluster = Cluster(WAITS)
+    cluster = ScriptedCluster(WAITS)
     cluster.may_wait = False
     with pytest.raises(Taken):
         cluster.run(plan(cluster, "mine"), 10.0)
     assert len(cluster.asked) < 60
-    cluster = Cluster(WAITS, HELD)
+    cluster = ScriptedCluster(WAITS, HELD)
     cluster.run(plan(cluster, "mine"), None)
     assert cluster.pauses == []
