@@ -1,7 +1,7 @@
 """Mutants of leases, transactions, history, watches, locks and log time."""
 
 from kvorum.mvcc import apply
-from kvorum.mvcc.apply import Execution, Quota, Writes
+from kvorum.mvcc.apply import Quota, Writes
 from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.state_machine import StateMachine
@@ -63,8 +63,8 @@ STATES = (
             Edit(
                 Quota,
                 "settle",
-                "size_bytes * 100 <= quota_bytes * RELIEF_PERCENT",
-                "size_bytes <= quota_bytes",
+                "* 100 > quota_bytes * RELIEF_PERCENT",
+                "> quota_bytes",
             ),
         ),
     ),
@@ -72,7 +72,7 @@ STATES = (
         "leases-are-free",
         "a lease that was granted earlier does not count toward the quota",
         ("twin",),
-        (Edit(Quota, "_lease_bytes", "LEASE_BYTES * self._leases.granted", "0"),),
+        (Edit(Quota, "_used_bytes", "self.lease_bytes * self._leases.granted", "0"),),
     ),
     Mutant(
         "recent-history-unbounded",
@@ -111,7 +111,7 @@ STATES = (
         "overwritten-key-keeps-its-lease",
         "a key that is put without a lease still ends with the one it had",
         ("twin", "simulator"),
-        (Edit(Execution, "_put_plainly", "if old is not None and old.lease:", "if False:"),),
+        (Edit(Writes, "put", "if former_id:", "if former_id and lease is not None:"),),
     ),
     Mutant(
         "time-goes-back",

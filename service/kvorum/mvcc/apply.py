@@ -9,7 +9,7 @@ reads. It pauses in the middle of a revision only while the store hides its chan
 """
 
 import re
-from collections.abc import Generator, Iterable, Iterator, Sequence
+from collections.abc import Collection, Generator, Iterable, Iterator, Sequence
 from typing import Final, assert_never
 
 from kvorum.mvcc.auth import AuthChangeRejected, UsersTable, change_users
@@ -47,7 +47,7 @@ from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.leases import Lease, Leases
 from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.store import KEY_BYTES, LEASE_BYTES, Store, charge, charge_of, charge_of_put
+from kvorum.mvcc.store import LEASE_BYTES, Store, charge, charge_of, charge_of_put
 from kvorum.mvcc.types import (
     FULL_MESSAGE,
     LEASE_RESERVED_MESSAGE,
@@ -168,7 +168,6 @@ def _attribute(field: Field, record: Record | None) -> bytes | int:
 
 # --- Quota --------------------------------------------------------------------------------
 
-NO_BOUND: Final = 1 << 64
 RELIEF_PERCENT: Final = 90
 """A full store accepts growth again once its size is at or below this share of the quota."""
 
@@ -180,81 +179,67 @@ class Quota:
     to ``RELIEF_PERCENT``. Without this hysteresis, writes near the limit would succeed at random.
 
     ``is_full`` and ``alarms`` (the members with a NOSPACE alarm) are replicated state; the quota
-    itself comes with each batch. A write that keeps the size within ``limit_bytes`` needs no
-    further check. The sizes that callers pass are those of the keys; granted leases are added here.
+    itself comes with each batch. ``lease_bytes`` is the cost of a granted lease in that batch.
     """
 
-    __slots__ = ("_leases", "_quota_bytes", "alarms", "is_full", "limit_bytes")
+    __slots__ = ("_leases", "_quota_bytes", "_store", "alarms", "is_full", "lease_bytes")
 
-    def __init__(self, *, is_full: bool = False, alarms: Iterable[int] = ()) -> None:
+    def __init__(
+        self, store: Store, leases: Leases, *, is_full: bool = False, alarms: Iterable[int] = ()
+    ) -> None:
+        self._store = store
+        self._leases = leases
         self.is_full = is_full
         self.alarms = frozenset(alarms)
         self._quota_bytes = 0
-        self._leases: Leases | None = None
-        self.limit_bytes = NO_BOUND
+        self.lease_bytes = 0
 
-    def begin(self, stamp: Stamp, leases: Leases | None) -> None:
-        """Use the storage quota in a new batch's stamp. An unstamped batch has no quota.
-
-        ``leases`` is None at the format levels at which they do not count.
-        """
-        self._leases = leases
+    def begin(self, stamp: Stamp, *, counts_leases: bool) -> None:
+        """Use the storage quota in a new batch's stamp. An unstamped batch has no quota."""
+        self.lease_bytes = LEASE_BYTES if counts_leases else 0
         self._quota_bytes = stamp.quota_bytes
         if self.is_full and not stamp.quota_bytes and stamp != UNSTAMPED:
             self.is_full = False
-        self._set_limit()
 
-    def rejects(self, size_bytes: int, growth_bytes: int) -> bool:
-        """Return whether a put must be rejected for lack of space.
+    def has_room(self, growth_bytes: int) -> bool:
+        """Return whether the store may grow by this much. This changes nothing."""
+        if self.alarms:
+            return False
+        if not self._quota_bytes:
+            return True
+        return not self.is_full and self._used_bytes() + growth_bytes <= self._quota_bytes
 
-        A put that exceeds the quota marks the store full.
+    def rejects(self, added_bytes: int, replaced_keys: Iterable[bytes]) -> bool:
+        """Return whether a write must be rejected for lack of space.
+
+        It adds ``added_bytes`` and frees the current records of ``replaced_keys``. A write that
+        would exceed the quota marks the store full.
         """
+        if self.has_room(added_bytes):  # This spares most writes the lookups below.
+            return False
         if self.alarms:
             return True
-        if growth_bytes <= 0 or not self._quota_bytes:
+        freed_bytes = sum(charge_of(key, self._store.get(key)) for key in replaced_keys)
+        if added_bytes <= freed_bytes:
             return False
-        self.settle(size_bytes)
-        if not self.is_full and size_bytes + self._lease_bytes() + growth_bytes > self._quota_bytes:
-            self.is_full = True
-            self._set_limit()
+        self.settle()
+        self.is_full = not self.has_room(added_bytes - freed_bytes)
         return self.is_full
 
-    def take_lease(self, size_bytes: int) -> bool:
-        """Charge for a lease that is about to be granted, or return False if there is no space."""
-        if self._leases is None:
-            return not self.alarms
-        if self.rejects(size_bytes, LEASE_BYTES):
-            return False
-        self.limit_bytes -= LEASE_BYTES
-        return True
-
-    def _lease_bytes(self) -> int:
-        return 0 if self._leases is None else LEASE_BYTES * self._leases.granted
-
-    def settle(self, size_bytes: int) -> None:
+    def settle(self) -> None:
         """Clear ``is_full`` once the store has shrunk to ``RELIEF_PERCENT`` of the quota."""
         quota_bytes = self._quota_bytes
-        if not (self.is_full and quota_bytes):
-            return
-        size_bytes += self._lease_bytes()
-        if size_bytes * 100 <= quota_bytes * RELIEF_PERCENT:
-            self.is_full = False
-            self._set_limit()
+        if self.is_full and quota_bytes:
+            self.is_full = self._used_bytes() * 100 > quota_bytes * RELIEF_PERCENT
 
     def set_alarm(self, member: int, *, is_on: bool) -> bool:
         """Raise or clear a member's NOSPACE alarm, and return whether that changed anything."""
         before = self.alarms
         self.alarms = before | {member} if is_on else before - {member}
-        self._set_limit()
         return self.alarms != before
 
-    def _set_limit(self) -> None:
-        if self.alarms:
-            self.limit_bytes = -1
-        elif not self._quota_bytes:
-            self.limit_bytes = NO_BOUND
-        else:
-            self.limit_bytes = -1 if self.is_full else self._quota_bytes - self._lease_bytes()
+    def _used_bytes(self) -> int:
+        return self._store.size_bytes + self.lease_bytes * self._leases.granted
 
 
 # --- Writes -------------------------------------------------------------------------------
@@ -288,11 +273,20 @@ class Writes:
         if former_id:
             self._detach(former_id, key)
 
-    def put_in_one_revision(self, puts: Sequence[PutOp]) -> None:
-        """Put distinct keys without leases, all at one new revision."""
+    def put_together(self, ops: Collection[WriteOp | None]) -> bool:
+        """Apply ``ops`` in bulk at one new revision, and return whether that was possible.
+
+        They must be many puts of distinct keys, without leases or TTLs.
+        """
+        if not self.thresholds.puts_min <= len(ops) <= self.thresholds.delete_keys_max:
+            return False
+        puts = [op for op in ops if isinstance(op, PutOp) and not (op.lease or op.ttl_ms)]
+        if len({put.key for put in puts}) != len(ops):
+            return False
         for key, lease_id in self._store.put_all(puts, together=True):
             self._detach(lease_id, key)
         self.tidy()
+        return True
 
     def delete(self, revision: int, key: bytes) -> None:
         """Delete a key, which must exist, and detach it from its lease."""
@@ -349,6 +343,8 @@ class Writes:
 
         The leases of the puts must exist. Without events, there is no new revision.
         """
+        if self.put_together(ops):
+            return len(ops)
         store, most = self._store, len(ops)
         keys_max, step_keys = self.thresholds.delete_keys_max, self.thresholds.step_keys
         for op in ops:
@@ -419,13 +415,13 @@ class PlainPuts:
         a duplicate.
         """
         store, forgotten_index = self._store, self._outcomes.forgotten_index
-        size_bytes = store.size_bytes
+        added_bytes = 0
         for put in puts:
             if put.lease or put.ttl_ms or put.after_index < forgotten_index:
                 return None
-            size_bytes += KEY_BYTES + len(put.key) + len(put.value) + len(put.content_type)
+            added_bytes += charge_of_put(put)
         request_ids = [put.request_id for put in puts]
-        if size_bytes > self._quota.limit_bytes or not self._outcomes.are_new(request_ids):
+        if not (self._quota.has_room(added_bytes) and self._outcomes.are_new(request_ids)):
             return None
         first_revision = store.revision + 1
         for key, lease in store.put_all(puts):
@@ -443,32 +439,25 @@ class Branch:
     offending operation, or else FULL if the writes together exceed the quota.
     """
 
-    __slots__ = ("_changes", "_deletions_left", "_has_leases", "_store")
+    __slots__ = ("_changes", "_deletions_left", "_store")
 
     def __init__(
         self, store: Store, leases: Leases, quota: Quota, ops: Iterable[WriteOp], now_ms: int
     ) -> None:
         self._store = store
         self._changes: dict[bytes, PutOp | None] = {}  # in operation order; None deletes
-        self._has_leases = False  # whether any put has a lease or TTL
         self._deletions_left = store.thresholds.delete_keys_max
-        charged_bytes = 0  # an upper bound: it ignores what the puts replace
+        has_put = False  # An alarm also rejects a put that a later delete overrides.
         for op in ops:
             if isinstance(op, DeleteOp):
                 self._delete(op)
                 continue
-            if op.lease or op.ttl_ms:
-                if op.lease and leases.get(op.lease, now_ms) is None:
-                    raise BranchRejected(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))
-                self._has_leases = True
+            if op.lease and leases.get(op.lease, now_ms) is None:
+                raise BranchRejected(Status.LEASE_NOT_FOUND, missing_lease_message(op.lease))
             self._change(op.key, op)
-            charged_bytes += charge_of_put(op)
-        size_bytes = store.size_bytes
-        if (
-            charged_bytes
-            and size_bytes + charged_bytes > quota.limit_bytes
-            and quota.rejects(size_bytes, self._growth_bytes())
-        ):
+            has_put = True
+        added_bytes = sum(charge_of_put(put) for put in self._changes.values() if put is not None)
+        if has_put and quota.rejects(added_bytes, self._changes):
             raise BranchRejected(Status.FULL, FULL_MESSAGE)
 
     def apply(self, writes: Writes, leases: Leases, now_ms: int) -> int:
@@ -476,13 +465,8 @@ class Branch:
 
         A branch without writes creates no revision.
         """
-        if not self._changes:
-            return 0
-        if len(self._changes) >= self._store.thresholds.puts_min and not self._has_leases:
-            puts = [put for put in self._changes.values() if put is not None]
-            if len(puts) == len(self._changes):
-                writes.put_in_one_revision(puts)
-                return len(puts)
+        if not self._changes or writes.put_together(self._changes.values()):
+            return len(self._changes)
         revision = self._store.next_revision()
         own = 0
         for key, put in self._changes.items():
@@ -517,10 +501,6 @@ class Branch:
     def _change(self, key: bytes, put: PutOp | None) -> None:
         self._changes.pop(key, None)  # The last operation wins, and takes its own position.
         self._changes[key] = put
-
-    def _growth_bytes(self) -> int:
-        added = sum(charge_of_put(put) for put in self._changes.values() if put is not None)
-        return added - sum(charge_of(key, self._store.get(key)) for key in self._changes)
 
 
 # --- Commands -----------------------------------------------------------------------------
@@ -561,10 +541,7 @@ class Execution:
         """Apply a command from log entry ``index`` at log time ``time_ms``."""
         match command:
             case Put():
-                if not self._put_plainly(command):
-                    return self._put(command, time_ms)
-                revision = self._store.revision
-                return Outcome(command.request_id, _SUCCESS, SUCCESS_MESSAGE, revision, time_ms, 1)
+                return self._put(command, time_ms)
             case CompareAndSet():
                 return self._compare_and_set(command, time_ms)
             case Delete():
@@ -597,18 +574,9 @@ class Execution:
         except BranchRejected as error:
             return self._outcome(command, error.status, error.message, time_ms)
         puts = [op for op in decision.writes if isinstance(op, PutOp)]
-        charged_bytes = sum(map(charge_of_put, puts))
-        if puts and store.size_bytes + charged_bytes > self._quota.limit_bytes:
-            replaced_bytes = sum(charge_of(put.key, store.get(put.key)) for put in puts)
-            if self._quota.rejects(store.size_bytes, charged_bytes - replaced_bytes):
-                return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
-        least, most = store.thresholds.puts_min, store.thresholds.delete_keys_max
-        is_many = least <= len(puts) == len(decision.writes) <= most
-        if is_many and len({put.key for put in puts if not put.lease}) == len(puts):
-            self._writes.put_in_one_revision(puts)
-            changed = len(puts)
-        else:
-            changed = yield from self._writes.write_all(decision.writes)
+        if puts and self._quota.rejects(sum(map(charge_of_put, puts)), [put.key for put in puts]):
+            return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
+        changed = yield from self._writes.write_all(decision.writes)
         return decision.outcome(command.request_id, store.revision, time_ms, changed)
 
     def _execute_rare(
@@ -644,25 +612,13 @@ class Execution:
 
     # --- Keys -----------------------------------------------------------------------------
 
-    def _put_plainly(self, put: Put | PutOp) -> bool:
-        """Apply a put at a new revision, unless it has a lease or TTL or needs a quota check."""
-        store, key, value, content_type = self._store, put.key, put.value, put.content_type
-        size_bytes = store.size_bytes + KEY_BYTES + len(key) + len(value) + len(content_type)
-        if put.ttl_ms or put.lease or size_bytes > self._quota.limit_bytes:
-            return False
-        old = store.put_at(store.next_revision(), key, value, "", content_type)
-        if old is not None and old.lease:
-            self._writes.release(old.lease, key)
-        return True
-
     def _put(self, command: Put, time_ms: int, result: Result | None = None) -> Outcome:
-        """Apply a put that has a lease or TTL, or that needs a quota check."""
         lease: Lease | None = None
         if command.lease:
             lease = self._leases.get(command.lease, time_ms)
             if lease is None:
                 return self._missing_lease(command, time_ms)
-        if self._exceeds_quota_for(command.key, charge_of_put(command)):
+        if self._quota.rejects(charge_of_put(command), (command.key,)):
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         revision = self._store.next_revision()
         if command.ttl_ms and lease is None:
@@ -705,7 +661,7 @@ class Execution:
         time_ms: int,
     ) -> Outcome:
         """Write a JSON value to a key that stays attached to ``lease``, if the quota allows it."""
-        if self._exceeds_quota_for(command.key, charge(command.key, value, lease, "")):
+        if self._quota.rejects(charge(command.key, value, lease, ""), (command.key,)):
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         self._store.put(command.key, value, lease)
         return self._success(command, time_ms, 1, result)
@@ -723,13 +679,11 @@ class Execution:
         if holds is None:
             return self._outcome(command, Status.TOO_MANY, TOO_MANY_COMPARED_MESSAGE, time_ms)
         ops = command.then if holds else command.orelse
-        changed = 1
-        if not (len(ops) == 1 and isinstance(ops[0], PutOp) and self._put_plainly(ops[0])):
-            try:
-                branch = Branch(self._store, self._leases, self._quota, ops, time_ms)
-            except BranchRejected as error:
-                return self._outcome(command, error.status, error.message, time_ms)
-            changed = branch.apply(self._writes, self._leases, time_ms)
+        try:
+            branch = Branch(self._store, self._leases, self._quota, ops, time_ms)
+        except BranchRejected as error:
+            return self._outcome(command, error.status, error.message, time_ms)
+        changed = branch.apply(self._writes, self._leases, time_ms)
         if holds:
             return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
         return self._outcome(command, Status.OTHERWISE, OTHERWISE_MESSAGE, time_ms, changed)
@@ -794,20 +748,12 @@ class Execution:
             return self._outcome(command, Status.CONFLICT, LEASE_TAKEN_MESSAGE, time_ms)
         if leases.granted >= self._store.thresholds.leases_max and not self._quota.alarms:
             return self._outcome(command, Status.FULL, LEASES_FULL_MESSAGE, time_ms)
-        if not self._quota.take_lease(self._store.size_bytes):
+        if self._quota.rejects(self._quota.lease_bytes, ()):
             return self._outcome(command, Status.FULL, FULL_MESSAGE, time_ms)
         leases.grant(command.lease, command.ttl_ms, time_ms)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
     # --- Helpers --------------------------------------------------------------------------
-
-    def _exceeds_quota_for(self, key: bytes, charged_bytes: int) -> bool:
-        """Return whether the storage quota forbids writing ``charged_bytes`` under ``key``."""
-        size_bytes = self._store.size_bytes
-        if size_bytes + charged_bytes <= self._quota.limit_bytes:
-            return False
-        growth_bytes = charged_bytes - charge_of(key, self._store.get(key))
-        return self._quota.rejects(size_bytes, growth_bytes)
 
     def _missing(self, command: CompareAndSet | Delete, time_ms: int) -> Outcome:
         message = missing_key_message(command.key)

@@ -241,7 +241,7 @@ class StateMachine(StateReads):
         self._level = level
         self._store = Store() if store is None else store
         self._leases = Leases() if leases is None else leases
-        self._quota = Quota(is_full=is_full, alarms=alarms)
+        self._quota = Quota(self._store, self._leases, is_full=is_full, alarms=alarms)
         self._outcomes = OutcomeTable() if outcomes is None else outcomes
         self._members = Introductions() if members is None else members
         self.users = UsersTable() if users is None else users
@@ -341,7 +341,7 @@ class StateMachine(StateReads):
         stamp, commands = decode_batch(data)
         time_ms = self._outcomes.advance_time(stamp)
         self._store.begin(time_ms)
-        self._quota.begin(stamp, self._leases if self._level >= LEASE_QUOTA_LEVEL else None)
+        self._quota.begin(stamp, counts_leases=self._level >= LEASE_QUOTA_LEVEL)
         if _is_outdated(data, self.users):
             commands = []
         results: list[Outcome] = []
@@ -390,7 +390,7 @@ class StateMachine(StateReads):
         time_ms = self._outcomes.now_ms
         if self.users.tokens:
             expire_tokens(self.users, index, time_ms)
-        self._quota.settle(self._store.size_bytes)
+        self._quota.settle()
         if stamp != UNSTAMPED:  # whose zeros are not limits
             self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
             self._compact_history(stamp, time_ms)
@@ -440,7 +440,7 @@ class StateMachine(StateReads):
         if not with_users:
             self.users = UsersTable()
         self._outcomes, self._members = self._empty_outcomes(), Introductions()
-        self._quota = Quota(is_full=self._quota.is_full)
+        self._quota = Quota(self._store, self._leases, is_full=self._quota.is_full)
         self._connect()
 
     def _empty_outcomes(self) -> OutcomeTable:

@@ -15,6 +15,7 @@ from kvorum.mvcc.commands import (
     LeaseRevoke,
     Put,
     PutOp,
+    SetAlarm,
     Stamp,
     Txn,
     encode_batch,
@@ -129,6 +130,15 @@ def test_a_transaction_is_measured_as_a_whole(machine: StateMachine, apply: Appl
     assert (over.status, over.revision, over.changed) == (Status.FULL, 2, 0)
     assert [key for key, _ in machine._store] == [b"b"]
     assert not machine.is_full, "41 of 100 kB: there is room again at the end of the batch"
+
+
+def test_an_alarm_rejects_a_put_that_a_later_delete_overrides(apply: Apply) -> None:
+    """Released versions do this, so all replicas must."""
+    apply(Put("a", b"k", b"1"), SetAlarm("b", 1, is_on=True))
+    overridden, deleted = apply(
+        Txn("c", (), (PutOp(b"k", b"2"), DeleteOp(b"k"))), Txn("d", (), (DeleteOp(b"k"),))
+    )
+    assert (overridden.status, deleted.status) == (Status.FULL, Status.SUCCESS)
 
 
 def test_a_lower_quota_lets_the_store_shrink_but_not_grow(
