@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import chain, filterfalse, islice, repeat
 from operator import neg
-from typing import Final
+from typing import Any, Final
 from zlib import crc32
 
 from kvorum.errors import Compacted, FutureRevision
@@ -486,6 +486,12 @@ def charge_of_put(put: Put | PutOp) -> int:
 ALL: Final = 1 << 63
 """The initial ``compactable_revision``: before the first batch, any revision may be compacted."""
 
+_Boxed = Any
+"""An ``int`` that stays one object in compiled code.
+
+mypyc allocates a new object of 32 bytes each time it stores an ``int`` in a record or an event.
+"""
+
 
 class Store(StoreReads):
     """The current record of every key, and the history since the last compaction.
@@ -572,7 +578,7 @@ class Store(StoreReads):
         self.revision = first if together else self.revision + len(puts)
         shards, view, size_bytes = self._shards, self._view, self.size_bytes
         events, changes, new = [], [], []
-        revisions: Iterable[int] = repeat(first) if together else range(first, first + len(puts))
+        revisions: Iterable[_Boxed] = repeat(first) if together else range(first, self.revision + 1)
         for revision, put in zip(revisions, puts, strict=False):
             key, value, content_type = put.key, put.value, put.content_type
             crc = crc32(key)
@@ -680,7 +686,7 @@ class Store(StoreReads):
         return islice(shards, count - 1, None, count)
 
     def _set(
-        self, revision: int, key: bytes, value: bytes, lease: str, content_type: str
+        self, revision: _Boxed, key: bytes, value: bytes, lease: str, content_type: str
     ) -> tuple[Event, int]:
         """Store a key's new record. Return the event and the change in the sum of record hashes."""
         crc = crc32(key)

@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc import store as levels
 from kvorum.mvcc import store as store_reads
+from kvorum.mvcc.commands import PutOp
 from kvorum.mvcc.history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, History
 from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES, Store
 from kvorum.mvcc.types import (
@@ -43,6 +44,20 @@ def test_each_write_makes_the_next_revision_of_the_whole_store() -> None:
     assert store.put(b"a", b"1") == 3  # the same value again is still a write
     assert store.get(b"a") == Record(b"1", create_revision=1, mod_revision=3, version=2)
     assert store.get(b"b") == Record(b"1", create_revision=2, mod_revision=2, version=1)
+
+
+def test_a_new_record_and_its_event_share_one_revision_object() -> None:
+    """Compiled code can allocate three, which adds more than 60 MiB to a million keys."""
+    store = Store(compacted_revision=1000)  # Python shares all small integers anyway.
+    store.put(b"a", b"1")
+    store.put_all([PutOp(b"b", b"1"), PutOp(b"c", b"1")])
+    store.put_all([PutOp(b"d", b"1"), PutOp(b"e", b"1")], together=True)
+    events = store.events(1000, 10)
+    assert len(events) == 5
+    for event in events:
+        assert event.record is not None
+        assert event.revision is event.record.create_revision is event.record.mod_revision
+    assert events[-1].revision is events[-2].revision
 
 
 def test_a_recreated_key_restarts_its_version() -> None:
