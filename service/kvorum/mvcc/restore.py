@@ -53,7 +53,7 @@ class StoreRestore:
     same as in the event before.
     """
 
-    __slots__ = ("_first_may_be_empty", "_last", "_leases", "_newest", "_open", "_recent", "_store")
+    __slots__ = ("_first_may_be_empty", "_last", "_leases", "_newest", "_recent", "_store")
 
     def __init__(self, store: Store, leases: Leases, *, first_may_be_empty: bool = False) -> None:
         """Create a loader that fills the empty ``store`` and attaches its keys to ``leases``.
@@ -64,13 +64,13 @@ class StoreRestore:
         self._store = store
         self._leases = leases
         self._newest = (store.compacted_revision, 0)  # the last event's revision and time
-        self._last: dict[bytes, Record | None] = {}  # each key's record after its latest event
+        # Each key's record after its latest event, unless that is the key's current record.
+        self._last: dict[bytes, Record | None] = {}
         self._recent = 0  # current records whose event has not been seen yet
-        self._open = 0  # records that a later event must still replace
 
     def add_records(self, keys: Sequence[bytes], records: Sequence[Record]) -> None:
         store = self._store
-        if self._last:
+        if self._newest[0] > store.compacted_revision:
             raise ValueError("records come after events")
         if len(keys) != len(records):
             raise ValueError(f"{len(keys)} keys have {len(records)} records")
@@ -87,39 +87,36 @@ class StoreRestore:
     def add_events(self, rows: Sequence[EventRow]) -> None:
         if rows:
             self._add_empty_first_revision(rows[0][0])
-        compacted_revision = self._store.compacted_revision
-        for row in rows:
-            self._add_event(row, compacted_revision)
+        store, last = self._store, self._last
+        compacted_revision = store.compacted_revision
+        newest, newest_ms = self._newest
+        for revision, time_ms, key, kind, stored, stored_previous in rows:
+            if not (newest <= revision <= newest + 1 and newest_ms <= time_ms <= store.time_ms):
+                raise ValueError("events are not in order")
+            if not compacted_revision < revision <= store.revision:
+                raise ValueError("an event's revision is out of range")
+            newest, newest_ms = revision, time_ms
+            previous = stored_previous
+            if key in last:
+                if previous is not None:
+                    raise ValueError("an event has a redundant previous record")
+                previous = last.pop(key)
+            elif previous is not None and previous.mod_revision > compacted_revision:
+                raise ValueError("an event replaces a record that is not in the history")
+            record = self._record_of(key, revision, kind, stored)
+            if not _can_follow(previous, record, revision):
+                raise ValueError("an event is inconsistent with the key's previous record")
+            store.load_event(Event(revision, key, record, previous), time_ms)
+        self._newest = (newest, newest_ms)
 
     def finish(self) -> Store:
         """Check that the restored history matches the restored records, and return the store."""
         if self._store.revision == 1:
             self._add_empty_first_revision(2)
-        if self._recent or self._open or self._newest[0] != self._store.revision:
+        if self._recent or any(self._last.values()) or self._newest[0] != self._store.revision:
             raise ValueError("history does not lead to the records")
         self._store.compact(self._store.compacted_revision)  # Free any compacted segments.
         return self._store
-
-    def _add_event(self, row: EventRow, compacted_revision: int) -> None:
-        revision, time_ms, key, kind, record, previous = row
-        store, last = self._store, self._last
-        newest, newest_ms = self._newest
-        if not (newest <= revision <= newest + 1 and newest_ms <= time_ms <= store.time_ms):
-            raise ValueError("events are not in order")
-        if not compacted_revision < revision <= store.revision:
-            raise ValueError("an event's revision is out of range")
-        self._newest = (revision, time_ms)
-        present = store.get(key)
-        if present is not None and present.mod_revision < revision:
-            raise ValueError("an event is newer than its key's record")
-        if key in last:
-            previous = self._replaced(last[key], previous, present)
-        elif previous is not None and previous.mod_revision > compacted_revision:
-            raise ValueError("an event replaces a record that is not in the history")
-        record = last[key] = self._record_of(kind, record, present)
-        if not _can_follow(previous, record, revision):
-            raise ValueError("an event is inconsistent with the key's previous record")
-        store.load_event(Event(revision, key, record, previous), time_ms)
 
     def _add_empty_first_revision(self, revision: int) -> None:
         """Insert an empty revision 1 if that is allowed and the history starts at revision 2."""
@@ -127,34 +124,22 @@ class StoreRestore:
             self._store.add_empty_first_revision()
             self._newest = (1, 0)
 
-    def _replaced(
-        self, last: Record | None, stored: Record | None, present: Record | None
-    ) -> Record | None:
-        """Return the record that a restored event replaces: ``last``, from the key's prior event.
-
-        Raises ``ValueError`` if the snapshot contradicts that.
-        """
-        if stored is not None:
-            raise ValueError("an event has a redundant previous record")
-        if last is not None:
-            if last is present:
-                raise ValueError("an event replaces a current record")
-            self._open -= 1
-        return last
-
     def _record_of(
-        self, kind: Kind, stored: Record | None, present: Record | None
+        self, key: bytes, revision: int, kind: Kind, stored: Record | None
     ) -> Record | None:
+        """Return the record that an event wrote, and remember it if a later event must follow."""
+        present = self._store.get(key)
+        if present is not None and present.mod_revision < revision:
+            raise ValueError("an event is newer than its key's record")
         if (kind is _REPLACED) == (stored is None):
             raise ValueError("an event's record does not match its kind")
-        if kind is _PRESENT:
-            if present is None:
-                raise ValueError("an event refers to a missing current record")
-            self._recent -= 1
-            return present
-        if kind is _REPLACED:
-            self._open += 1
-        return stored
+        if kind is not _PRESENT:
+            self._last[key] = stored
+            return stored
+        if present is None:
+            raise ValueError("an event refers to a missing current record")
+        self._recent -= 1
+        return present
 
 
 def _can_follow(previous: Record | None, record: Record | None, revision: int) -> bool:

@@ -411,7 +411,7 @@ def test_a_history_that_does_not_lead_to_the_records_is_refused() -> None:
         with pytest.raises(SnapshotDamaged, match=r"history does not lead|not in order"):
             restored([*blocks, msgpack.encode([4, some])])
     twice = [*rows[:2], [*rows[1][:5], None], *rows[2:]]
-    with pytest.raises(SnapshotDamaged, match="replaces a current record"):
+    with pytest.raises(SnapshotDamaged, match="inconsistent with"):
         restored([*blocks, msgpack.encode([4, twice])])
 
 
