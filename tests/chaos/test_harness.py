@@ -60,7 +60,7 @@ def heard(places: Namespaces, receiver: int, senders: tuple[int, ...], times: in
         return listening.stdout.read().split()
 
 
-def test_a_blocked_link_loses_everything_in_its_direction_alone(namespaces: Namespaces) -> None:
+def test_a_blocked_link_drops_packets_in_one_direction_only(namespaces: Namespaces) -> None:
     assert heard(namespaces, 2, (1, 3)) == ["1", "3"]
     namespaces.block({(1, 2)})
     assert heard(namespaces, 2, (1, 3)) == ["3"]
@@ -108,7 +108,7 @@ def test_a_stuck_disk_holds_the_sync_until_it_is_healed(
     assert process.wait(timeout=20) == 0
 
 
-def test_directories_of_dead_harnesses_go_and_others_stay(tmp_path: Path) -> None:
+def test_only_directories_of_exited_harnesses_are_removed(tmp_path: Path) -> None:
     gone = subprocess.Popen([sys.executable, "-c", ""])
     gone.wait()
     dead = tmp_path / f"{DIRECTORY_PREFIX}{gone.pid}-x"

@@ -96,7 +96,9 @@ def look_for(server: NameServer, name: str, times: int) -> None:
     eventually(f"{name} is looked for", lambda: server.asked.get(name, 0) >= last)
 
 
-def test_names_may_come_late_and_move(nodes: NamedNodes, server: NameServer) -> None:
+def test_nodes_handle_names_that_resolve_late_or_change_address(
+    nodes: NamedNodes, server: NameServer
+) -> None:
     for number in range(3):
         nodes.start_at(number, number)
     for number in range(3):

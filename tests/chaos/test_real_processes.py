@@ -68,7 +68,7 @@ def playable(scenario: Scenario, not_run: dict[str, str]) -> Scenario:
         for each in SCENARIOS
     ],
 )
-async def test_history_is_linearizable_under(
+async def test_history_is_linearizable_under_each_fault(
     scenario: Scenario, playable: Scenario, processes: Processes, rows: list[Row]
 ) -> None:
     row = await play(playable, processes, seconds=0.0, seed=1)

@@ -57,7 +57,7 @@ def refused(volume: Volume) -> Path:
     return path
 
 
-def test_a_refused_write_is_not_read_back(volume: Volume) -> None:
+def test_a_failed_write_is_not_read_back(volume: Volume) -> None:
     path = refused(volume)
     found = OsFileSystem().read(path)
     assert found == OLD + bytes(BLOCK_BYTES)

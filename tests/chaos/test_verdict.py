@@ -28,7 +28,7 @@ SOUND = [
 ]
 
 
-def test_a_sound_history_has_no_problems() -> None:
+def test_a_valid_history_has_no_problems() -> None:
     assert check(call.operation() for call in SOUND) is None
     assert not revisions_not_made_once(SOUND, first=1, last=4)
     assert not revisions_that_go_back(SOUND)

@@ -15,7 +15,7 @@ from tests.support.ports import free_port
 from tests.support.wait import eventually
 
 
-def test_keys_move_there_and_back(tmp_path: Path) -> None:
+def test_keys_migrate_in_both_directions(tmp_path: Path) -> None:
     with servers.kvorum(tmp_path) as address, moves.node(tmp_path / "moved") as endpoint:
         moves.there_and_back(address, endpoint)
         moves.refusals(address)
@@ -26,7 +26,7 @@ def test_migrations_log_in(tmp_path: Path) -> None:
         moves.with_authentication(address, endpoint, tmp_path)
 
 
-def test_users_move_back_and_the_rest_is_listed(tmp_path: Path) -> None:
+def test_an_export_copies_users_and_lists_what_it_left(tmp_path: Path) -> None:
     with servers.kvorum(tmp_path) as address, moves.node(tmp_path / "moved") as endpoint:
         moves.users_move_back(address, endpoint, tmp_path)
 

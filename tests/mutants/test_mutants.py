@@ -40,7 +40,7 @@ def test_a_mutant_is_found(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", MUTANTS)
-def test_every_mutant_changes_what_is_there(name: str) -> None:
+def test_every_mutant_applies_and_is_reverted(name: str) -> None:
     """The text to replace exists in the package, and is restored afterwards."""
     before = [vars(edit.owner)[edit.name] for edit in MUTANTS[name].edits]
     with planted(MUTANTS[name]):
@@ -70,7 +70,7 @@ def test_a_mutant_that_changes_nothing_survives() -> None:
     assert "SURVIVES" in row(verdict)
 
 
-def test_a_run_without_end_is_noticed() -> None:
+def test_a_run_without_end_is_detected() -> None:
     with pytest.raises(Endless), limited(1):
         _never_end()
 
@@ -85,5 +85,5 @@ def test_the_names_of_mutants_are_checked() -> None:
         main(["nobody"])
 
 
-def test_there_are_enough_of_them() -> None:
+def test_there_are_at_least_30_mutants() -> None:
     assert len(MUTANTS) >= 30

@@ -25,7 +25,7 @@ from tests.support.raft_cores import (
 
 
 @pytest.mark.parametrize("pre", [False, True])
-def test_a_vote_is_refused_while_a_leader_is_alive(pre: bool) -> None:
+def test_a_vote_is_rejected_while_a_leader_is_alive(pre: bool) -> None:
     """§4.2.3: within the minimum election timeout, it neither votes nor adopts the term."""
     core = make_core(term=1)
     feed(core, append_entries(2, 1, term=1))
@@ -102,7 +102,7 @@ def test_pre_votes_are_not_votes() -> None:
     assert core.state.role is Role.CANDIDATE
 
 
-def test_refused_pre_votes_end_the_attempt() -> None:
+def test_rejected_pre_votes_end_the_attempt() -> None:
     """§9.6: the node becomes a follower and tries again at its next timeout."""
     core = make_core(term=4)
     time_out(core)
@@ -112,7 +112,7 @@ def test_refused_pre_votes_end_the_attempt() -> None:
     assert (core.state.role, core.state.term) == (Role.FOLLOWER, 4)
 
 
-def test_a_refused_pre_vote_teaches_the_current_term() -> None:
+def test_a_rejected_pre_vote_teaches_the_current_term() -> None:
     """§9.6, §3.3: a node that missed a term learns it from the rejection."""
     behind, ahead = make_core(1, term=2, log=log_of(1)), make_core(2, term=7)
     time_out(behind)

@@ -87,7 +87,7 @@ def test_one_ack_covers_the_earlier_ones_of_the_same_save() -> None:
     assert [(a.match, a.round) for a in answers] == [(3, 1)]
 
 
-def test_an_ack_does_not_swallow_what_it_does_not_cover() -> None:
+def test_rejections_and_acks_of_other_terms_are_not_coalesced() -> None:
     """§3.5: rejections and acks of different terms are sent separately."""
     core = make_core(term=1)
     core.step(append_entries(2, 1, term=1))
@@ -112,7 +112,7 @@ def test_a_heartbeat_is_acknowledged_at_once_with_the_durable_index() -> None:
     assert (answer.success, answer.match, answer.round) == (True, 1, 3)
 
 
-def test_a_heartbeat_acknowledges_no_more_than_it_names() -> None:
+def test_a_heartbeat_ack_does_not_exceed_its_prev_index() -> None:
     """§3.5: entries after ``prev`` may conflict with this leader's log."""
     core = make_core(term=2, log=log_of(1, 1, 2, 2))
     [answer] = feed(core, append_entries(2, term=3, prev=eid(1, 2))).of(AppendResponse)

@@ -93,7 +93,7 @@ def test_up_to_date_check(candidate: EntryId, granted: bool, pre: bool) -> None:
     assert answer.granted is granted
 
 
-def test_a_refused_candidate_still_brings_its_term() -> None:
+def test_a_rejected_candidate_still_brings_its_term() -> None:
     """§3.3: a later term is adopted whether or not the vote is granted."""
     core = make_core(term=3, log=log_of(1, 2, 2))
     [answer] = feed(core, vote_request(2, term=9, last=eid(1, 1))).of(VoteResponse)
@@ -282,7 +282,7 @@ def test_after_a_restart_the_first_timeouts_are_short_and_grow() -> None:
     ids=["leader", "leader of a later term", "vote"],
 )
 @pytest.mark.parametrize("timeouts", range(4))
-def test_the_haste_ends_with_a_leader_or_a_vote(news: Message, timeouts: int) -> None:
+def test_short_restart_timeouts_end_with_a_leader_or_a_vote(news: Message, timeouts: int) -> None:
     """Figure 3.1, "Rules for Servers": after that, the node uses full timeouts."""
     core = started_again()
     for _ in range(timeouts):
@@ -292,7 +292,7 @@ def test_the_haste_ends_with_a_leader_or_a_vote(news: Message, timeouts: int) ->
     assert core.state.election_timeout - core.state.election_elapsed == ELECTION_TICKS_MAX
 
 
-def test_the_haste_ends_with_a_campaign() -> None:
+def test_short_restart_timeouts_end_with_a_campaign() -> None:
     """§3.4: votes need a full timeout to arrive, because disks may be slow."""
     core = started_again()
     time_out(core)
@@ -379,7 +379,7 @@ def test_a_later_term_is_adopted(leading: bool) -> None:
     assert bool(told.told(EventKind.STEP_DOWN)) is leading
 
 
-def test_a_stale_term_is_refused_with_the_current_one() -> None:
+def test_a_stale_term_is_rejected_with_the_current_one() -> None:
     """§3.3: a request with a stale term number is rejected."""
     core = make_core(term=5, log=log_of(1))
     out = feed(core, append_entries(2, 1, term=4), vote_request(3, term=4, last=eid(4, 9)))

@@ -164,7 +164,7 @@ def test_a_lost_pipeline_is_found_by_the_heartbeat() -> None:
     assert [entry.data for entry in again.entries] == [b"a", b"b"]
 
 
-def test_a_lost_ack_is_made_good_by_the_next() -> None:
+def test_a_later_ack_covers_a_lost_one() -> None:
     """§3.5: a match index covers all before it; the window is free again."""
     leader = replicating_leader(inflight_appends_max=2)
     propose(leader, b"a", b"b")
@@ -186,7 +186,7 @@ def test_a_probe_to_a_silent_follower_carries_no_entries_again() -> None:
         assert [append.entries for append in to_2(leader)] == [()]
 
 
-def test_a_full_window_gets_no_commit_news() -> None:
+def test_a_full_window_gets_no_commit_notices() -> None:
     """``inflight_appends_max`` also bounds empty appends.
 
     Otherwise a dead follower would cost one message per commit. The commit index is sent after the

@@ -104,7 +104,7 @@ def test_a_removed_node_says_so_once_and_stops_campaigning() -> None:
     assert len(drain(again).told(EventKind.REMOVED)) == 1
 
 
-def test_who_is_still_to_be_added_was_not_removed() -> None:
+def test_a_joining_member_is_not_treated_as_removed() -> None:
     """The first entries that a new member receives have a membership without it."""
     core = make_core(
         core_options=replace(options(), node=NodeId("4#3")), membership=EMPTY_MEMBERSHIP
@@ -140,7 +140,7 @@ def leader_with_lagging(lagging: int, *others: int) -> Core:
 
 
 @pytest.mark.parametrize("leaving", [1, 2])
-def test_no_voter_leaves_while_writes_would_wait_for_one_that_has_not_caught_up(
+def test_a_removal_is_rejected_if_the_quorum_would_need_a_lagging_voter(
     leaving: int,
 ) -> None:
     """§4.2.1: without node 1 or 2, nothing could be committed until node 3 has caught up."""
@@ -155,7 +155,7 @@ def test_no_voter_leaves_while_writes_would_wait_for_one_that_has_not_caught_up(
     ("lagging", "others", "leaving"),
     [(3, [2], 3), (2, [], 2), (2, [], 1), (5, [2, 3, 4], 4)],
 )
-def test_a_voter_leaves_if_no_more_has_to_wait_for_one_that_has_not_caught_up(
+def test_a_removal_is_allowed_if_it_adds_no_dependence_on_a_lagging_voter(
     lagging: int, others: list[int], leaving: int
 ) -> None:
     """The lagging voter is the one removed, or is already needed, or is not needed afterwards."""

@@ -57,7 +57,7 @@ def test_a_learner_votes_only_once_its_data_directory_is_known() -> None:
     assert receipt.entry is not None
 
 
-def test_an_heir_waits_until_its_data_directory_is_known() -> None:
+def test_a_replacement_is_promoted_only_once_its_data_directory_is_known() -> None:
     introduced: set[NodeId] = set()
     voters = (node_id(1), node_id(2))
     leader = make_core(
@@ -85,7 +85,7 @@ def test_a_node_with_empty_state_rejects_candidates_that_have_a_log() -> None:
         assert core.state.term == 0, "it does not count as having a past by that"
 
 
-def test_a_node_without_a_past_gets_one_by_asking() -> None:
+def test_an_empty_node_can_vote_after_learning_a_term_from_its_pre_vote() -> None:
     """Its vote may be needed if a voter of the first election is permanently gone."""
     core = make_core(voters=3)
     own, other = core.state.node, node_id(2)
@@ -95,7 +95,7 @@ def test_a_node_without_a_past_gets_one_by_asking() -> None:
     assert answer.granted
 
 
-def test_nodes_without_a_past_elect_each_other() -> None:
+def test_empty_nodes_elect_each_other() -> None:
     core = make_core(voters=3)
     ask = RequestVote(to=core.state.node, sender=node_id(2), term=Term(1), last=ORIGIN)
     [answer] = feed(core, ask).of(VoteResponse)

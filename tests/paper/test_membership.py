@@ -115,7 +115,7 @@ def test_a_membership_that_loses_its_place_is_no_longer_in_force() -> None:
     assert [event.kind for event in out.events if event.kind is EventKind.MEMBERSHIP]
 
 
-def test_what_was_in_force_at_an_index() -> None:
+def test_membership_at_returns_the_membership_of_each_index() -> None:
     """A snapshot needs the membership at its last index (§5.1)."""
     log = (*log_of(1), membership_entry(1, 2, JOINT), membership_entry(1, 3, voters_up_to(5)))
     core = make_core(term=1, log=log)
@@ -313,7 +313,7 @@ def test_a_change_that_would_lose_the_quorum_names_the_unresponsive_members() ->
     assert propose(leader, Remove(node_id(2)))[0].entry is not None
 
 
-def test_who_was_silent_for_an_election_timeout_does_not_count_as_present() -> None:
+def test_a_voter_silent_for_an_election_timeout_counts_as_unresponsive() -> None:
     leader = leader_of(voters_up_to(3), 2, 3)
     for _ in range(ELECTION_TICKS_MAX - 1):
         leader.tick()
@@ -326,7 +326,7 @@ def test_who_was_silent_for_an_election_timeout_does_not_count_as_present() -> N
     assert "3 is not responding" in propose(leader, Remove(node_id(2)))[0].refusal
 
 
-def test_bytes_that_are_no_change_are_refused() -> None:
+def test_bytes_that_are_no_change_are_rejected() -> None:
     """Another release might send them. In the log they would stop every node."""
     leader = leader_of(voters_up_to(3), 2)
     leader.propose(Ticket(1), b"\x00", EntryKind.MEMBERSHIP)
@@ -416,7 +416,7 @@ def test_a_learner_votes_when_it_is_asked() -> None:
     assert answer.granted
 
 
-def test_a_silent_leader_is_forgotten_by_those_who_cannot_follow_it_up() -> None:
+def test_a_learner_forgets_a_silent_leader() -> None:
     """Otherwise a learner would keep forwarding requests to a dead leader."""
     core = make_core(core_options=replace(options(), node=LEARNER), membership=WITH_LEARNER)
     feed(core, replace(append_entries(1, 1, term=1), to=LEARNER))

@@ -37,7 +37,7 @@ def test_a_chunk_is_handed_on_and_shows_that_the_leader_lives() -> None:
     assert core.state.election_elapsed == 0
 
 
-def test_a_chunk_of_a_former_leader_is_refused() -> None:
+def test_a_chunk_of_a_former_leader_is_rejected() -> None:
     """Figure 5.3, rule 1: the sender learns the current term from the response."""
     core = make_core(term=3)
     out = feed(core, chunk(snapshot(1, 4), term=2))
@@ -46,7 +46,7 @@ def test_a_chunk_of_a_former_leader_is_refused() -> None:
 
 
 @pytest.mark.parametrize("commit", [0, 6])
-def test_a_snapshot_that_the_log_leads_to_is_acknowledged_at_once(commit: int) -> None:
+def test_a_snapshot_already_covered_by_the_log_is_acknowledged_at_once(commit: int) -> None:
     """Figure 5.3, rule 6: the log has its last entry, so all earlier entries match."""
     core = make_core(term=1, log=log_of(1, 1, 1, 1, 1, 1), commit=commit)
     out = feed(core, chunk(snapshot(1, 4), term=1))
@@ -93,7 +93,7 @@ def test_its_acknowledgement_waits_for_the_disk() -> None:
     assert drain(core).saves == [], "said once"
 
 
-def test_a_save_that_is_out_during_an_installation_means_nothing_any_more() -> None:
+def test_a_save_in_flight_during_an_installation_is_superseded() -> None:
     """The next save invalidates its entries, even those that are in the log again by then."""
     core = follower_with(1, 1)
     core.step(append_entries(2, 3, 3, 3, 3, 3, term=3, prev=eid(1, 2)))
@@ -135,7 +135,7 @@ def test_an_old_snapshot_is_not_installed() -> None:
     assert core.state.log.base == eid(3, 8)
 
 
-def test_a_snapshot_that_the_log_leads_to_meanwhile_is_not_installed() -> None:
+def test_a_snapshot_overtaken_by_the_log_is_not_installed() -> None:
     """Its entries are in the log and now known to be committed, so they are applied instead."""
     core = make_core(term=3, log=log_of(3, 3, 3))
     assert not core.install(snapshot(3, 2))

@@ -78,7 +78,7 @@ def test_the_consistency_check_rejects_another_term() -> None:
     assert core.state.log.last_index == 4, "a failed check removes nothing"
 
 
-def test_a_conflict_removes_it_and_all_that_follow() -> None:
+def test_a_conflict_removes_that_entry_and_all_later_ones() -> None:
     """§3.5: earlier entries are kept, and the event names the first removed index."""
     core = make_core(term=2, log=log_of(1, 2, 2, 2))
     out = feed(core, append_entries(2, 2, 3, term=3, prev=eid(1, 1)))

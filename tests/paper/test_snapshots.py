@@ -185,7 +185,7 @@ def wanted(out: Collected) -> list[int]:
     return [one.offset for one in out.chunks_wanted]
 
 
-def test_a_follower_that_needs_what_is_gone_gets_a_snapshot() -> None:
+def test_a_follower_that_needs_compacted_entries_gets_a_snapshot() -> None:
     """§5.3: the transfer starts at byte 0, and the follower reports any bytes that it has."""
     leader, out = leader_that_compacted()
     assert out.chunks_wanted == [ChunkWanted(node_id(3), Term(1), TAKEN, 0)]
@@ -274,7 +274,7 @@ def test_heartbeats_continue_while_a_snapshot_is_sent() -> None:
     assert progress.recent_active
 
 
-def test_such_a_heartbeat_changes_nothing_in_the_follower() -> None:
+def test_a_heartbeat_during_a_transfer_does_not_change_the_follower_log() -> None:
     """Conflicting entries stay until the snapshot replaces them."""
     core = make_core(term=1, log=log_of(1, 1))
     [answer] = feed(core, append_entries(2, term=2, commit=9)).of(AppendResponse)
@@ -291,7 +291,7 @@ def test_replication_resumes_after_the_snapshot() -> None:
     assert leader.sending == ()
 
 
-def test_a_follower_may_get_there_without_the_snapshot() -> None:
+def test_an_ack_beyond_the_snapshot_ends_the_transfer() -> None:
     """The follower had more entries than this leader knew."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10), ack(3, term=1, match=5))
@@ -319,7 +319,7 @@ def test_entries_after_a_snapshot_in_transfer_are_not_compacted() -> None:
     assert not leader.sending, "the rest comes by the log"
 
 
-def test_a_snapshot_that_the_log_does_not_reach_back_to_is_given_up() -> None:
+def test_a_transfer_is_abandoned_once_the_log_no_longer_follows_its_snapshot() -> None:
     """The log kept for a transfer is bounded, and beyond that the snapshot would leave a gap."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))

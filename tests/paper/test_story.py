@@ -47,7 +47,7 @@ def test_a_rejected_vote_gives_the_right_reason() -> None:
     assert "term is old" in refusal_of(vote_request(2, term=1, last=eid(1, 2)), term=2)
 
 
-def test_a_pre_vote_for_the_current_term_is_refused_for_its_term() -> None:
+def test_a_pre_vote_for_the_current_term_is_rejected_for_its_term() -> None:
     """§9.6: the node's vote and leader are not the reason."""
     core = make_core(term=4, vote=3, log=log_of(1))
     request = vote_request(2, term=4, last=eid(1, 1), pre=True)

@@ -128,7 +128,7 @@ def test_only_a_voter_can_take_over(target: NodeId, why: str) -> None:
     assert core.state.transfer is None
 
 
-def test_a_silent_target_is_refused() -> None:
+def test_a_silent_target_is_rejected() -> None:
     """The attempt would block writes for an election timeout to no purpose."""
     leader = leader_heard_by(2)
     for _ in range(ELECTION_TICKS_MAX):

@@ -56,7 +56,7 @@ def test_fully_replicated_entries_are_trimmed_without_a_snapshot() -> None:
     assert len(drain(leader).messages) == 2, "the next entry follows what is gone"
 
 
-def test_what_a_follower_lacks_stays() -> None:
+def test_entries_that_a_follower_lacks_are_kept() -> None:
     leader = leader_with(behind=5)
     trim(leader, 0)
     assert leader.state.log.first_index == 6
@@ -65,14 +65,14 @@ def test_what_a_follower_lacks_stays() -> None:
     assert [entry.index for entry in appended[-1].entries] == [6, 7, 8, 9, 10]
 
 
-def test_a_little_is_not_worth_the_work() -> None:
+def test_a_small_trim_is_skipped() -> None:
     """A follower that is down pins most of the log, which must not be copied for a small gain."""
     leader = leader_with(behind=1)
     trim(leader, 0)
     assert leader.state.log.first_index == 1
 
 
-def test_a_follower_keeps_what_is_not_applied_and_durable() -> None:
+def test_a_follower_keeps_unapplied_and_unsaved_entries() -> None:
     core = make_core(term=1, log=log_of(1, 1, 1))
     core.step(append_entries(2, 1, term=1, prev=eid(1, 3), commit=4))
     trim(core, 0)
@@ -83,7 +83,7 @@ def test_a_follower_keeps_what_is_not_applied_and_durable() -> None:
     assert core.state.log.first_index == 4, "the disk lacks the last one"
 
 
-def test_what_a_follower_lacks_goes_in_the_end_if_a_snapshot_covers_it() -> None:
+def test_entries_that_a_follower_lacks_are_trimmed_once_a_snapshot_covers_them() -> None:
     """A follower that is down could pin unbounded memory, and can be sent the snapshot instead."""
     leader = leader_with(behind=1)
     leader.offer(snapshot(1, 7), Index(1))

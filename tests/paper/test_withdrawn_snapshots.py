@@ -33,7 +33,7 @@ from tests.support.raft_cores import (
 NEWER = snapshot(1, 6, 8)
 
 
-def test_a_follower_that_was_being_sent_it_gets_the_next_one() -> None:
+def test_a_transfer_of_a_withdrawn_snapshot_restarts_with_the_next() -> None:
     """The transfer restarts at byte 0, even though the log reaches back to the old snapshot."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 10))
@@ -44,7 +44,7 @@ def test_a_follower_that_was_being_sent_it_gets_the_next_one() -> None:
     assert (leader.sending, leader.lacks_snapshot) == ((NEWER,), False)
 
 
-def test_one_that_was_superseded_meanwhile_gives_way_at_once() -> None:
+def test_a_withdrawn_snapshot_is_replaced_at_once_by_a_newer_one() -> None:
     leader, _ = leader_that_compacted()
     leader.offer(NEWER, Index(5))
     leader.withdraw(TAKEN)
@@ -52,7 +52,7 @@ def test_one_that_was_superseded_meanwhile_gives_way_at_once() -> None:
     assert drain(leader).chunks_wanted == [ChunkWanted(node_id(3), Term(1), NEWER, 0)]
 
 
-def test_without_another_the_follower_waits_and_hears_heartbeats() -> None:
+def test_without_a_replacement_the_follower_gets_only_heartbeats() -> None:
     leader, _ = leader_that_compacted()
     leader.withdraw(TAKEN)
     asked = []
@@ -67,14 +67,14 @@ def test_without_another_the_follower_waits_and_hears_heartbeats() -> None:
     assert wanted(drain(leader)) == [0]
 
 
-def test_what_was_wanted_of_it_in_this_turn_is_not_read() -> None:
+def test_pending_chunks_of_a_withdrawn_snapshot_are_not_read() -> None:
     leader, _ = leader_that_compacted()
     leader.step(has(3, TAKEN, 10))
     leader.withdraw(TAKEN)
     assert drain(leader).chunks_wanted == []
 
 
-def test_the_same_bytes_may_be_offered_again() -> None:
+def test_a_withdrawn_snapshot_may_be_offered_again() -> None:
     """Nothing was applied since, so the new, readable file is identical to the old one."""
     leader, _ = leader_that_compacted()
     feed(leader, has(3, TAKEN, 60))
@@ -85,7 +85,7 @@ def test_the_same_bytes_may_be_offered_again() -> None:
 
 
 @pytest.mark.parametrize("conflict", [eid(0, 2), eid(3, 3)])
-def test_a_new_leader_may_lack_one(conflict: EntryId) -> None:
+def test_a_node_can_lead_without_a_snapshot(conflict: EntryId) -> None:
     """Its snapshot was withdrawn while it was a follower, and it can still lead."""
     core = make_core(term=4, base=eid(4, 4), log=log_of(4, first=5))
     core.offer(snapshot(4, 4), Index(0))
@@ -110,5 +110,5 @@ def test_a_snapshot_older_than_the_log_does_not_replace_a_withdrawn_one() -> Non
     assert core.state.log.first_index == 5
 
 
-def test_a_log_that_is_whole_lacks_none() -> None:
+def test_an_uncompacted_log_needs_no_snapshot() -> None:
     assert not make_core(term=1, log=log_of(1, 1)).lacks_snapshot

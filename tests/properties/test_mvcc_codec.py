@@ -61,7 +61,7 @@ def test_round_trip(commands: list[Command], stamp: Stamp, later: Stamp) -> None
 
 
 @given(st.binary(max_size=200))
-def test_foreign_bytes_are_read_or_refused(data: bytes) -> None:
+def test_foreign_bytes_are_read_or_rejected(data: bytes) -> None:
     try:
         stamp, commands = decode_batch(data)
     except ValueError:

@@ -90,7 +90,7 @@ def test_many_come_at_once(keys: list[str], more: list[str]) -> None:
 
 
 @given(st.lists(KEYS, min_size=1, unique=True), st.lists(KEYS, min_size=1))
-def test_parts_out_of_order_are_refused(first: list[str], second: list[str]) -> None:
+def test_parts_out_of_order_are_rejected(first: list[str], second: list[str]) -> None:
     ours = OrderedKeys(first)
     whole = [*sorted(first), *second]
     if whole == sorted(set(whole)):

@@ -70,7 +70,7 @@ def test_equal_at_every_index(log: list[Batch], actions: list[list[str]]) -> Non
 
 
 @given(LOGS, st.integers(1, 12))
-def test_puts_come_to_the_same_together_and_one_by_one(log: list[Batch], late: int) -> None:
+def test_batched_and_individual_puts_give_the_same_state(log: list[Batch], late: int) -> None:
     """This also holds if ``late`` entries were appended while the puts were in flight."""
     together, single = StateMachine(), StateMachine()
     single.use_thresholds(replace(SMALL, puts_min=1 << 30))

@@ -221,7 +221,7 @@ def test_a_frozen_view_is_unaffected_by_later_entries(log: list[Step], data: st.
 
 
 @given(LOGS, LOGS, LOGS)
-def test_restoring_and_going_on_is_as_if_nothing_had_happened(
+def test_a_restored_state_continues_like_the_original(
     first: list[Step], second: list[Step], third: list[Step]
 ) -> None:
     machine = restored(blocks_of(after(first)))
@@ -241,7 +241,7 @@ def test_hashes_are_equal_exactly_for_equal_states(one: list[Step], other: list[
 
 
 @given(LOGS, st.data())
-def test_damage_is_noticed(log: list[Step], data: st.DataObject) -> None:
+def test_damage_is_detected(log: list[Step], data: st.DataObject) -> None:
     """Damage may go unnoticed only if it decodes to the same state."""
     blocks = blocks_of(after(log))
     number = data.draw(st.integers(0, len(blocks) - 1), label="block")
@@ -258,6 +258,6 @@ def test_damage_is_noticed(log: list[Step], data: st.DataObject) -> None:
 
 
 @given(st.lists(st.binary(max_size=60), max_size=4))
-def test_foreign_bytes_are_refused(blocks: list[bytes]) -> None:
+def test_foreign_bytes_are_rejected(blocks: list[bytes]) -> None:
     with pytest.raises(SnapshotDamaged):
         restored(blocks)

@@ -178,7 +178,7 @@ def test_a_page_ends_at_its_bytes(log: list[Step], bytes_max: int, reverse: bool
 
 
 @given(STEPS, st.integers(0, 3), st.booleans())
-def test_pages_that_go_back_through_few_changes_lead_on(
+def test_paging_through_a_past_revision_returns_every_key(
     log: list[Step], steps_max: int, reverse: bool
 ) -> None:
     store, model = after(log)
@@ -197,7 +197,7 @@ def test_pages_that_go_back_through_few_changes_lead_on(
 
 
 @given(STEPS, st.integers(1, 6))
-def test_events_lead_from_state_to_state(log: list[Step], limit: int) -> None:
+def test_events_match_the_model(log: list[Step], limit: int) -> None:
     store, model = after(log)
     for revision in range(model.compacted_revision, model.revision + 2):
         events = list(store.events(revision, limit))
@@ -245,7 +245,7 @@ def changes_of(model: Model, key: bytes, before: int) -> list[Change]:
 
 
 @given(STEPS, st.integers(1, 4))
-def test_changes_of_a_key_lead_back(log: list[Step], limit: int) -> None:
+def test_the_changes_of_a_key_match_the_model(log: list[Step], limit: int) -> None:
     store, model = after(log)
     for key in KEYS:
         for before in range(model.compacted_revision + 1, model.revision + 2):
@@ -256,7 +256,7 @@ def test_changes_of_a_key_lead_back(log: list[Step], limit: int) -> None:
 
 
 @given(STEPS)
-def test_forgetting_gives_the_memory_back(log: list[Step]) -> None:
+def test_compaction_frees_all_memory(log: list[Step]) -> None:
     store, _model = after(log)
     for key, _record in list(store):
         store.delete(key)
@@ -271,7 +271,7 @@ def test_forgetting_gives_the_memory_back(log: list[Step]) -> None:
 
 
 @given(STEPS)
-def test_how_far_memory_was_given_back_shows_nowhere(log: list[Step]) -> None:
+def test_sweep_progress_does_not_affect_reads_or_the_digest(log: list[Step]) -> None:
     slow, _model = after(log)
     with patch.object(history, "SWEEP_EVENTS", 1000):
         quick, _model = after(log)

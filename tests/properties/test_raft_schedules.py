@@ -51,7 +51,7 @@ def test_long_runs_are_safe_and_recover(size: int, seed: int) -> None:
     assert len(chaos.cluster.invariants.decided) > 20, "a run that decides nothing tests nothing"
 
 
-def test_chaos_reaches_what_it_should() -> None:
+def test_random_schedules_cause_elections_truncations_and_reads() -> None:
     """The schedules are useful only if they cause elections, truncations and reads."""
     kinds, reads = set(), 0
     for seed in range(6):
@@ -64,7 +64,7 @@ def test_chaos_reaches_what_it_should() -> None:
     assert reads > 20
 
 
-def test_chaos_of_changes_reaches_what_it_should() -> None:
+def test_random_schedules_cause_membership_changes_and_snapshots() -> None:
     kinds, joint = set(), 0
     for seed in range(8):
         chaos = Chaos(4, seed, changing=True)

@@ -84,7 +84,7 @@ def batches_of(recovered: Recovered) -> int:
 
 @every_byte
 @given(histories())
-def test_the_newest_segment_cut_at_every_byte_is_refused(history: list[Batch]) -> None:
+def test_the_newest_segment_cut_at_every_byte_is_rejected(history: list[Batch]) -> None:
     """The missing end may have contained acknowledged records."""
     fs = new_log(history)
     newest = segments(fs)[-1]

@@ -86,7 +86,7 @@ async def _start(fs: MemoryFileSystem) -> None:
 
 @settings(max_examples=300)
 @given(damaged())
-def test_it_ends_and_foretells_a_start(files: Files) -> None:
+def test_a_dump_terminates_and_predicts_whether_a_node_starts(files: Files) -> None:
     fs = written(files)
 
     def fault(operation: str, path: Path) -> None:

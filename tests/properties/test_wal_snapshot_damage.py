@@ -54,7 +54,7 @@ async def test_the_newest_damaged_at_every_byte_gives_way_to_the_older() -> None
         assert str(path) in found.warnings[0]
 
 
-async def test_the_only_one_damaged_at_every_byte_is_refused_if_the_log_needs_it() -> None:
+async def test_the_only_one_damaged_at_every_byte_is_rejected_if_the_log_needs_it() -> None:
     fs = await with_entries(until=34, snapshots=(10, 30))
     older, newer = sorted(fs.names(SNAPSHOTS))
     fs.remove(SNAPSHOTS / older)

@@ -233,7 +233,7 @@ def test_every_watch_delivers_exactly_the_changes_in_its_range(seed: int, steps:
     asyncio.run(run(seed, steps))
 
 
-def test_the_worlds_contain_every_end() -> None:
+def test_generated_runs_cover_every_end_reason() -> None:
     """Otherwise the property above would prove little."""
     ends = set[str]()
     for seed in range(20):

@@ -21,7 +21,7 @@ TTL = {"name": "ttl_s", "kind": "KEYWORD_ONLY", "default": "None"}
         [KEY, {"name": "more", "kind": "VAR_POSITIONAL"}, TTL],
     ],
 )
-def test_calls_may_take_more(now: list[dict[str, str]]) -> None:
+def test_a_wider_signature_is_compatible(now: list[dict[str, str]]) -> None:
     assert not list(lost_calls("put", [KEY, TTL], now))
 
 
@@ -68,7 +68,9 @@ def test_lost_options_are_found() -> None:
     ("then", "now", "is_lost"),
     [(None, "?", False), ("+", "*", False), ("?", None, True), ("*", "+", True), (0, None, True)],
 )
-def test_arguments_may_take_more_or_fewer_values(then: object, now: object, is_lost: bool) -> None:
+def test_a_change_of_nargs_is_compatible_only_if_it_widens(
+    then: object, now: object, is_lost: bool
+) -> None:
     """A change is compatible if every command line that was valid is still accepted."""
     argument = {"nargs": then, "default": "None", "required": False, "choices": None}
     today = {"kvorum get": {"argument 1": {**argument, "nargs": now}}}
@@ -102,12 +104,12 @@ def changed(name: str, **changes: object) -> dict[str, Any]:
         ({**BODY, "properties": {"limit": LIMIT}}, "body.value is gone"),
     ],
 )
-def test_a_body_that_would_be_refused_is_found(now: dict[str, Any], problem: str) -> None:
+def test_a_body_that_would_be_rejected_is_found(now: dict[str, Any], problem: str) -> None:
     (found,) = Comparison(BODY, now).no_longer_taken(BODY, now, "body")
     assert problem in found
 
 
-def test_a_body_may_take_more() -> None:
+def test_a_wider_body_schema_is_compatible() -> None:
     for now in (
         changed("limit", maximum=1000, type=["integer", "string"]),
         {**BODY, "properties": {**changed("limit")["properties"], "new": {}}},
@@ -116,7 +118,7 @@ def test_a_body_may_take_more() -> None:
         assert not Comparison(BODY, now).no_longer_taken(BODY, now, "body")
 
 
-def test_what_is_refused_by_a_pattern_may_become_less() -> None:
+def test_a_narrower_exclusion_pattern_is_compatible() -> None:
     both, one = ({"not": {"pattern": f"^({texts})$"}} for texts in ("a|b", "b"))
     assert not Comparison(both, one).no_longer_taken(both, one, "body")
     for then in (one, {}):

@@ -183,12 +183,12 @@ def test_a_new_write_gets_the_next_revision(kept: Kept, node: NodeProcess) -> No
     assert node.request("DELETE", "/key/today").json()["revision"] == before + 2
 
 
-def test_it_comes_to_todays_format_level(kept: Kept, node: NodeProcess) -> None:
+def test_the_format_level_rises_to_the_newest(kept: Kept, node: NodeProcess) -> None:
     assert kept.expected["info"]["store"].get("formatLevel", FIRST_LEVEL) <= level(node)
     eventually("the level has risen", lambda: level(node) == NEWEST_LEVEL)
 
 
-def test_the_logs_and_the_snapshots_can_be_looked_into(kept: Kept, tmp_path: Path) -> None:
+def test_wal_dump_and_snapshot_status_read_the_data(kept: Kept, tmp_path: Path) -> None:
     """Only some members have the end of the log. Identical snapshots have the same name."""
     data = unpack(kept.directory / "data.tar.xz", tmp_path) / "data"
     dumped = [kvorum("wal-dump", str(member)) for member in data.iterdir()]

@@ -59,7 +59,7 @@ TEXTS = (
 
 
 @pytest.mark.parametrize("commit", COMMITS, ids=[commit.name for commit in COMMITS])
-def test_a_log_means_the_same(commit: Path, tmp_path: Path) -> None:
+def test_a_log_gives_the_same_state_hashes_as_in_each_release(commit: Path, tmp_path: Path) -> None:
     released = unpack_program(commit.name, tmp_path)
     logs = [_log(Random(seed), released.level) for seed in range(LOGS)]
     found = subprocess.run(

@@ -43,29 +43,29 @@ def documents(commit: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return unpack_documents(commit, tmp_path_factory.mktemp("documents"))
 
 
-def test_every_name_takes_what_it_took(then: Surface, now: Surface) -> None:
+def test_no_python_name_or_parameter_is_removed(then: Surface, now: Surface) -> None:
     assert not list(lost_names(then["python"], now["python"]))
 
 
-def test_every_command_takes_its_options(then: Surface, now: Surface) -> None:
+def test_no_command_or_option_is_removed(then: Surface, now: Surface) -> None:
     assert not list(lost_commands(then["commands"], now["commands"]))
 
 
-def test_every_variable_has_its_range_and_default(then: Surface, now: Surface) -> None:
+def test_no_variable_loses_its_range_or_default(then: Surface, now: Surface) -> None:
     comparison = Comparison(then["variables"], now["variables"])
     assert not comparison.no_longer_taken(then["variables"], now["variables"], "variable")
 
 
-def test_every_metric_has_its_labels(then: Surface, now: Surface) -> None:
+def test_no_metric_or_label_is_removed(then: Surface, now: Surface) -> None:
     assert not list(lost_metrics(then["metrics"], now["metrics"]))
 
 
-def test_every_route_takes_and_gives_what_it_did(documents: Path) -> None:
+def test_no_route_is_removed_or_narrowed(documents: Path) -> None:
     released = json.loads((documents / "api" / "swagger.json").read_text())
     assert not list(lost_routes(released, openapi_document()))
 
 
-def test_every_value_of_the_chart_is_taken(documents: Path) -> None:
+def test_no_chart_value_is_removed_or_narrowed(documents: Path) -> None:
     chart = documents / "deploy" / "helm" / "kvorum"
     released, today = (
         json.loads((each / "values.schema.json").read_text()) for each in (chart, CHART)

@@ -23,7 +23,7 @@ def released(latest_release: Released) -> Released:
     return latest_release
 
 
-def test_the_archive_is_what_runs(released: Released) -> None:
+def test_the_released_package_is_imported_from_the_archive(released: Released) -> None:
     """The archive takes precedence over the installed package."""
     found = subprocess.run(
         [sys.executable, "-c", "import kvorum.cli.main as main; print(main.__file__)"],
@@ -61,7 +61,7 @@ def test_a_cluster_is_upgraded_under_load(upgraded: Row) -> None:
 
 
 @pytest.mark.usefixtures("upgraded")
-def test_it_can_be_taken_back_as_far_as_the_level_allows(
+def test_a_downgrade_works_until_the_format_level_rises(
     cluster: Processes, released: Released
 ) -> None:
     asyncio.run(go_back(cluster, released))

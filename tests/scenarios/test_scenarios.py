@@ -32,6 +32,6 @@ def test_a_story_is_the_same_every_time() -> None:
 @pytest.mark.parametrize(
     "script", ["timeout 1", "nodes 3; dance", "nodes 3; sync 1", "nodes 3; drop"]
 )
-def test_a_wrong_script_is_refused(script: str) -> None:
+def test_a_wrong_script_is_rejected(script: str) -> None:
     with pytest.raises(ScriptError):
         run(script)

@@ -129,7 +129,7 @@ TAMPERED: dict[str, tuple[Callable[[SimulatedCluster], RunningNode], str]] = {
 
 @pytest.mark.parametrize("name", TAMPERED)
 @in_virtual_time
-async def test_notices(name: str) -> None:
+async def test_tampering_breaks_an_invariant(name: str) -> None:
     tamper, rule = TAMPERED[name]
     async with cluster_of(3) as cluster:
         node = tamper(cluster)
@@ -161,7 +161,7 @@ def message_of(cluster: SimulatedCluster, kind: str) -> list[Message]:
     [("ack", "before they are acknowledged"), ("term", "before it is sent"), ("vote", "vote")],
 )
 @in_virtual_time
-async def test_notices_a_message_that_promises_too_much(kind: str, rule: str) -> None:
+async def test_a_message_ahead_of_the_durable_state_is_detected(kind: str, rule: str) -> None:
     async with cluster_of(3) as cluster:
         cluster.invariants.heard(message_of(cluster, kind))
         with pytest.raises(InvariantBroken, match=rule):
@@ -183,14 +183,14 @@ def durable(last: int, *, term: int = 3, vote: str | None = "n1") -> Durable:
     ids=["an entry", "the term", "the vote"],
 )
 @in_virtual_time
-async def test_notices_what_a_crash_has_taken(found: Durable, rule: str) -> None:
+async def test_durable_state_lost_in_a_crash_is_detected(found: Durable, rule: str) -> None:
     durable(9).require_in(durable(10), NodeId("n1"))
     with pytest.raises(InvariantBroken, match=rule):
         durable(9).require_in(found, NodeId("n1"))
 
 
 @in_virtual_time
-async def test_notices_bytes_that_are_not_on_the_disk() -> None:
+async def test_detects_bytes_that_are_not_on_the_disk() -> None:
     async with cluster_of(3) as cluster:
         machine = cluster.machines[0]
         machine.examine()

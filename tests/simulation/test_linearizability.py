@@ -158,7 +158,7 @@ def test_accepts_every_run_of_a_real_register() -> None:
         assert check(_real_history(random, clients=10, operations=500, lost=0.2)) is None
 
 
-def test_notices_one_wrong_read_in_a_long_history() -> None:
+def test_detects_one_wrong_read_in_a_long_history() -> None:
     random = Random(13)
     for _ in range(20):
         history = _real_history(random, clients=5, operations=300, lost=0.1)
@@ -168,7 +168,7 @@ def test_notices_one_wrong_read_in_a_long_history() -> None:
         assert check([*history, *newer]) is not None
 
 
-def test_gives_up_in_words(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_too_much_concurrency_raises_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(linearizability, "CONFIGURATIONS_MAX", 100)
     with pytest.raises(TooConcurrent, match="100 configurations"):
         check([put(str(number).encode(), 0, 1) for number in range(20)])

@@ -52,12 +52,12 @@ def test_knows_every_revision() -> None:
     assert [oracle.value_at(b"k", revision) for revision in range(4)] == [None, b"1", b"2", None]
 
 
-def test_notices_a_gap_in_what_was_seen() -> None:
+def test_detects_a_gap_in_what_was_seen() -> None:
     with pytest.raises(WrongAnswer, match="entry 2"):
         Oracle([LOG[0], LOG[2]])
 
 
-def test_notices_a_second_execution() -> None:
+def test_detects_a_second_execution() -> None:
     """The first outcome was evicted, and the retry did not indicate that it might have run."""
     forgetting = Stamp(time_ms=2, outcomes_count_max=1, outcomes_age_s_max=100)
     log = [entry(1, put("a", b"1")), entry(2, put("b", b"2"), stamp=forgetting)]
@@ -66,7 +66,7 @@ def test_notices_a_second_execution() -> None:
         Oracle([*log, entry(3, put("a", b"1", after=2))])
 
 
-def test_notices_a_lost_write() -> None:
+def test_detects_a_lost_write() -> None:
     history = History()
     history.add_write("gone", write(Answer.OK, 1))
     with pytest.raises(WrongAnswer, match="not in the log"):
@@ -80,21 +80,21 @@ def test_detects_a_response_that_differs_from_the_log() -> None:
         check_answers(Oracle(LOG), history)
 
 
-def test_notices_a_refused_write_that_happened() -> None:
+def test_detects_a_rejected_write_that_happened() -> None:
     history = History()
     history.refused.append("a")
     with pytest.raises(WrongAnswer, match="rejected, but executed"):
         check_answers(Oracle(LOG), history)
 
 
-def test_notices_a_read_of_what_never_was() -> None:
+def test_detects_a_read_of_what_never_was() -> None:
     history = History()
     history.reads.append(Read("k", b"1", 2))
     with pytest.raises(WrongAnswer, match="but the log says"):
         check_answers(Oracle(LOG), history)
 
 
-def test_notices_a_node_in_another_state() -> None:
+def test_detects_a_node_in_another_state() -> None:
     machine = StateMachine()
     machine.apply(1, entry(1, put("a", b"other")).data)
     with pytest.raises(WrongAnswer, match="n1 holds"):
@@ -117,11 +117,11 @@ def test_revisions_follow_time() -> None:
     [timed(Kind.GET, 1, 3, 4), timed(Kind.PUT, 2, 3, 4)],
     ids=["a read of an older store", "a write that changed an older store"],
 )
-def test_notices_revisions_that_go_back(later: Operation) -> None:
+def test_detects_revisions_that_go_back(later: Operation) -> None:
     with pytest.raises(WrongAnswer, match="revision"):
         check_revisions([timed(Kind.GET, 2, 0, 1), later])
 
 
-def test_notices_two_writes_of_one_revision() -> None:
+def test_detects_two_writes_of_one_revision() -> None:
     with pytest.raises(WrongAnswer, match="the same revision"):
         check_revisions([timed(Kind.PUT, 2, 0, 5), timed(Kind.PUT, 2, 0, 5)])

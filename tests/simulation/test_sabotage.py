@@ -78,7 +78,7 @@ def lets_everybody_read(monkeypatch: pytest.MonkeyPatch) -> None:
         (lets_everybody_read, "guest was banned"),
     ],
 )
-def test_finds(
+def test_each_sabotage_is_detected(
     sabotage: Callable[[pytest.MonkeyPatch], None], verdict: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sabotage(monkeypatch)
@@ -96,7 +96,7 @@ def test_a_failure_travels_between_processes() -> None:
     assert str(failure) == "seed 7: what broke"
 
 
-def test_says_so_at_the_command_line(
+def test_the_command_line_reports_a_failed_seed(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     answers_at_once(monkeypatch)
@@ -104,7 +104,7 @@ def test_says_so_at_the_command_line(
     assert capsys.readouterr().out.splitlines()[-1].startswith("seed 1: InvariantBroken: ")
 
 
-def test_counts_what_it_has_done(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_command_line_reports_totals(capsys: pytest.CaptureFixture[str]) -> None:
     assert simulate.main(["--first=3", "--seeds=2", "--seconds=20", "--jobs=1"]) == 0
     first, *_, last = capsys.readouterr().out.splitlines()
     assert first == "seeds from 3 on"

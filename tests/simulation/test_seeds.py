@@ -27,7 +27,7 @@ def test_the_fixed_seeds_pass_and_reach_raft_mvcc_and_every_command() -> None:
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-def test_too_little_reach_is_a_problem() -> None:
+def test_low_coverage_is_reported() -> None:
     types = {"Put", "EtcdTxn"}
     assert reach.gaps({"raft": 90.0, "mvcc": 95.0, "etcd": 10.0}, types, types) == []
     assert reach.gaps({"raft": 89.9, "mvcc": 95.0}, {"Put"}, types) == [

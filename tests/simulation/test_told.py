@@ -60,7 +60,7 @@ RIGHT: dict[str, Sequence[object]] = {
 }
 
 
-def test_what_is_true_passes(oracle: Oracle) -> None:
+def test_correct_responses_pass(oracle: Oracle) -> None:
     check_told(oracle, told(**RIGHT))
 
 
@@ -82,7 +82,9 @@ def test_what_is_true_passes(oracle: Oracle) -> None:
         ("guarded", Guarded(LOCK, "zed", 1, 5), "succeeded, but"),
     ],
 )
-def test_what_is_wrong_is_noticed(oracle: Oracle, name: str, wrong: object, verdict: str) -> None:
+def test_wrong_responses_are_detected(
+    oracle: Oracle, name: str, wrong: object, verdict: str
+) -> None:
     with pytest.raises(WrongAnswer, match=verdict):
         check_told(oracle, told(**{name: [wrong]}))
 

@@ -22,12 +22,12 @@ from tests.mutants.twin_kit import compare
 
 
 @pytest.mark.parametrize("seed", range(1, 101))
-def test_they_agree(seed: int) -> None:
+def test_the_model_and_the_state_machine_agree(seed: int) -> None:
     compare(seed)
 
 
 @pytest.mark.parametrize("mutant", STATES, ids=[mutant.name for mutant in STATES])
-def test_they_do_not_if_one_is_wrong(mutant: Mutant) -> None:
+def test_a_mutant_makes_the_model_and_the_state_machine_differ(mutant: Mutant) -> None:
     assert any(fails(mutant, "twin", seed) for seed in range(1, 101))
 
 
@@ -68,7 +68,7 @@ def test_a_full_store_has_room_again_below_nine_tenths() -> None:
     assert not store.is_full
 
 
-def test_notices_another_alarm() -> None:
+def test_detects_another_alarm() -> None:
     puts = [Put("a", b"k", b"1234", 0), Put("b", b"l", b"1", 0)]
     log = [entry(1, Stamp(1, 99, 99, 99, 99, 9999, quota_bytes=KEY_BYTES + 5), *puts)]
     machine = StateMachine()

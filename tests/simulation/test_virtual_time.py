@@ -77,7 +77,7 @@ async def test_what_a_process_does_while_it_is_paused_happens_afterwards_in_orde
 
 
 @in_virtual_time
-async def test_nothing_of_a_killed_process_runs_not_even_what_cleans_up() -> None:
+async def test_a_killed_process_runs_no_cleanup() -> None:
     gate, cleaned = new_gate(), list[str]()
 
     async def work() -> None:

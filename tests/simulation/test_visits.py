@@ -72,7 +72,7 @@ def test_agrees_with_the_state_machine(take: Change, give: Change) -> None:
     assert sorted(oracle.store.keys) == [b"a/1", b"a/4"]
 
 
-def test_notices_a_write_that_was_not_allowed() -> None:
+def test_detects_a_write_that_was_not_allowed() -> None:
     with pytest.raises(WrongAnswer, match="@2 6 was executed by entry 6 without permission"):
         Oracle(log((5, "b/1")))
 
@@ -84,7 +84,7 @@ def visits(*bans: Ban, start_s: float = 1.0, end_s: float = 2.0) -> Visits:
     return made
 
 
-def test_notices_a_success_under_a_ban() -> None:
+def test_detects_a_success_under_a_ban() -> None:
     oracle = Oracle(log())
     check_visits(oracle, visits(Ban(1.5, 3.0), Ban(0.0, 1.9), Ban(5.0)))
     for ban in (Ban(1.0, 2.0), Ban(0.5)):
@@ -92,7 +92,7 @@ def test_notices_a_success_under_a_ban() -> None:
             check_visits(oracle, visits(ban))
 
 
-def test_notices_an_event_of_a_time_without_the_right() -> None:
+def test_an_event_delivered_after_a_revocation_is_detected() -> None:
     """The watch should have been cancelled before it delivered the event."""
     root = Put("root-1", b"a/1", b"1", after_index=0)
     entries = log((5, "a/1"), RevokePermission("r", KEYS))

@@ -59,7 +59,9 @@ def steps(bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch) -> list[str]:
 # --- when the venv is created ----------------------------------------------------------------
 
 
-def test_what_tests_need_is_added_to_what_runs(bootstrap: ModuleType, steps: list[str]) -> None:
+def test_test_packages_are_added_to_the_runtime_environment(
+    bootstrap: ModuleType, steps: list[str]
+) -> None:
     bootstrap.ensure(everything=False)
     bootstrap.ensure(everything=False)
     assert steps == ["new", bootstrap.RUNTIME, "project"]
@@ -98,7 +100,7 @@ def test_a_new_version_of_the_project_is_installed(bootstrap: ModuleType, steps:
     assert "project" in steps
 
 
-def test_who_comes_while_another_makes_it_says_so_and_waits(
+def test_a_concurrent_setup_logs_and_waits(
     bootstrap: ModuleType, steps: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     told: Queue[str] = Queue()
@@ -224,7 +226,7 @@ def test_the_oldest_pip_installs_a_lock_when_the_index_has_newer_packages(
 
 @pytest.mark.parametrize("damage", ["another hash", "not there"])
 @pytest.mark.deploy
-def test_what_cannot_pass_is_tried_once(
+def test_a_permanent_error_is_not_retried(
     damage: str,
     bootstrap: ModuleType,
     index: Path,
@@ -259,7 +261,7 @@ def test_what_cannot_pass_is_tried_once(
         ("Error: [Errno 30] Read-only file system: '/srv/x'", 1, "/srv/x cannot be written to"),
     ],
 )
-def test_only_the_network_gets_another_chance(
+def test_only_network_errors_are_retried(
     printed: str, attempts: int, told: str, bootstrap: ModuleType, tmp_path: Path
 ) -> None:
     tries = tmp_path / "tries"
@@ -269,7 +271,7 @@ def test_only_the_network_gets_another_chance(
     assert len(tries.read_text().splitlines()) == attempts
 
 
-def test_a_directory_that_cannot_be_written_is_one_sentence(
+def test_an_unwritable_directory_gives_a_one_line_error(
     bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def refuse(*, everything: bool) -> None:

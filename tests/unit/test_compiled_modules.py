@@ -120,7 +120,7 @@ class Leaf(Middle):
 
 
 @pytest.mark.parametrize("module", COMPILED)
-def test_it_compiles_to_what_it_says(module: str) -> None:
+def test_the_module_has_no_construct_that_mypyc_miscompiles(module: str) -> None:
     found = list(faults(source_of(module)))
     if module == "app/http_protocol":  # its base class is uvicorn's, which is not compiled
         found = [fault for fault in found if "base class" not in fault]

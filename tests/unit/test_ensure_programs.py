@@ -54,7 +54,7 @@ def test_helm_is_fetched_once_per_version(venv: Path, monkeypatch: pytest.Monkey
     assert len(fetched) == 2
 
 
-def test_a_wheel_with_another_checksum_is_refused(
+def test_a_wheel_with_another_checksum_is_rejected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
     """The real pip checks the hash, on a wheel built here so that nothing is downloaded."""

@@ -78,7 +78,7 @@ def test_a_full_store_issue_names_the_remedy(size_bytes: int, helps: str) -> Non
     assert helps in finding.text
 
 
-def test_who_can_be_got_around_is_named() -> None:
+def test_members_with_an_open_peer_port_are_named() -> None:
     assert list(check_peers([])) == []
     [finding] = check_peers(["b", "a"])
     assert finding.text.startswith("a, b: the open peer port")

@@ -16,6 +16,6 @@ def test_what_was_saved_is_read(text: str, encoding: str) -> None:
 
 
 @pytest.mark.parametrize("raw", ["é".encode("cp1252"), b"\xff\xfea"])
-def test_anything_else_is_refused(raw: bytes) -> None:
+def test_anything_else_is_rejected(raw: bytes) -> None:
     with pytest.raises(UnicodeDecodeError):
         decoded(raw)

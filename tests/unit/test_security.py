@@ -52,7 +52,7 @@ def test_credentials_of_all_kinds() -> None:
 @pytest.mark.parametrize(
     "value", [b"", b"Basic", b"Basic !!!", b"Basic " + b64encode(b"no colon"), b"Digest x", b"\xff"]
 )
-def test_other_credentials_are_nobodys(value: bytes) -> None:
+def test_other_authorization_values_are_not_credentials(value: bytes) -> None:
     assert parse_authorization(value) is None
 
 

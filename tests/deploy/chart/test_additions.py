@@ -17,7 +17,7 @@ def test_runtime_class_and_dns_settings_reach_every_pod(full: list[Manifest]) ->
         assert spec["hostAliases"] == [{"ip": "10.0.0.7", "hostnames": ["minio.example"]}], name
 
 
-def test_only_nodes_have_something_before_them(full: list[Manifest]) -> None:
+def test_only_nodes_have_init_containers(full: list[Manifest]) -> None:
     first = {name: pod["spec"].get("initContainers", []) for name, pod in pod_templates(full)}
 
     assert [each["name"] for each in first.pop("StatefulSet/prod-kvorum")] == [
@@ -26,7 +26,7 @@ def test_only_nodes_have_something_before_them(full: list[Manifest]) -> None:
     assert not any(first.values())
 
 
-def test_jobs_can_go_after_a_while(full: list[Manifest], default: list[Manifest]) -> None:
+def test_jobs_can_have_a_ttl_after_finishing(full: list[Manifest], default: list[Manifest]) -> None:
     jobs = [each["spec"] for each in full if each["kind"] == "Job"]
     jobs.append(one(full, "CronJob")["spec"]["jobTemplate"]["spec"])
 
@@ -35,7 +35,7 @@ def test_jobs_can_go_after_a_while(full: list[Manifest], default: list[Manifest]
 
 
 @pytest.mark.parametrize("near", ["PreferClose", "PreferSameNode"])
-def test_clients_can_be_kept_near(near: str) -> None:
+def test_traffic_distribution_can_be_set(near: str) -> None:
     services = [
         each for each in render({"service.trafficDistribution": near}) if each["kind"] == "Service"
     ]
@@ -45,7 +45,7 @@ def test_clients_can_be_kept_near(near: str) -> None:
         Kubernetes("1.37").check(service)
 
 
-def test_further_objects_know_the_release() -> None:
+def test_extra_manifests_are_templated() -> None:
     """Extra manifests may be objects, or strings that become YAML only after templating."""
     head = {"apiVersion": "v1", "kind": "Secret"}
     name = '{{ include "kvorum.fullname" . }}-more'
@@ -61,7 +61,7 @@ def test_further_objects_know_the_release() -> None:
     ]
 
 
-def test_every_pod_can_have_an_address_for_people() -> None:
+def test_rest_url_can_refer_to_the_pod_name() -> None:
     url = "https://$(POD_NAME).kv.example/"
     made = render({"config": {"REST_URL": url}})
 

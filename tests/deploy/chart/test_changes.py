@@ -44,7 +44,7 @@ def test_the_label_that_selects_pods_cannot_be_changed() -> None:
     assert live({"nameOverride": "kvorum", "fullnameOverride": "prod-kvorum"}, *before)
 
 
-def test_the_way_back_from_a_new_name_is_one() -> None:
+def test_the_values_suggested_after_a_rename_work() -> None:
     before = installed({"nameOverride": "store"})
 
     told = why({"fullnameOverride": "other"}, *before)
@@ -65,7 +65,7 @@ def test_claims_cannot_be_changed(values: dict[str, object], told: str) -> None:
     assert told in why(WITH_CLASS | values, *installed(WITH_CLASS))
 
 
-def test_what_is_added_to_claims_is_no_change() -> None:
+def test_extra_fields_of_installed_claim_templates_are_not_a_change() -> None:
     assert live(WITH_CLASS, *installed(WITH_CLASS))
     assert live({}, *installed(WITH_CLASS)), "what the values leave out may be another's"
 
@@ -99,7 +99,7 @@ BOTH: dict[str, object] = {
         (TLS, TLS | {"tls.peers": "off"}, ["then with tls.peers=off"]),
     ],
 )
-def test_tls_comes_and_goes_in_steps(
+def test_switching_tls_requires_the_optional_stage(
     before: dict[str, object], after: dict[str, object], told: list[str]
 ) -> None:
     """Pods are replaced one at a time, so the first new one could not join the others."""
@@ -188,7 +188,7 @@ def test_a_deleted_ca_secret_is_not_silently_regenerated() -> None:
     assert "tls.mode=generated creates a new CA" in told
 
 
-def test_the_pods_secret_is_not_deleted_below_them() -> None:
+def test_a_secret_that_pods_still_use_is_not_deleted() -> None:
     """Helm deletes objects that the chart no longer renders, unless they are annotated."""
     before, name = installed(TLS), "prod-kvorum-tls"
     own = TLS | {"tls.mode": "existing", "certificates.existingSecret": name}

@@ -19,7 +19,7 @@ def understood(pod: Manifest) -> Namespace:
     return parse(container["args"], told)
 
 
-def test_every_pod_runs_a_command_that_there_is(manifests: list[Manifest]) -> None:
+def test_every_pod_runs_a_valid_command(manifests: list[Manifest]) -> None:
     for name, pod in pod_templates(manifests):
         if name.startswith("StatefulSet/"):
             assert pod["spec"]["containers"][0]["args"] == ["serve"]
@@ -33,7 +33,7 @@ def endpoints(pod: Manifest) -> list[SplitResult]:
     return [urlsplit(each) for each in told.split(",")]
 
 
-def test_backups_and_the_test_ask_the_client_service(manifests: list[Manifest]) -> None:
+def test_backups_and_the_test_use_the_client_service(manifests: list[Manifest]) -> None:
     names = {
         each["metadata"]["name"]: {port["port"] for port in each["spec"]["ports"]}
         for each in manifests
@@ -47,7 +47,7 @@ def test_backups_and_the_test_ask_the_client_service(manifests: list[Manifest]) 
                 assert endpoint.port in names[service], name
 
 
-def test_hooks_ask_the_pods_themselves() -> None:
+def test_hooks_connect_to_the_pods_directly() -> None:
     """Before an upgrade or a rollback, the Service still has another revision's port."""
     found = dict(pod_templates(render({"service.port": 80})))
     pods = [PATTERN.replace("8001", "8081").format(ordinal) for ordinal in range(3)]
@@ -97,7 +97,7 @@ def test_hooks_end_before_helm_gives_up(default: list[Manifest]) -> None:
         assert own < job["spec"]["activeDeadlineSeconds"] < 300
 
 
-def test_what_runs_before_an_upgrade_needs_nothing_that_the_upgrade_brings(
+def test_pre_upgrade_hooks_use_no_resource_of_the_release(
     full: list[Manifest],
 ) -> None:
     """The hooks use no ServiceAccount, ConfigMap or Secret of this release."""
@@ -157,7 +157,7 @@ def test_a_continuous_backup_has_probes_and_reads_its_keys_from_files(
         assert item["key"] not in variables
 
 
-def test_backups_are_never_two_at_once_and_outlive_the_release(
+def test_backups_never_overlap_and_their_volume_is_kept_on_uninstall(
     renders: dict[str, list[Manifest]],
 ) -> None:
     assert one(renders["full"], "CronJob")["spec"]["concurrencyPolicy"] == "Forbid"

@@ -24,6 +24,6 @@ def test_renders_are_as_reviewed(rendered: dict[str, str], name: str) -> None:
     assert not change, f"{change}\n\nif this was meant: python -m tests.deploy.chart.golden"
 
 
-def test_lines_end_where_they_end(rendered: dict[str, str]) -> None:
+def test_renders_have_no_trailing_whitespace(rendered: dict[str, str]) -> None:
     for name, text in rendered.items():
         assert not [line for line in text.splitlines() if line != line.rstrip()], name

@@ -50,7 +50,7 @@ def test_kubernetes_schemas_accept_all(manifests: list[Manifest], kubernetes: Ku
             kubernetes.check(manifest)
 
 
-def test_unknown_and_wrong_fields_are_refused(
+def test_unknown_and_wrong_fields_are_rejected(
     default: list[Manifest], kubernetes: Kubernetes
 ) -> None:
     """This proves that the schema validation can fail."""
@@ -60,7 +60,7 @@ def test_unknown_and_wrong_fields_are_refused(
             kubernetes.check(service | {"spec": service["spec"] | wrong})
 
 
-def test_a_foreign_shape_is_refused(full: list[Manifest]) -> None:
+def test_an_invalid_custom_resource_fails_validation(full: list[Manifest]) -> None:
     """This proves that the custom resource schemas can fail."""
     route = one(full, "HTTPRoute")
     wrong = route | {"spec": route["spec"] | {"parentRef": []}}
@@ -68,13 +68,13 @@ def test_a_foreign_shape_is_refused(full: list[Manifest]) -> None:
         foreign.check(wrong)
 
 
-def test_an_older_kubernetes_is_refused() -> None:
+def test_an_older_kubernetes_is_rejected() -> None:
     with pytest.raises(Exception, match="kubeVersion"):
         template(more=["--kube-version=1.26.9"])
     assert template(more=["--kube-version=v1.27.4-gke.900"])
 
 
-def test_there_is_one_of_each(manifests: list[Manifest]) -> None:
+def test_resource_names_are_unique_per_kind(manifests: list[Manifest]) -> None:
     names = Counter((each["kind"], each["metadata"]["name"]) for each in manifests)
 
     assert not [name for name, count in names.items() if count > 1]
@@ -91,7 +91,7 @@ def test_names_are_short_enough(manifests: list[Manifest]) -> None:
             assert DNS_LABEL.fullmatch(name)
 
 
-def test_labels_are_labels(manifests: list[Manifest]) -> None:
+def test_all_objects_have_valid_standard_labels(manifests: list[Manifest]) -> None:
     pods = [pod["metadata"]["labels"] for _, pod in pod_templates(manifests)]
     for labels in [*pods, *(each["metadata"]["labels"] for each in manifests)]:
         assert labels["app.kubernetes.io/name"] == "kvorum"
@@ -121,7 +121,7 @@ def test_a_strategy_without_partition_has_none(renders: Mapping[str, list[Manife
     assert spec["updateStrategy"] == {"type": "OnDelete"}
 
 
-def test_a_mesh_can_be_kept_out_of_what_ends(renders: Mapping[str, list[Manifest]]) -> None:
+def test_sidecar_injection_can_be_disabled_for_jobs(renders: Mapping[str, list[Manifest]]) -> None:
     for name, pod in pod_templates(renders["jobs-without-a-sidecar"]):
         ends = not name.startswith("StatefulSet/")
         metadata = pod["metadata"]
@@ -202,7 +202,7 @@ def _named_ports(manifest: Manifest) -> Iterator[str]:
                 yield container[probe]["httpGet"]["port"]
 
 
-def test_every_port_that_is_named_is_there(manifests: list[Manifest]) -> None:
+def test_every_named_port_exists(manifests: list[Manifest]) -> None:
     node = one(manifests, "StatefulSet")["spec"]["template"]["spec"]["containers"][0]
     ports = {port["name"]: port["containerPort"] for port in node["ports"]}
 
@@ -211,7 +211,7 @@ def test_every_port_that_is_named_is_there(manifests: list[Manifest]) -> None:
         assert set(_named_ports(manifest)) <= set(ports), manifest["metadata"]["name"]
 
 
-def test_policies_open_the_ports_that_there_are(default: list[Manifest]) -> None:
+def test_network_policies_open_the_container_ports(default: list[Manifest]) -> None:
     policy = one(default, "NetworkPolicy", "prod-kvorum")["spec"]
     container = one(default, "StatefulSet")["spec"]["template"]["spec"]["containers"][0]
     opened = {port["port"] for rule in policy["ingress"] for port in rule["ports"]}
@@ -222,7 +222,7 @@ def test_policies_open_the_ports_that_there_are(default: list[Manifest]) -> None
     assert "from" not in by_port[8081], "everybody, until clients are named"
 
 
-def test_named_clients_shut_out_all_others_but_own_pods(
+def test_allowed_clients_exclude_all_others_except_own_pods(
     renders: dict[str, list[Manifest]],
 ) -> None:
     policy = one(renders["open-to-named-clients"], "NetworkPolicy", "prod-kvorum")["spec"]
@@ -233,7 +233,7 @@ def test_named_clients_shut_out_all_others_but_own_pods(
         assert _selects(own["podSelector"], pod["metadata"]["labels"])
 
 
-def test_ways_in_lead_to_the_client_service(full: list[Manifest]) -> None:
+def test_ingress_and_route_point_to_the_client_service(full: list[Manifest]) -> None:
     service = one(full, "Service", "prod-kvorum")
     ports = {port["name"]: port["port"] for port in service["spec"]["ports"]}
 
@@ -244,7 +244,7 @@ def test_ways_in_lead_to_the_client_service(full: list[Manifest]) -> None:
         assert (backend["name"], backend["port"]) == ("prod-kvorum", ports["http"])
 
 
-def test_a_route_can_belong_to_what_is_no_gateway() -> None:
+def test_a_route_parent_may_be_a_service() -> None:
     """An example is a Service, whose API group is empty."""
     parent = {"group": "", "kind": "Service", "name": "prod-kvorum"}
     found = render({"httpRoute.enabled": True, "httpRoute.parentRefs": [parent]})

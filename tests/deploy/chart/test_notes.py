@@ -71,11 +71,11 @@ def default_notes() -> str:
 
 
 @pytest.mark.parametrize(("values", "warning"), WARNINGS)
-def test_what_is_unsafe_is_said(values: dict[str, object], warning: str) -> None:
+def test_unsafe_values_cause_a_warning(values: dict[str, object], warning: str) -> None:
     assert warning in " ".join(notes(values).split())
 
 
-def test_what_is_safe_is_not_warned_of(default_notes: str) -> None:
+def test_default_values_warn_only_of_tls_and_backups(default_notes: str) -> None:
     warnings = default_notes.partition("WARNINGS\n")[2]
     bullets = [line for line in warnings.splitlines() if line.startswith("- ")]
 
@@ -92,7 +92,7 @@ def _commands(text: str) -> Iterator[list[str]]:
 
 
 @pytest.mark.parametrize("file", ["", *FILES])
-def test_commands_are_commands(file: str) -> None:
+def test_commands_in_the_notes_parse(file: str) -> None:
     text = notes(files=[FILES[file]] if file else [])
     commands = list(_commands(text))
 
@@ -103,7 +103,7 @@ def test_commands_are_commands(file: str) -> None:
     assert not [line for line in text.splitlines() if len(line) > 120], "too wide for a terminal"
 
 
-def test_commands_name_what_is_there(full: list[Manifest]) -> None:
+def test_commands_in_the_notes_name_existing_resources(full: list[Manifest]) -> None:
     there = {f"{each['kind'].lower()}/{each['metadata']['name']}" for each in full}
     named = {
         word.removeprefix("--from=")
@@ -116,5 +116,5 @@ def test_commands_name_what_is_there(full: list[Manifest]) -> None:
     assert named <= there
 
 
-def test_the_port_forward_goes_to_the_service_s_port() -> None:
+def test_the_port_forward_uses_the_service_port() -> None:
     assert "port-forward service/prod-kvorum 8081:80 &" in notes({"service.port": 80})

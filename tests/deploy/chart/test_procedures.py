@@ -106,7 +106,7 @@ def test_pods_made_by_hand_are_good_and_restricted(procedures: list[Manifest]) -
         assert claim == pod["metadata"]["name"].replace("on-volume-", "data-kvorum-")
 
 
-def test_they_run_commands_that_there_are(
+def test_documented_pods_run_valid_commands(
     procedures: list[Manifest], default: list[Manifest]
 ) -> None:
     ran = [container(pod)["command"] for pod in procedures]
@@ -120,7 +120,7 @@ def test_they_run_commands_that_there_are(
             assert parse(command[1:], settings(pod, default)).run
 
 
-def test_they_have_the_settings_of_their_node(
+def test_documented_pods_have_the_settings_of_their_node(
     procedures: list[Manifest], default: list[Manifest]
 ) -> None:
     for pod in procedures[4:7]:
@@ -166,9 +166,7 @@ def test_claims_of_the_former_cluster_are_deleted(
         assert re.search(rf"component in \([^)]*\b{component}\b", function)
 
 
-def test_emptying_keeps_what_the_file_system_needs(
-    procedures: list[Manifest], tmp_path: Path
-) -> None:
+def test_emptying_a_volume_keeps_lost_and_found(procedures: list[Manifest], tmp_path: Path) -> None:
     for path in ("lost+found", "wal", "former-a/wal"):
         (tmp_path / DATA[1:] / path).mkdir(parents=True)
     (tmp_path / DATA[1:] / "identity.json").touch()
@@ -203,7 +201,7 @@ def test_the_documented_patch_sets_the_same_other_nodes_as_the_chart() -> None:
     }
 
 
-def test_commands_of_the_page_are_the_command_lines() -> None:
+def test_documented_commands_parse() -> None:
     commands = re.findall(r"kubectl [^\n`]*exec [^\n`]*-- kvorum ([^\n`#>|]*)", PAGE)
 
     assert len(commands) >= 3
@@ -268,7 +266,7 @@ def test_the_backup_of_a_survivor_is_restored_for_it_alone(tmp_path: Path) -> No
     assert (str(arguments.source), arguments.other_nodes) == ("kvorum.snapshot", "")
 
 
-def test_the_former_cluster_has_read_replicas_no_more(stateful_sets: dict[str, Manifest]) -> None:
+def test_recovery_procedures_stop_the_read_replicas_too(stateful_sets: dict[str, Manifest]) -> None:
     """The new cluster rejects read replicas that have the old cluster's data."""
     sets = stateful_sets.keys()
     text = chapter("Offline maintenance") + chapter("On Kubernetes")
@@ -335,7 +333,7 @@ def test_commands_name_the_namespace() -> None:
     ] == []
 
 
-def test_nothing_is_left_after_an_uninstall_but_backups() -> None:
+def test_the_documented_cleanup_deletes_everything_but_backups() -> None:
     """The documented command deletes the objects that Helm keeps, except for the backup PVC."""
     (command,) = (block for block in blocks(PAGE) if "kubectl -n kvorum delete pvc," in block)
     kinds = shlex.split(command)[4].split(",")

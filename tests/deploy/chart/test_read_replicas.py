@@ -83,7 +83,7 @@ def test_voters_are_left_alone() -> None:
     }
 
 
-def test_the_hooks_remove_those_that_go() -> None:
+def test_hooks_get_the_number_of_read_replicas() -> None:
     found = render({"readReplicas": 2})
     for job in ("pre-upgrade", "post-upgrade", "pre-rollback"):
         arguments = _rollout(found, job)

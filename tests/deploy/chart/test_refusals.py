@@ -232,7 +232,7 @@ def _why(values: dict[str, object]) -> str:
 
 
 @pytest.mark.parametrize(("values", "why"), GUARDED)
-def test_what_does_not_fit_together_is_refused_with_the_reason(
+def test_what_does_not_fit_together_is_rejected_with_the_reason(
     values: dict[str, object], why: str
 ) -> None:
     assert why in _why(values)
@@ -291,7 +291,7 @@ def test_a_quantity_is_what_kubernetes_takes(quantity: object) -> None:
     assert render({"resources.limits.memory": quantity, "resources.requests.memory": quantity})
 
 
-def test_maps_and_lists_may_be_blank() -> None:
+def test_maps_and_lists_may_be_null() -> None:
     """YAML yields null when every line below a key such as `config:` is a comment."""
     blank = ("config", "resources", "backup.extraVolumes", "certificates.extraDnsNames")
     backup = {"backup.enabled": True, "backup.persistence.enabled": True}

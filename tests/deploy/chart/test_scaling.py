@@ -114,7 +114,7 @@ def test_scaling_twice_keeps_the_founders() -> None:
 
 
 @pytest.mark.parametrize("replicas", [3, 5])
-def test_a_founder_that_was_alone_founds_no_second_cluster(replicas: int) -> None:
+def test_a_scaled_up_single_founder_cannot_form_a_second_cluster(replicas: int) -> None:
     """Alone with an empty volume, pod 0 would be a quorum. So would two new pods of three."""
     installed = render({"replicaCount": 1})
     scaled = live({"replicaCount": replicas}, stateful_set(installed))
@@ -148,7 +148,7 @@ def test_another_release_founds_its_own() -> None:
     assert founders(live({"replicaCount": 5}, other)) == 5
 
 
-def test_a_set_that_says_nothing_counts_as_none() -> None:
+def test_a_stateful_set_without_the_founders_annotation_is_ignored() -> None:
     bare = stateful_set(render())
     del bare["metadata"]["annotations"]
 
@@ -176,7 +176,7 @@ def claims(count: int) -> list[Manifest]:
     ]
 
 
-def test_founders_without_data_may_not_outvote_claims_that_were_kept() -> None:
+def test_empty_founders_may_not_outnumber_retained_volumes() -> None:
     """Two empty nodes of three are a majority and could form a second cluster."""
     refused = "of the 3 initial members, only 1 would have a retained PVC"
     with pytest.raises(Refused, match=refused):

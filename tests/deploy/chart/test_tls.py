@@ -64,7 +64,7 @@ def test_optional_tls_lets_hooks_use_both_schemes() -> None:
     assert told == [f"{scheme}://{pod}" for scheme in ("https", "http") for pod in pods]
 
 
-def test_production_closes_clients_and_nodes() -> None:
+def test_production_values_require_tls_for_clients_and_peers() -> None:
     found = render(files=[CHART / "values-production.yaml"])
     settings = one(found, "ConfigMap", "prod-kvorum")["data"]
     assert settings["TLS_MODE"] == settings["PEER_TLS_MODE"] == "required"
@@ -112,7 +112,7 @@ def test_a_public_ca_needs_no_cacert_variable(public: bool) -> None:
     assert ("KVORUM_CACERT" in environment(node_of(found))) is not public
 
 
-def test_the_notes_show_how_to_speak_it() -> None:
+def test_the_notes_show_tls_commands() -> None:
     told = notes({"tls.mode": "generated", "image.repository": "registry.example/kvorum"})
     assert "curl --cacert ca.crt https://localhost:8081/key/greeting" in told
     assert "get secret prod-kvorum-tls" in told

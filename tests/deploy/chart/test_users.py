@@ -15,7 +15,7 @@ def secret_of(pod: Manifest) -> Manifest:
     return secret
 
 
-def test_nodes_know_all_passwords_and_jobs_their_own() -> None:
+def test_nodes_mount_all_passwords_and_jobs_only_their_own() -> None:
     found = render(CLOSED)
     passwords = one(found, "Secret")["data"]
     assert passwords.keys() == {"root", "jobs", "prometheus"}

@@ -10,7 +10,7 @@ def test_the_console_type_checks_and_the_committed_build_is_current() -> None:
     assert main(["--check"]) == 0
 
 
-def test_pure_parts(tmp_path: Path) -> None:
+def test_typescript_unit_tests_pass(tmp_path: Path) -> None:
     tests = sorted((SOURCE / "tests").glob("*.test.ts"))
     assert tests
     assert PROGRAMS.is_dir(), "the console's packages are missing; run: make programs"

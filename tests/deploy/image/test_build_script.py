@@ -67,13 +67,13 @@ def test_docker_is_preferred_unless_engine_is_set(path: Path) -> None:
     assert build(path, ENGINE="buildah").stdout.startswith("buildah ")
 
 
-def test_no_engine_is_said_so(path: Path) -> None:
+def test_a_missing_engine_is_reported(path: Path) -> None:
     done = build(path)
     assert done.returncode == 1
     assert "install docker, podman or buildah" in done.stderr
 
 
-def test_an_unknown_engine_is_refused(path: Path) -> None:
+def test_an_unknown_engine_is_rejected(path: Path) -> None:
     done = build(path, ENGINE="kaniko")
     assert done.returncode == 1
     assert "kaniko is not supported" in done.stderr

@@ -69,7 +69,7 @@ def test_an_error_status_is_unhealthy_and_printed() -> None:
     assert "/livez returned 503" in done.stderr
 
 
-def test_a_node_that_asks_for_https_lives() -> None:
+def test_a_node_that_requires_https_is_healthy() -> None:
     """TLS may be configured in an env file, which the check does not read."""
     with answering("127.0.0.1", b"HTTP/1.1 400 Bad Request\r\n\r\n") as (port, _):
         done = check(f"0.0.0.0:{port}")

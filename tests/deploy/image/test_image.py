@@ -133,7 +133,7 @@ def test_nothing_else_is_sent() -> None:
         ("1.env", True),
     ],
 )
-def test_what_the_builder_may_see(path: str, ignored: bool) -> None:
+def test_dockerignore_excludes_the_right_paths(path: str, ignored: bool) -> None:
     assert ignores(IGNORED, path) is ignored
 
 
@@ -195,7 +195,7 @@ def test_the_build_tool_is_taken_from_the_lock_with_its_hashes() -> None:
     assert re.fullmatch(r"setuptools==\S+ \\\n( +--hash=sha256:[0-9a-f]{64}( \\)?\n)+", found)
 
 
-def test_the_contract_with_what_runs_it() -> None:
+def test_user_entrypoint_and_environment_are_stable() -> None:
     assert in_final_stage("USER") == ["10001:10001"]
     assert [json.loads(text) for text in in_final_stage("ENTRYPOINT")] == [
         ["/usr/bin/tini", "--", "kvorum"]

@@ -79,7 +79,7 @@ def test_shellcheck_finds_nothing(script: str) -> None:
     assert done.returncode == 0, done.stdout
 
 
-def test_from_nothing_to_a_running_cluster(machine: StandIns) -> None:
+def test_a_first_run_performs_all_steps_in_order(machine: StandIns) -> None:
     done = machine.run("up.sh")
     assert done.returncode == 0, done.stderr
     calls = sorted_pairs(machine.calls)
@@ -160,7 +160,7 @@ def test_no_other_cluster_is_ever_touched(machine: StandIns) -> None:
         ("^helm .* test", "8/8"),
     ],
 )
-def test_a_step_that_fails_ends_it_and_is_named(
+def test_a_failed_step_aborts_and_is_named(
     machine: StandIns, tmp_path: Path, refused: str, step: str
 ) -> None:
     done = machine.run("up.sh", FAIL=refused)
@@ -189,7 +189,7 @@ def test_an_unresponsive_container_engine_is_reported(machine: StandIns) -> None
     assert machine.calls == ["docker info"]
 
 
-def test_podman_does_as_well(tmp_path: Path) -> None:
+def test_podman_can_replace_docker(tmp_path: Path) -> None:
     machine = StandIns(tmp_path, "kind", "kubectl", "helm", "podman")
     done = machine.run("up.sh")
     assert done.returncode == 0, done.stderr
@@ -219,7 +219,7 @@ def test_down_has_nothing_to_do_without_one(machine: StandIns) -> None:
     assert machine.calls == ["kind get clusters"]
 
 
-def test_down_without_kind_says_so(tmp_path: Path) -> None:
+def test_down_reports_a_missing_kind(tmp_path: Path) -> None:
     done = StandIns(tmp_path, "docker").run("down.sh")
     assert done.returncode == 1
     assert "kind is not on the PATH" in done.stderr

@@ -77,7 +77,7 @@ async def test_the_etcd_port_serves_only_the_public_methods_without_credentials(
     assert served == NAMED_CALLS
 
 
-async def test_nodes_listen_to_nodes_alone(stage: Stage) -> None:
+async def test_the_peer_port_rejects_clients_without_a_peer_certificate(stage: Stage) -> None:
     pod = stage.pods()[0]
     for tls in (None, scan.stranger()):
         said = await scan.call_all(pod.ip, PEER_PORT, tls)

@@ -88,7 +88,7 @@ def test_a_source_that_is_not_there_keeps_the_container_from_starting() -> None:
         environment({"env": [{"name": "X", "valueFrom": key}]}, sources())
 
 
-def test_a_number_in_a_config_map_is_refused_as_the_api_server_does() -> None:
+def test_a_number_in_a_config_map_is_rejected_as_the_api_server_does() -> None:
     table = Sources(
         config_maps={"settings": {"kind": "ConfigMap", "data": {"N": 3}}},
         secrets={},

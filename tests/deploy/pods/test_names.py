@@ -64,7 +64,7 @@ async def test_an_unknown_name_does_not_exist(world: World) -> None:
     assert await world.ask("kv-1.db.svc") == (NXDOMAIN, [])
 
 
-async def test_a_name_without_addresses_of_a_kind_exists_all_the_same(world: World) -> None:
+async def test_a_missing_record_type_gives_an_empty_response(world: World) -> None:
     world.known["kv.db.svc"] = ["198.19.0.1"]
     assert await world.ask("kv.db.svc", AAAA) == (0, [])
 

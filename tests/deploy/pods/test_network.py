@@ -8,7 +8,7 @@ from tests.deploy.pods.network import Network
 
 
 @pytest.mark.usefixtures("image")  # Skips the test if namespaces are unavailable.
-def test_names_come_again_while_a_former_namespace_lives_on() -> None:
+def test_a_namespace_name_is_reused_while_the_old_one_is_still_open() -> None:
     former = Network()
     _, name = former.plug_in()
     held = os.open(f"/run/netns/{name}", os.O_RDONLY)

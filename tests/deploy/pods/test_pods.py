@@ -25,13 +25,15 @@ STORIES: dict[str, tuple[chapters.Play, ...]] = {
 @pytest.mark.timeout(400)  # each wait has a limit of its own
 @pytest.mark.long
 @pytest.mark.parametrize("story", STORIES)
-async def test_nothing_acknowledged_is_lost_in(story: str, image: Image, rows: list[Row]) -> None:
+async def test_no_acknowledged_write_is_lost_in_each_scenario(
+    story: str, image: Image, rows: list[Row]
+) -> None:
     async with staged(image, rows) as stage:
         for play in STORIES[story]:
             await play(stage)
 
 
-async def test_a_closed_release_is_upgraded_in_use(image: Image, rows: list[Row]) -> None:
+async def test_a_secured_release_is_upgraded_under_load(image: Image, rows: list[Row]) -> None:
     """Hooks, probes and clients use TLS, and the certificate and passwords are unchanged."""
     async with staged(image, rows, values=closed.VALUES) as stage:
         before = [stage.cluster.content("Secret", name) for name in closed.SECRETS]
@@ -119,7 +121,7 @@ async def test_a_node_runs_without_privileges(image: Image) -> None:
         assert await container.execute(["touch", "/tmp/here", "/var/lib/kvorum/there"]) == 0
 
 
-async def test_what_was_acknowledged_and_is_not_there_is_found(image: Image) -> None:
+async def test_a_lost_acknowledged_write_is_detected(image: Image) -> None:
     async with FakeKubernetes(image) as cluster:
         stage = Stage(cluster, {**HASTY, "replicaCount": 1}, [])
         await stage.install()

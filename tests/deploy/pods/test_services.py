@@ -9,7 +9,7 @@ from tests.support.ports import free_port
 HOST = "127.0.0.1"
 
 
-async def test_an_ended_way_leaves_no_task_behind() -> None:
+async def test_a_closed_forwarding_leaves_no_task() -> None:
     """Nothing else references the copying tasks, so they could be destroyed while pending."""
     pod_port = free_port()
     pod = await asyncio.start_server(lambda _, writer: writer.close(), HOST, pod_port)

@@ -174,7 +174,7 @@ def test_more_pods_change_nothing_about_the_others(controller: Controller) -> No
     assert controller.terminating() == []
 
 
-def test_what_the_api_server_forbids_is_refused(controller: Controller) -> None:
+def test_what_the_api_server_forbids_is_rejected(controller: Controller) -> None:
     with pytest.raises(Refused, match="serviceName cannot be changed"):
         controller.set.apply(manifest(3, serviceName="other"))
     with pytest.raises(Refused, match="Parallel"):

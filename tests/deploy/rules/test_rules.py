@@ -29,7 +29,7 @@ SHOWN_ONCE_THERE_IS_A_CERTIFICATE = {"kvorum_certificate_reload_failures_total"}
 TEST_FILES = sorted(HERE.glob("*.test.yaml"))
 
 
-def test_promtool_finds_nothing_to_say() -> None:
+def test_rules_pass_promtool_lint() -> None:
     promtool("check", "rules", "--lint-fatal", RULES)
 
 
@@ -117,10 +117,10 @@ def test_counters_used_in_alerts_are_exported_from_zero() -> None:
 
 @pytest.mark.parametrize("rule", rules(), ids=lambda rule: f"{rule.alert}-{rule.severity}")
 class TestEachRule:
-    def test_says_whom_to_wake(self, rule: Rule) -> None:
+    def test_has_a_severity(self, rule: Rule) -> None:
         assert rule.severity in {"critical", "warning"}
 
-    def test_says_what_is_so(self, rule: Rule) -> None:
+    def test_has_a_summary_description_and_runbook_url(self, rule: Rule) -> None:
         assert set(rule.annotations) == {"summary", "description", "runbook_url"}
         assert "$labels.job" in rule.annotations["summary"]
         assert rule.annotations["description"].endswith((".", "{{ end }}"))

@@ -72,7 +72,7 @@ def serial_number(node: NodeProcess) -> str:
     return str(certificate["serialNumber"])
 
 
-def test_with_a_certificate_it_is_required(node: NodeProcess, authority: Authority) -> None:
+def test_a_certificate_makes_tls_required(node: NodeProcess, authority: Authority) -> None:
     address = start(node, authority)
     assert node.put("colour", "green").status_code == 200
     assert node.request("GET", "/key/colour").json()["value"] == "green"
@@ -290,7 +290,7 @@ def test_files_that_do_not_fit_are_named(node: NodeProcess, authority: Authority
     assert f"TLS_KEY_FILE {other.key} does not match the certificate" in told
 
 
-def test_a_certificate_for_another_use_is_refused_by_name(
+def test_a_certificate_for_another_use_is_rejected_by_name(
     node: NodeProcess, authority: Authority
 ) -> None:
     """A server-only certificate is not valid for a client, and vice versa."""

@@ -27,7 +27,7 @@ def members(address: str) -> pb.MemberListResponse:
         return answer
 
 
-def test_it_is_served_where_the_setting_says(node: NodeProcess) -> None:
+def test_the_etcd_api_listens_on_etcd_address(node: NodeProcess) -> None:
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
     [member] = members(address).members
@@ -35,7 +35,7 @@ def test_it_is_served_where_the_setting_says(node: NodeProcess) -> None:
     assert node.stop() == 0
 
 
-def test_calls_count_where_the_node_is_scraped(node: NodeProcess) -> None:
+def test_etcd_calls_appear_in_the_rest_metrics(node: NodeProcess) -> None:
     """``/metrics`` also exports them under the names that etcd's dashboards and alerts use."""
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
@@ -112,7 +112,7 @@ def test_a_port_in_use_is_named(node: NodeProcess) -> None:
         other.close()
 
 
-def test_clients_that_stay_do_not_keep_it_from_ending(node: NodeProcess) -> None:
+def test_connected_clients_do_not_block_shutdown(node: NodeProcess) -> None:
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
     with grpc.insecure_channel(address) as channel:

@@ -62,7 +62,9 @@ def attempt(browser: Chrome, page: str, key: str, *, framed: bool = False) -> li
     return [str(browser.execute_async_script(*script, key, method)) for method in ways]
 
 
-def test_they_neither_write_nor_read(browser: Chrome, node: NodeProcess, site: int) -> None:
+def test_foreign_pages_can_neither_write_nor_read(
+    browser: Chrome, node: NodeProcess, site: int
+) -> None:
     node.start()
     node.put("colour", "green")
     port = node.environ["REST_ADDRESS"].rpartition(":")[2]
@@ -78,7 +80,7 @@ def test_they_neither_write_nor_read(browser: Chrome, node: NodeProcess, site: i
         assert node.request("GET", "/key/colour").json()["value"] == "green", who
 
 
-def test_a_name_that_was_pointed_here_is_no_way_in(browser: Chrome, node: NodeProcess) -> None:
+def test_dns_rebinding_is_rejected(browser: Chrome, node: NodeProcess) -> None:
     """After DNS rebinding, the browser treats the page and the node as the same origin."""
     node.start()
     node.put("colour", "green")
@@ -89,7 +91,7 @@ def test_a_name_that_was_pointed_here_is_no_way_in(browser: Chrome, node: NodePr
     assert node.request("GET", "/key/colour").json()["value"] == "green"
 
 
-def test_its_own_pages_may(browser: Chrome, node: NodeProcess) -> None:
+def test_same_origin_pages_can_write(browser: Chrome, node: NodeProcess) -> None:
     """The same script succeeds here, which shows that the other tests can fail."""
     node.start()
     origin = f"http://{node.environ['REST_ADDRESS']}"

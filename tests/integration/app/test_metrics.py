@@ -212,7 +212,7 @@ def test_only_the_leader_exports_quorum_and_peer_metrics(nodes: LocalCluster) ->
             assert _value(_scrape(node), "kvorum_leader", leader=name) == 1
 
 
-def test_figures_of_what_was_done(nodes: LocalCluster) -> None:
+def test_metrics_reflect_the_work_done(nodes: LocalCluster) -> None:
     shown = [_scrape(node) for node in nodes.nodes]
 
     def total(name: str, **labels: str) -> float:

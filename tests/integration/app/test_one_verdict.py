@@ -122,7 +122,9 @@ def new_user(root: Client, name: str, chance: Random) -> tuple[list[Permission],
     return [Permission(access, keys) for keys, access in permissions.items()], token
 
 
-def test_all_ways_give_one_verdict(node: NodeProcess, root: Client) -> None:
+def test_all_front_ends_make_the_same_authorization_decision(
+    node: NodeProcess, root: Client
+) -> None:
     chance, verdicts = Random(7), set()
     for number in range(USERS):
         permissions, token = new_user(root, f"u{number}", chance)

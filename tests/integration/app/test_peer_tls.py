@@ -9,7 +9,7 @@ from tests.support.nodes import PodCluster
 from tests.support.wait import eventually
 
 
-def test_nodes_that_speak_plain_text_by_distrust_say_so(tmp_path: Path) -> None:
+def test_a_plain_text_fallback_after_a_failed_verification_is_logged(tmp_path: Path) -> None:
     """These nodes would lose contact if PEER_TLS_MODE were changed to required."""
     with PodCluster(tmp_path, 2) as nodes:
         for number in range(2):

@@ -29,7 +29,7 @@ def test_a_single_node_keeps_what_it_acknowledged_through_kill_9(node: NodeProce
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_a_signal_stops_it_although_a_client_stays(
+def test_a_signal_stops_a_node_despite_an_idle_client(
     node: NodeProcess, number: signal.Signals
 ) -> None:
     node.start()
@@ -39,7 +39,7 @@ def test_a_signal_stops_it_although_a_client_stays(
     assert "Traceback" not in node.log
 
 
-def test_sighup_ends_no_node(node: NodeProcess) -> None:
+def test_sighup_does_not_stop_a_node(node: NodeProcess) -> None:
     """A logrotate rule may send SIGHUP at any time, including during start-up."""
     node.launch()
     status = Path(f"/proc/{node.process.pid}/status")
@@ -60,7 +60,7 @@ def test_a_node_ends_with_the_terminal_that_it_was_started_in(node: NodeProcess)
     assert node.exit_code() == 0
 
 
-def test_a_node_outlives_its_terminal_if_it_is_to(node: NodeProcess) -> None:
+def test_a_node_under_nohup_outlives_its_terminal(node: NodeProcess) -> None:
     """The node inherits an ignored SIGHUP, as under ``nohup``."""
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     try:
@@ -172,7 +172,7 @@ def test_a_port_in_use_is_named_with_its_variable(node: NodeProcess, variable: s
     assert "in use" in said
 
 
-def test_a_second_process_on_one_data_directory_is_refused(
+def test_a_second_process_on_one_data_directory_is_rejected(
     node: NodeProcess, tmp_path: Path
 ) -> None:
     node.start()
@@ -183,7 +183,7 @@ def test_a_second_process_on_one_data_directory_is_refused(
     assert node.put("still", "works").status_code == 200
 
 
-def test_another_id_on_the_same_data_is_refused(node: NodeProcess) -> None:
+def test_another_id_on_the_same_data_is_rejected(node: NodeProcess) -> None:
     node.start()
     node.stop()
     said = node.refuses_to_start(SELF_ID="Node-2")
@@ -215,7 +215,7 @@ def test_changing_other_nodes_after_the_first_start_logs_a_warning(node: NodePro
     assert wrong in node.log
 
 
-def test_another_address_is_refused(node: NodeProcess) -> None:
+def test_another_address_is_rejected(node: NodeProcess) -> None:
     node.start()
     node.stop()
     said = node.refuses_to_start(SELF_ADDRESS="localhost:1", LISTEN_ADDRESS="localhost:1")

@@ -88,7 +88,7 @@ def test_a_rejected_change_prints_the_error_of_the_cluster(
 
 
 class TestRemovalOnATerminal:
-    def test_it_asks_and_obeys(self, endpoint: str, service: FakeService) -> None:
+    def test_removal_asks_for_confirmation(self, endpoint: str, service: FakeService) -> None:
         run = kvorum("member remove Node-3", endpoint, stdin=Terminal("y\n"))
         assert run.code == 0
         assert "localhost:8003  Node-3  voter" in run.err
@@ -104,7 +104,7 @@ class TestRemovalOnATerminal:
         assert run.err.endswith("kvorum: nothing was removed\n")
         assert len(service.membership.members) == 3
 
-    def test_it_need_not_ask(self, endpoint: str, service: FakeService) -> None:
+    def test_the_yes_option_skips_the_prompt(self, endpoint: str, service: FakeService) -> None:
         run = kvorum("member remove Node-3 --yes", endpoint, stdin=Terminal(""))
         assert (run.code, run.err) == (0, "")
         assert len(service.membership.members) == 2
@@ -119,7 +119,7 @@ class TestEndpoints:
             assert kvorum("member remove Node-3", f"{dead},{endpoint}").code == 0
         assert len(service.membership.members) == 2
 
-    def test_all_unreachable_says_what_to_try(self) -> None:
+    def test_all_unreachable_prints_one_hint(self) -> None:
         with dead_endpoint() as dead, dead_endpoint() as other:
             run = kvorum("member list", f"{dead},{other}")
         assert run.code == 5
@@ -130,7 +130,7 @@ class TestEndpoints:
             == 1
         )
 
-    def test_one_without_a_leader_is_passed_over(self, endpoint: str, service: FakeService) -> None:
+    def test_one_without_a_leader_is_skipped(self, endpoint: str, service: FakeService) -> None:
         with serving() as (cut_off, port):
             cut_off.failure = NoLeader("no leader is known")
             other = f"http://127.0.0.1:{port}"
@@ -202,7 +202,7 @@ class TestBrokenAnswers:
         ) in run.err
         assert len(service.membership.members) == 3
 
-    def test_a_list_is_asked_of_the_next_one(self, endpoint: str) -> None:
+    def test_a_list_is_retried_on_the_next_endpoint(self, endpoint: str) -> None:
         with answering(b"") as broken:
             assert kvorum("member list", f"{broken},{endpoint}").code == 0
 
@@ -223,7 +223,7 @@ class TestBrokenAnswers:
             ),
         ],
     )
-    def test_something_else_than_a_node_is_called_that(
+    def test_a_server_that_is_no_node_is_reported(
         self, answer: bytes, code: int, words: str
     ) -> None:
         with answering(answer) as stranger:

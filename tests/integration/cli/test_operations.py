@@ -97,9 +97,7 @@ async def test_check_compares_no_metrics_of_two_processes(
         assert (names, report.missing, report.leader_changes) == (["Node-1"], (), 2)
 
 
-def test_a_backup_becomes_a_new_cluster_and_the_old_one_stays_out(
-    node: NodeProcess, tmp_path: Path
-) -> None:
+def test_a_restored_cluster_rejects_nodes_of_the_old_one(node: NodeProcess, tmp_path: Path) -> None:
     for number in range(20):
         assert node.put(f"k{number}", number).status_code == 200
     backup = tmp_path / "backups"

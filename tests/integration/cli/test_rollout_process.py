@@ -112,7 +112,7 @@ def test_a_set_grows_shrinks_and_grows_again_over_its_old_disks(nodes: PodCluste
         assert keys_at(nodes, number) == 120
 
 
-def test_a_member_that_is_down_holds_an_upgrade_up_until_it_is_to_go(nodes: PodCluster) -> None:
+def test_a_down_member_blocks_an_upgrade_unless_it_is_being_removed(nodes: PodCluster) -> None:
     rollout = Rollout(nodes)
     nodes[2].stop(signal.SIGKILL)
     refused = rollout("before", 3, "--timeout", "3s", code=1, through=2)

@@ -58,7 +58,7 @@ def test_without_a_node() -> None:
         ("delete", {}, "the key can still be read"),
     ],
 )
-async def test_a_store_that_lies_is_found_out(
+async def test_a_wrong_response_fails_the_selftest(
     node: NodeProcess, method: str, answer: dict[str, object], why: str
 ) -> None:
     told: list[str] = []
@@ -92,7 +92,7 @@ def lie(client: AsyncClient, method: str, answer: dict[str, object]) -> None:
     setattr(client, method, (lambda **_: several()) if method == "range" else single)
 
 
-def test_asked_to_end_it_ends_its_lease(kvorum: CommandLine) -> None:
+def test_sigterm_revokes_the_lease(kvorum: CommandLine) -> None:
     with kvorum.started("selftest") as process:
         assert line_of(process).startswith("lease")
         process.send_signal(signal.SIGTERM)

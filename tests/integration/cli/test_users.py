@@ -45,7 +45,7 @@ def secret(folder: Path, name: str, text: str) -> str:
     return str(file)
 
 
-def test_from_the_first_user_to_the_owners_door(
+def test_from_the_first_user_to_recovery_through_the_admin_socket(
     node: NodeProcess, tmp_path: Path, home: Path
 ) -> None:
     peers = secret(tmp_path, "peers", f"{'x' * 16}\n-")  # Peers need no secret yet.
@@ -202,7 +202,7 @@ def test_a_lock_lost_through_a_revoked_role_is_reported(
     assert "its lease was not renewed: user 'ann' may not write" in err
 
 
-def test_a_token_that_ends_sooner_than_asked(node: NodeProcess, tmp_path: Path) -> None:
+def test_a_token_shorter_than_requested_causes_a_warning(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)
     run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
@@ -362,7 +362,7 @@ def test_the_admin_socket_works_with_a_long_data_directory_path(
     owner("user", "passwd", "root", stdin=b"a wholly new password")
 
 
-def test_who_came_by_a_certificate_gives_the_current_password(
+def test_a_certificate_user_must_give_the_current_password(
     node: NodeProcess, tmp_path: Path
 ) -> None:
     users = tmp_path / "users"

@@ -218,7 +218,7 @@ def lock_token(shown: Any) -> int:
     return token
 
 
-async def test_a_claim_that_comes_after_its_withdrawal_holds_nothing(
+async def test_an_acquire_that_arrives_after_its_withdrawal_holds_nothing(
     client: Any, area: str
 ) -> None:
     """This happens when a node stalls until after the caller has given up."""

@@ -89,7 +89,7 @@ async def change(cluster: NodeCluster, random: Random) -> None:
 
 @pytest.mark.parametrize("seed", range(3))
 @in_virtual_time
-async def test_no_two_put_the_same_number(seed: int) -> None:
+async def test_concurrent_increments_never_write_the_same_number(seed: int) -> None:
     random = Random(seed)
     async with cluster_of(3, seed=seed) as cluster:
         await cluster.leader()

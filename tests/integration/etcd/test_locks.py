@@ -68,7 +68,7 @@ class Clients:
 
 @pytest.mark.parametrize("seed", range(3))
 @in_virtual_time
-async def test_one_at_a_time(seed: int) -> None:
+async def test_a_lock_has_one_holder_at_a_time_under_faults(seed: int) -> None:
     random = Random(seed)
     async with cluster_of(3, seed=seed) as cluster:
         await cluster.leader()

@@ -12,7 +12,7 @@ CLIENTS = 150
 
 
 @in_virtual_time
-async def test_each_gets_its_turn() -> None:
+async def test_concurrent_emulated_transactions_all_succeed() -> None:
     """Only one concurrent attempt can succeed, so the others must be retried."""
     put = "/etcdserverpb.KV/Put"
     async with cluster_of(3) as cluster:

@@ -96,7 +96,7 @@ async def test_a_new_watch_omits_changes_made_while_the_node_was_down() -> None:
 
 
 @in_virtual_time
-async def test_a_node_that_needs_long_to_catch_up_sends_its_clients_on() -> None:
+async def test_a_node_that_catches_up_slowly_returns_unavailable() -> None:
     async with restarted() as (_, handlers):
         with pytest.raises(CallFailed, match="UNAVAILABLE"):
             await read(handlers)
@@ -108,7 +108,7 @@ async def test_a_node_that_needs_long_to_catch_up_sends_its_clients_on() -> None
 
 
 @in_virtual_time
-async def test_a_node_that_finds_no_other_waits_for_them() -> None:
+async def test_a_restarted_node_without_peers_holds_calls_until_they_return() -> None:
     """The other nodes may have committed writes without it."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()

@@ -224,7 +224,7 @@ async def test_row(name: str, row: Row) -> None:
 
 
 @in_virtual_time
-async def test_each_part_of_a_right_is_needed() -> None:
+async def test_each_required_permission_is_checked() -> None:
     """A request that needs several permissions is denied if any is missing."""
     rows = [(name, row) for name, rows in ROWS.items() for row in rows if len(row.permissions) > 1]
     async with closed_node() as node:

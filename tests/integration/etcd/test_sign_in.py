@@ -96,7 +96,7 @@ async def test_the_audit_log_has_the_client_address_of_a_watch() -> None:
 
 
 @in_virtual_time
-async def test_a_refused_watch_is_in_the_audit_log() -> None:
+async def test_a_rejected_watch_is_in_the_audit_log() -> None:
     told: list[Event] = []
     async with closed_node(Mode.ON, Audit(told.append)) as node:
         await node.add_user("ann", [JOBS])
@@ -148,7 +148,7 @@ async def test_a_denied_user_change_is_audited_once() -> None:
         ]
 
 
-async def test_a_root_who_could_not_sign_in_closes_nothing() -> None:
+async def test_authentication_cannot_be_enabled_if_root_has_no_password() -> None:
     async with closed_node(Mode.OFF) as node:
         await node.auth.internal.users.change(RevokeAllTokens("root"))
         with pytest.raises(CallFailed, match="root has no password"):
@@ -195,7 +195,7 @@ async def test_missing_and_invalid_tokens_get_the_errors_of_etcd() -> None:
 
 @in_virtual_time
 @pytest.mark.parametrize("error", [NoLeader("nobody leads"), PasswordsWait("64 are checked")])
-async def test_who_cannot_sign_in_just_now_tries_again(
+async def test_a_transient_login_failure_is_unavailable(
     error: KvorumError, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The Go client retries on unknown errors, but ends its watches on etcd's own messages."""
@@ -212,7 +212,7 @@ async def test_who_cannot_sign_in_just_now_tries_again(
 
 
 @in_virtual_time
-async def test_a_token_may_come_twice() -> None:
+async def test_a_duplicated_token_header_is_accepted() -> None:
     """PyPI's etcd3 sends the token twice over TLS, and the server joins the two headers."""
     async with closed_node() as node:
         node.tokens["twice"] = f"{node.tokens['root']},{node.tokens['root']}"
@@ -287,7 +287,7 @@ async def test_all_keys_are_granted_as_by_rest() -> None:
 
 
 @in_virtual_time
-async def test_a_watch_is_cancelled_with_the_right_to_read() -> None:
+async def test_a_watch_is_cancelled_when_read_permission_is_revoked() -> None:
     async with closed_node() as node:
         await node.add_user("ann", [JOBS])
         call, talking = node.stream("Watch", "ann")
@@ -305,7 +305,7 @@ async def test_a_watch_is_cancelled_with_the_right_to_read() -> None:
 
 
 @in_virtual_time
-async def test_a_stream_ends_with_its_token_so_that_clients_get_a_new_one() -> None:
+async def test_a_revoked_token_ends_a_stream_as_unavailable() -> None:
     async with closed_node() as node:
         await node.add_user("ann", [JOBS])
         call, talking = node.stream("Watch", "ann")
@@ -325,7 +325,7 @@ async def lag(node: ClosedNode, call: FakeStreamCall) -> None:
 
 
 @in_virtual_time
-async def test_a_slow_watch_that_loses_its_right_leaves_the_others_alone() -> None:
+async def test_a_revocation_on_a_slow_watch_does_not_affect_other_watches() -> None:
     async with closed_node(watch_buffer_events_max=16) as node:
         await node.add_user("ann", [JOBS, Permission(Access.READ, single_key(b"other"))])
         call, talking = node.stream("Watch", "ann")
@@ -360,7 +360,7 @@ async def test_a_slow_stream_ends_with_its_token_like_any_other() -> None:
 
 
 @in_virtual_time
-async def test_a_lease_is_renewed_as_long_as_its_client_may() -> None:
+async def test_a_lease_is_not_renewed_after_a_revocation() -> None:
     async with closed_node() as node:
         await node.add_user("ann", [JOBS])
         await node.prepare()

@@ -14,7 +14,7 @@ WATCH = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"jobs/1"))
 
 
 @in_virtual_time
-async def test_calls_are_refused_while_watches_and_renewals_of_leases_come_late() -> None:
+async def test_over_the_rate_limit_calls_fail_and_streams_are_delayed() -> None:
     async with closed_node(user_requests_per_s_max=2) as node:
         await node.prepare()
         for _ in range(2):

@@ -49,7 +49,7 @@ async def test_clients_of_grpcio(relays: Relays) -> None:
             assert await client.unary("/test/double", large) == large * 2
 
 
-async def test_later_calls_for_others_get_a_connection_of_their_own(
+async def test_calls_for_the_fallback_server_use_their_own_connection(
     relays: Relays,
 ) -> None:
     async with (

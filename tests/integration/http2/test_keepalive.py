@@ -22,7 +22,7 @@ async def _client(port: int, keepalive: KeepaliveConfig) -> Client:
     return client
 
 
-async def test_a_server_that_says_nothing_is_given_up() -> None:
+async def test_a_silent_server_times_out() -> None:
     silent = await asyncio.get_running_loop().create_server(asyncio.Protocol, "127.0.0.1", 0)
     client = await _client(silent.sockets[0].getsockname()[1], SHORT)
     with pytest.raises(CallFailed) as failed:

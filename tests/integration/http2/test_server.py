@@ -75,7 +75,7 @@ async def test_tls_offers_http_2(tmp_path: Path) -> None:
         assert await echo(bytes(1 << 20)) == bytes(1 << 20)
 
 
-async def test_a_client_hears_why_it_is_cut_off(server: Running) -> None:
+async def test_a_protocol_error_is_explained_in_goaway(server: Running) -> None:
     async with connected(server.port) as (reader, writer):
         writer.write(PREFACE + frames.frame(frames.PING, 0, 0, b"short"))
         *_, goodbye = split(await reader.read())
@@ -84,7 +84,7 @@ async def test_a_client_hears_why_it_is_cut_off(server: Running) -> None:
         assert goodbye.payload[8:].startswith(b"PING has 5 bytes")
 
 
-async def test_many_calls_at_once_take_several_turns(server: Running) -> None:
+async def test_thousands_of_pipelined_calls_are_served_in_order(server: Running) -> None:
     count = 5000
     async with connected(server.port) as (reader, writer):
         windows = frames.window_update(0, 1 << 30)

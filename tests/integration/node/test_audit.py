@@ -41,7 +41,7 @@ REFUSED: tuple[tuple[Callable[[KvService], Any], str, str], ...] = (
 
 
 @in_virtual_time
-async def test_what_a_user_may_not_do_is_one_line() -> None:
+async def test_a_denied_request_is_one_audit_event() -> None:
     told: list[Event] = []
     async with bench_of(1, Mode.ON, Audit(told.append, has_reads=True)) as bench:
         ann = await bench.service(ANN)
@@ -209,7 +209,7 @@ async def test_a_revocation_during_pending_requests_audits_each_once(has_reads: 
 
 
 @in_virtual_time
-async def test_a_watch_that_a_lost_right_ends_has_its_readers_address() -> None:
+async def test_a_watch_ended_by_a_revocation_is_audited_with_its_address() -> None:
     told: list[Event] = []
     async with bench_of(1, Mode.ON, Audit(told.append)) as bench:
         watch = (await bench.service(ANN)).watch(prefix_range(b"jobs/"))

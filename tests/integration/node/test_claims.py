@@ -68,7 +68,7 @@ async def test_waiters_acquire_in_order_with_increasing_tokens() -> None:
 
 
 @in_virtual_time
-async def test_a_lease_that_ends_lets_the_next_one_in() -> None:
+async def test_an_expired_lease_passes_the_lock_to_the_next_waiter() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await leases(cluster, leader, "short", ttl_s=2)
@@ -107,7 +107,7 @@ async def test_without_a_queue_a_taken_lock_leaves_nothing_behind() -> None:
 
 
 @in_virtual_time
-async def test_a_claim_that_is_taken_away_while_it_waits_says_so() -> None:
+async def test_a_waiter_whose_lease_is_revoked_gets_a_conflict() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await leases(cluster, leader, "a", "b")
@@ -121,7 +121,7 @@ async def test_a_claim_that_is_taken_away_while_it_waits_says_so() -> None:
 
 
 @in_virtual_time
-async def test_leases_that_do_not_exist_claim_nothing() -> None:
+async def test_a_missing_or_invalid_lease_cannot_acquire() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         with pytest.raises(LeaseNotFound):
@@ -131,7 +131,7 @@ async def test_leases_that_do_not_exist_claim_nothing() -> None:
 
 
 @in_virtual_time
-async def test_only_the_one_who_leads_may_proclaim() -> None:
+async def test_only_the_elected_leader_may_proclaim() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         elections = cluster[leader].service.elections
@@ -149,7 +149,7 @@ async def test_only_the_one_who_leads_may_proclaim() -> None:
 
 
 @in_virtual_time
-async def test_names_do_not_get_into_each_others_way() -> None:
+async def test_names_that_share_a_prefix_are_independent() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await leases(cluster, leader, "a", "b", "c")
@@ -181,7 +181,7 @@ async def test_a_lock_queue_survives_a_leader_change() -> None:
 
 
 @in_virtual_time
-async def test_keys_that_hang_on_no_lease_are_no_claims() -> None:
+async def test_keys_without_a_lease_are_not_in_the_queue() -> None:
     """Otherwise a key created by mistake would hold the lock permanently."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
@@ -198,7 +198,7 @@ async def test_keys_that_hang_on_no_lease_are_no_claims() -> None:
 
 
 @in_virtual_time
-async def test_who_may_open_no_watch_gets_the_lock_a_little_later() -> None:
+async def test_a_waiter_acquires_even_if_no_watch_can_be_opened() -> None:
     async with cluster_of(1, watchers_max=0) as cluster:
         node = await cluster.leader()
         await leases(cluster, node, "a", "b")

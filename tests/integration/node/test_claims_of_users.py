@@ -113,7 +113,7 @@ async def test_users_of_etcds_clients_share_the_queue_too(monkeypatch: pytest.Mo
 
 
 @in_virtual_time
-async def test_who_may_only_look_leaves_no_lease_behind() -> None:
+async def test_a_denied_acquire_leaves_no_lease() -> None:
     async with bench_of(1) as bench:
         await bench.change(GrantPermission("jobs", Permission(Access.READ, LOCKS.keys)))
         ann = await bench.service(ANN)

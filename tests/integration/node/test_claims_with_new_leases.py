@@ -72,7 +72,7 @@ async def test_a_waiter_that_timed_out_still_has_a_live_lease() -> None:
 
 
 @in_virtual_time
-async def test_a_repeated_request_has_the_whole_time_again() -> None:
+async def test_a_repeated_request_renews_the_lease() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         first = await ask(cluster, leader, ttl_s=10, is_repeatable=True)
@@ -107,7 +107,7 @@ async def cut_off(cluster: NodeCluster) -> tuple[NodeId, "Task[QueueEntry]"]:
 
 
 @in_virtual_time
-async def test_a_claim_at_a_node_that_is_cut_off_does_not_outlast_that_for_long() -> None:
+async def test_a_waiter_on_an_isolated_node_is_removed_soon_afterwards() -> None:
     async with cluster_of(3) as cluster:
         leader, asking = await cut_off(cluster)
         with pytest.raises(OutcomeUnknown, match="to keep its place") as told:

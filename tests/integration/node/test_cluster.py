@@ -105,7 +105,7 @@ async def _assert_fates(cluster: NodeCluster, writes: dict[str, Future[Outcome]]
 
 @pytest.mark.parametrize("seed", SEEDS)
 @in_virtual_time
-async def test_nothing_promised_is_broken_whatever_fails(seed: int) -> None:
+async def test_guarantees_hold_under_random_faults(seed: int) -> None:
     """After loss, crashes, partitions and clock skew, all nodes agree and nothing leaks."""
     async with cluster_of(5, seed=seed, request_timeout_s=0.5) as cluster:
         cluster.network.loss = 0.05

@@ -54,7 +54,7 @@ async def test_permissions_are_merged_only_when_roles_have_changed(
 
 
 @in_virtual_time
-async def test_the_end_of_a_token_ends_its_own_watches_and_asks_others_once(
+async def test_revoking_a_token_ends_its_watches_and_rechecks_others_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     asked, check = list[UserPermissions](), UserPermissions.check_keys
@@ -108,7 +108,7 @@ async def test_frequent_token_revocations_do_not_delay_writes() -> None:
 
 
 @in_virtual_time
-async def test_only_rights_taken_away_in_a_row_are_taken_away_one_by_one() -> None:
+async def test_only_consecutive_revocations_are_paced() -> None:
     async with bench_of(1, **DISTANT) as bench:
         seconds = asyncio.get_running_loop().time
         await bench.change(*[AddUser(f"u{number}") for number in range(COUNT)])

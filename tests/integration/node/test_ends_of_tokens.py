@@ -19,7 +19,7 @@ ELECTION_S = 1.0
 
 
 @in_virtual_time
-async def test_leaders_that_change_prolong_a_token_by_a_checkpoint_at_most() -> None:
+async def test_a_leader_change_extends_a_token_by_at_most_one_checkpoint() -> None:
     async with bench_of(3) as bench:
         cluster = bench.cluster
         ann = await bench.service(ANN)
@@ -41,7 +41,7 @@ async def test_leaders_that_change_prolong_a_token_by_a_checkpoint_at_most() -> 
 
 @pytest.mark.parametrize("away_s", [0, 30])
 @in_virtual_time
-async def test_a_token_made_at_a_node_that_starts_ends_no_later_than_the_one_that_made_it(
+async def test_a_token_created_on_a_restarting_node_does_not_outlive_its_parent(
     away_s: int,
 ) -> None:
     """A restarting node takes the time of its last batch as the current time."""
@@ -68,7 +68,7 @@ async def test_a_token_made_at_a_node_that_starts_ends_no_later_than_the_one_tha
 
 
 @in_virtual_time
-async def test_an_idle_cluster_with_tokens_writes_now_and_then() -> None:
+async def test_an_idle_cluster_writes_checkpoints_only_for_expiring_tokens() -> None:
     async with bench_of(3) as bench:
         log = bench.cluster[bench.leader].core.state.log
         ann = await bench.service(ANN)

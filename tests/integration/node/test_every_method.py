@@ -144,7 +144,7 @@ def test_there_is_a_rule_for_every_method() -> None:
 
 @in_virtual_time
 @pytest.mark.parametrize("name", ["keys", "roles"])
-async def test_it_takes_just_that_right(name: str) -> None:
+async def test_each_method_requires_exactly_its_permission(name: str) -> None:
     async with bench_of(1) as bench:
         for number, (method, (takes, call)) in enumerate(RULES.items()):
             if isinstance(takes, Access) is not (name == "keys"):

@@ -10,7 +10,7 @@ from tests.support.virtual_time import in_virtual_time
 
 
 @in_virtual_time
-async def test_who_is_ready_has_a_revision() -> None:
+async def test_a_ready_node_has_a_revision() -> None:
     async with cluster_of(3, begins_at_one=True) as cluster:
         nodes = cluster.running.values()
         await cluster.until(lambda: any(node.service.is_ready()[0] for node in nodes))

@@ -174,7 +174,7 @@ async def test_etcd_clients_do_not_advance_the_revision_before_users_exist() -> 
 
 
 @in_virtual_time
-async def test_no_password_is_called_wrong_or_needless_before_there_are_users() -> None:
+async def test_logins_are_unavailable_until_the_initial_users_exist() -> None:
     async with cluster_of(1, begins_with_users=True) as cluster:
         auth = cluster[await cluster.leader()].member.auth
         with pytest.raises(Rejected, match="initial users"):

@@ -69,7 +69,7 @@ async def test_a_restart_logs_only_the_current_quota_state(
 
 
 @in_virtual_time
-async def test_a_node_with_a_larger_quota_blames_the_leaders(
+async def test_a_node_with_a_larger_quota_logs_that_the_quotas_differ(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     async with cluster_of(3, quota_bytes=1900) as cluster:

@@ -57,7 +57,7 @@ def is_news(node: NodeId, message: Message) -> bool:
 
 
 @in_virtual_time
-async def test_a_node_that_lags_proposes_no_write_under_a_right_that_is_gone() -> None:
+async def test_a_lagging_node_applies_no_write_after_a_revocation() -> None:
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
         ann = await bench.service(ANN, follower)
@@ -74,7 +74,7 @@ async def test_a_node_that_lags_proposes_no_write_under_a_right_that_is_gone() -
 
 
 @in_virtual_time
-async def test_what_is_still_allowed_is_proposed_again_under_the_same_id() -> None:
+async def test_a_still_permitted_write_is_reproposed_after_a_revocation() -> None:
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
         ann = await bench.service(ANN, follower)
@@ -109,7 +109,7 @@ async def test_a_lagging_node_denies_reads_after_a_revocation() -> None:
 
 
 @in_virtual_time
-async def test_a_node_that_lags_serves_no_stale_reads_for_long_though_it_hears_a_leader() -> None:
+async def test_a_lagging_node_stops_serving_stale_reads_despite_heartbeats() -> None:
     async with bench_of(3, stale_rights_s_max=5) as bench:
         cluster, follower = bench.cluster, bench.follower
         assert await bench.put(ANN, b"jobs/1") is Status.SUCCESS
@@ -132,7 +132,7 @@ async def test_a_node_that_lags_serves_no_stale_reads_for_long_though_it_hears_a
 
 
 @in_virtual_time
-async def test_a_node_that_starts_serves_no_stale_reads_before_it_has_caught_up() -> None:
+async def test_a_starting_node_serves_no_stale_reads_before_it_has_caught_up() -> None:
     async with bench_of(3, stale_rights_s_max=5) as bench:
         cluster, follower = bench.cluster, bench.follower
         assert await bench.put(ANN, b"jobs/1") is Status.SUCCESS
@@ -156,7 +156,7 @@ async def test_a_node_that_starts_serves_no_stale_reads_before_it_has_caught_up(
 @pytest.mark.parametrize("is_direct", [True, False])
 @pytest.mark.parametrize("role", ["jobs", "root"])
 @in_virtual_time
-async def test_a_node_that_lags_reads_in_no_transaction_under_a_right_that_is_gone(
+async def test_a_lagging_node_denies_transaction_reads_after_a_revocation(
     role: str, is_direct: bool
 ) -> None:
     async with bench_of(3) as bench:
@@ -272,7 +272,7 @@ async def test_a_request_that_races_with_enabling_authentication_succeeds_on_ret
 
 
 @in_virtual_time
-async def test_so_it_is_for_root_where_users_have_become_optional() -> None:
+async def test_a_lagging_node_makes_root_retry_after_the_switch_to_optional_mode() -> None:
     async with bench_of(3, Mode.OFF) as bench:
         cluster, follower = bench.cluster, bench.follower
         early = await bench.service(ROOT, follower)
@@ -327,7 +327,7 @@ async def test_a_lagging_node_does_not_change_the_token_of_another_user(is_rotat
 
 
 @in_virtual_time
-async def test_a_new_member_that_lags_sends_changes_of_users_to_others() -> None:
+async def test_a_lagging_new_member_does_not_reject_user_changes_as_conflicts() -> None:
     """It does not yet know that all members support users, which must not cause a conflict."""
     async with bench_of(3) as bench:
         cluster = bench.cluster

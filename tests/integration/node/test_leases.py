@@ -55,7 +55,7 @@ async def test_a_lease_that_is_kept_alive_does_not_end() -> None:
 
 
 @in_virtual_time
-async def test_leaders_that_change_prolong_a_lease_by_a_checkpoint_at_most() -> None:
+async def test_a_leader_change_extends_a_lease_by_at_most_one_checkpoint() -> None:
     async with cluster_of(3, lease_checkpoint_s=CHECKPOINT_S) as cluster:
         leader = await cluster.leader()
         await grant(cluster, leader, "l", 6)
@@ -103,7 +103,7 @@ async def test_an_idle_cluster_without_leases_writes_nothing() -> None:
 
 
 @in_virtual_time
-async def test_a_flood_of_ends_does_not_hold_up_others() -> None:
+async def test_mass_lease_expiry_does_not_delay_writes() -> None:
     async with cluster_of(3, lease_checkpoint_s=CHECKPOINT_S, pending_writes_max=10_000) as cluster:
         leader = await cluster.leader()
         service = cluster[leader].service

@@ -13,7 +13,7 @@ from tests.support.virtual_time import in_virtual_time
 
 
 @in_virtual_time
-async def test_a_lease_is_kept_alive_only_by_who_may_write_its_keys() -> None:
+async def test_renewing_a_lease_requires_write_permission_on_its_keys() -> None:
     async with bench_of(1) as bench:
         ann, root = await bench.service(ANN), await bench.service(ROOT)
         assert (await ann.grant_lease("g", "l", 60_000)).success
@@ -35,7 +35,7 @@ async def test_a_lease_is_kept_alive_only_by_who_may_write_its_keys() -> None:
 
 @pytest.mark.parametrize("count", [3, 1000])
 @in_virtual_time
-async def test_who_may_write_a_range_is_not_asked_for_each_key_of_a_lease(
+async def test_a_range_permission_avoids_checking_each_key_of_a_lease(
     monkeypatch: pytest.MonkeyPatch, count: int
 ) -> None:
     def looked(*_: object) -> NoReturn:

@@ -25,7 +25,7 @@ def levels(cluster: NodeCluster) -> set[int]:
 
 
 @in_virtual_time
-async def test_it_rises_when_the_last_old_program_is_replaced() -> None:
+async def test_the_level_rises_when_the_last_old_member_is_upgraded() -> None:
     async with cluster_of(3) as cluster:
         one, old, _ = cluster.ids
         await cluster.crash(old)
@@ -107,7 +107,7 @@ def told(caplog: pytest.LogCaptureFixture) -> list[int]:
 
 
 @in_virtual_time
-async def test_each_node_says_once_that_it_rose(caplog: pytest.LogCaptureFixture) -> None:
+async def test_each_node_logs_a_new_level_once(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO)
     async with cluster_of(1, level_max=USERS_LEVEL) as cluster:
         [node] = cluster.ids

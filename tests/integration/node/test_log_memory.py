@@ -78,7 +78,7 @@ async def test_a_node_that_was_away_for_a_moment_gets_entries() -> None:
 
 
 @in_virtual_time
-async def test_a_node_that_stays_away_costs_no_more_than_a_snapshot_or_two() -> None:
+async def test_log_memory_stays_bounded_while_a_node_is_down() -> None:
     limit = 8 << 20
     async with cluster_of(3, snapshot_bytes=limit, snapshot_keep_entries=10_000) as cluster:
         leader = await cluster.leader()
@@ -96,7 +96,7 @@ async def test_a_node_that_stays_away_costs_no_more_than_a_snapshot_or_two() -> 
 
 
 @in_virtual_time
-async def test_beside_a_full_store_there_is_room_for_the_log_while_a_node_is_down() -> None:
+async def test_the_log_stays_near_the_store_size_while_a_node_is_down() -> None:
     """A memory limit of 2.5 times the quota is enough, because the log uses half of the rest."""
     limits = {"log_memory_bytes": 1 << 16, "snapshot_bytes": 1 << 20, "history_bytes_max": 1}
     async with cluster_of(3, **limits, snapshot_keep_entries=10_000) as cluster:
@@ -115,7 +115,7 @@ async def test_beside_a_full_store_there_is_room_for_the_log_while_a_node_is_dow
 
 
 @in_virtual_time
-async def test_a_node_that_lacks_less_than_the_store_has_gets_entries() -> None:
+async def test_a_follower_gets_entries_if_they_are_smaller_than_a_snapshot() -> None:
     """A snapshot covers them, but under steady load one snapshot would follow another."""
     limits = {"log_memory_bytes": 1 << 16, "snapshot_bytes": 1 << 20, "history_bytes_max": 1}
     async with cluster_of(3, **limits) as cluster:
@@ -134,7 +134,7 @@ async def test_a_node_that_lacks_less_than_the_store_has_gets_entries() -> None:
 
 
 @in_virtual_time
-async def test_a_snapshot_that_the_log_has_left_behind_is_followed_by_another(
+async def test_a_snapshot_older_than_the_log_triggers_another(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """A member that joins while it is being written must not wait for the next scheduled one."""

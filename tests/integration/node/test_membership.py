@@ -119,7 +119,7 @@ async def test_the_leader_removes_itself_and_says_so() -> None:
 
 
 @in_virtual_time
-async def test_a_removed_node_that_was_away_does_not_disturb() -> None:
+async def test_a_node_removed_while_down_does_not_disrupt_the_cluster() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         [gone, other] = cluster.others(leader)
@@ -133,7 +133,7 @@ async def test_a_removed_node_that_was_away_does_not_disturb() -> None:
 
 
 @in_virtual_time
-async def test_changes_that_make_no_sense_are_refused_with_a_reason() -> None:
+async def test_invalid_changes_are_rejected_with_a_reason() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         [one, two] = cluster.others(leader)

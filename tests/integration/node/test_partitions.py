@@ -33,7 +33,7 @@ async def test_an_isolated_leader_rejects_reads() -> None:
 
 
 @in_virtual_time
-async def test_a_node_that_hears_its_leader_and_cannot_reach_it_is_not_ready() -> None:
+async def test_a_node_with_a_one_way_link_from_its_leader_is_not_ready() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         follower, other = cluster.others(leader)
@@ -53,7 +53,7 @@ async def test_a_node_that_hears_its_leader_and_cannot_reach_it_is_not_ready() -
 
 
 @in_virtual_time
-async def test_a_node_that_has_yet_to_reach_its_leader_is_not_ready_for_a_moment_either() -> None:
+async def test_a_node_is_never_ready_before_it_has_reached_its_leader() -> None:
     """Otherwise a rolling upgrade would proceed to the next node."""
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
@@ -83,7 +83,7 @@ def _submitted(cluster: NodeCluster, node: NodeId) -> "Future[ReadResult]":
 
 
 @in_virtual_time
-async def test_an_isolated_leader_knows_how_old_its_state_is_if_the_others_were_restarted() -> None:
+async def test_an_isolated_leader_reports_its_staleness_after_the_others_restart() -> None:
     """Restarted nodes elect a new leader at once, without waiting for an election timeout."""
     async with cluster_of(3) as cluster:
         old, loop = await cluster.leader(), asyncio.get_running_loop()

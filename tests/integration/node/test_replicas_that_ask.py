@@ -19,7 +19,7 @@ def told(caplog: pytest.LogCaptureFixture) -> list[tuple[str, str]]:
 
 
 @in_virtual_time
-async def test_a_warning_comes_once_it_has_asked_for_a_minute(
+async def test_a_replica_that_cannot_be_added_causes_a_warning_after_a_minute(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.INFO)
@@ -39,7 +39,7 @@ async def test_a_warning_comes_once_it_has_asked_for_a_minute(
 
 
 @in_virtual_time
-async def test_two_nodes_that_pass_it_on_need_no_warning(caplog: pytest.LogCaptureFixture) -> None:
+async def test_concurrent_join_requests_cause_no_warning(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO)
     async with cluster_of(3) as cluster:
         await cluster.leader()

@@ -41,7 +41,7 @@ def failures(cluster: NodeCluster, nodes: Collection[NodeId]) -> list[float]:
 
 @pytest.mark.parametrize("late", [1, 2])
 @in_virtual_time
-async def test_what_rotted_before_it_is_sent_never_leaves(late: int) -> None:
+async def test_a_snapshot_damaged_before_a_transfer_is_replaced(late: int) -> None:
     async with cluster_of(5, seed=1, **SMALL) as cluster:
         leader = await cluster.leader()
         slow = cluster.others(leader)[:late]
@@ -62,7 +62,7 @@ async def test_what_rotted_before_it_is_sent_never_leaves(late: int) -> None:
 
 
 @in_virtual_time
-async def test_what_rots_while_it_is_sent_is_found_when_it_is_wanted_again() -> None:
+async def test_a_snapshot_damaged_during_a_transfer_is_detected_on_retry() -> None:
     async with cluster_of(3, seed=1, **SMALL) as cluster:
         leader = await cluster.leader()
         [slow, _] = cluster.others(leader)
@@ -110,7 +110,7 @@ async def test_a_damaged_snapshot_is_rewritten_even_if_the_state_is_unchanged() 
 
 
 @in_virtual_time
-async def test_a_disk_on_which_everything_rots_is_not_busy_with_that(
+async def test_replacing_damaged_snapshots_is_rate_limited(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Replacements are at least one snapshot retry interval apart."""

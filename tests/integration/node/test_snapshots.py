@@ -61,7 +61,7 @@ async def test_all_restart_from_snapshots_and_the_tail_of_their_logs() -> None:
 
 
 @in_virtual_time
-async def test_who_has_little_to_write_takes_a_snapshot_early() -> None:
+async def test_a_quiet_node_takes_a_snapshot_early() -> None:
     async with cluster_of(3, snapshot_bytes=20_000) as cluster:
         leader = await cluster.leader()
         await write_many(cluster, leader, 120)
@@ -126,7 +126,7 @@ async def test_a_node_that_missed_too_much_gets_a_snapshot(loss: float) -> None:
 
 
 @in_virtual_time
-async def test_a_crash_while_a_snapshot_arrives_is_made_up_for() -> None:
+async def test_a_node_recovers_from_a_crash_during_a_snapshot_transfer() -> None:
     async with cluster_of(3, **SMALL) as cluster:
         leader = await cluster.leader()
         [late, _] = cluster.others(leader)
@@ -188,7 +188,7 @@ async def test_a_write_applied_through_a_snapshot_gets_its_outcome() -> None:
 
 
 @in_virtual_time
-async def test_a_snapshot_that_cannot_be_written_costs_nothing_but_log() -> None:
+async def test_a_failed_snapshot_keeps_the_log_and_is_retried() -> None:
     async with cluster_of(1, **SMALL) as cluster:
         leader = await cluster.leader()
         disk = cluster.disks[leader]

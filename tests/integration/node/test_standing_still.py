@@ -21,7 +21,7 @@ _numbers = count()
 
 
 @in_virtual_time
-async def test_a_leader_whose_disk_stalls_makes_way_and_comes_back() -> None:
+async def test_a_leader_with_a_stalled_disk_steps_down_and_recovers() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         others = cluster.others(leader)
@@ -76,7 +76,7 @@ async def test_a_follower_with_a_stalled_disk_is_unready_and_reported() -> None:
 
 
 @in_virtual_time
-async def test_large_writes_to_slow_disks_leave_the_leader_in_office() -> None:
+async def test_large_writes_to_slow_disks_cause_no_election() -> None:
     """Under the default timeouts, no single save may last as long as an election timeout."""
     async with cluster_of(
         3,
@@ -117,7 +117,7 @@ async def test_a_leader_whose_loop_was_blocked_serves_only_with_a_majority() -> 
 
 
 @in_virtual_time
-async def test_a_replica_that_differs_stops_serving_and_says_why() -> None:
+async def test_a_diverged_replica_stops_serving_with_a_reason() -> None:
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
         leader = await cluster.leader()
         odd = cluster.others(leader)[0]
@@ -140,7 +140,7 @@ async def test_a_replica_that_differs_stops_serving_and_says_why() -> None:
 
 
 @in_virtual_time
-async def test_a_replica_that_differs_serves_after_a_restart_only_once_it_is_right() -> None:
+async def test_a_diverged_replica_serves_after_a_restart_only_once_it_matches() -> None:
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
         odd = await cluster.leader()
         others = cluster.others(odd)
@@ -169,7 +169,7 @@ async def test_a_replica_that_differs_serves_after_a_restart_only_once_it_is_rig
 
 
 @in_virtual_time
-async def test_a_node_that_is_found_right_while_it_stops_takes_no_requests_again() -> None:
+async def test_lifting_a_fence_during_shutdown_does_not_resume_serving() -> None:
     async with cluster_of(1) as cluster:
         node = cluster[await cluster.leader()]
         node.member.fence.raise_for("it differs")
@@ -194,7 +194,7 @@ async def _write_until(cluster: NodeCluster, node: NodeId, condition: Callable[[
 
 
 @in_virtual_time
-async def test_a_leader_that_differs_makes_way() -> None:
+async def test_a_diverged_leader_steps_down() -> None:
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
         odd = await cluster.leader()
         others = cluster.others(odd)
@@ -209,7 +209,7 @@ async def test_a_leader_that_differs_makes_way() -> None:
 
 
 @in_virtual_time
-async def test_equal_replicas_compare_and_stay() -> None:
+async def test_matching_replicas_pass_state_checks() -> None:
     async with cluster_of(3, state_check_interval_s=0.1) as cluster:
         leader = await cluster.leader()
         for number in range(60):

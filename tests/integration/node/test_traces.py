@@ -80,7 +80,7 @@ def acknowledges(message: Message) -> bool:
 
 
 @in_virtual_time
-async def test_every_span_of_a_write_has_its_place() -> None:
+async def test_the_spans_of_a_write_form_the_expected_tree() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
         leader = await cluster.leader()
@@ -124,7 +124,7 @@ async def test_a_write_through_a_follower_outruns_the_leaders_own_disk() -> None
 
 
 @in_virtual_time
-async def test_others_of_a_followers_batch_and_its_append_are_linked() -> None:
+async def test_other_writes_of_a_follower_batch_link_to_its_append_span() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
         leader = await cluster.leader()
@@ -238,7 +238,7 @@ async def test_a_range_has_its_spans_whatever_the_audit_log_records(has_reads: b
 
 
 @in_virtual_time
-async def test_a_question_that_is_repeated_is_that_of_the_same_reads() -> None:
+async def test_a_retried_read_index_stays_in_the_trace_of_its_reads() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
         leader = await cluster.leader()
@@ -278,7 +278,7 @@ async def test_a_read_without_a_leader_fails_in_its_span_too() -> None:
 
 @pytest.mark.parametrize("seed", range(6))
 @in_virtual_time
-async def test_nothing_stays_open_whatever_happens(seed: int) -> None:
+async def test_no_span_stays_open_under_faults(seed: int) -> None:
     """After crashes, partitions and message loss, every span has ended and none is retained."""
     spans = ClusterSpans()
     async with cluster_of(5, spans.make, seed=seed) as cluster:

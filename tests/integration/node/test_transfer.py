@@ -50,7 +50,7 @@ async def test_leadership_goes_where_it_is_sent_and_no_write_fails(through: str)
 
 @pytest.mark.parametrize("seed", range(8))
 @in_virtual_time
-async def test_a_leader_cut_off_while_it_hands_over_knows_how_old_its_state_is(
+async def test_a_leader_isolated_during_a_transfer_reports_its_staleness(
     seed: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with cluster_of(3, seed=seed) as cluster:
@@ -117,7 +117,7 @@ async def test_a_target_that_failed_to_take_over_is_not_chosen_again() -> None:
 
 
 @in_virtual_time
-async def test_a_leader_that_stops_asks_another_one_if_the_first_is_not_fit() -> None:
+async def test_a_stopping_leader_tries_another_target_if_the_first_is_fenced() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await cluster.level()
@@ -154,7 +154,7 @@ async def test_a_transfer_to_an_unknown_member_or_the_leader_is_rejected() -> No
 
 
 @in_virtual_time
-async def test_a_target_that_is_away_costs_a_pause_and_no_write() -> None:
+async def test_a_transfer_to_an_unreachable_target_fails_no_write() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         [target, other] = cluster.others(leader)

@@ -110,7 +110,7 @@ async def test_anonymous_clients_are_rejected_once_authentication_is_on() -> Non
 
 
 @in_virtual_time
-async def test_a_new_cluster_is_closed_once() -> None:
+async def test_initial_users_are_set_up_only_once() -> None:
     async with cluster_of(1) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
@@ -172,7 +172,7 @@ async def test_request_ids_belong_to_their_user() -> None:
 
 @pytest.mark.parametrize("starts", [(b"\0",), (b"\0", b"")])
 @in_virtual_time
-async def test_all_keys_are_one_right_by_whichever_range_a_role_has_them(
+async def test_both_encodings_of_the_full_range_are_the_same_permission(
     starts: tuple[bytes, ...],
 ) -> None:
     r"""Older releases logged the start key ``\0`` of etcd clients without normalizing it."""
@@ -198,7 +198,7 @@ async def test_all_keys_are_one_right_by_whichever_range_a_role_has_them(
 
 
 @in_virtual_time
-async def test_a_permission_names_no_longer_keys_than_there_can_be() -> None:
+async def test_permission_keys_respect_the_key_size_limit() -> None:
     async with bench_of(1) as bench:
         root = await bench.service(ROOT)
         longest = b"k" * OPTIONS.key_bytes_max
@@ -212,7 +212,7 @@ async def test_a_permission_names_no_longer_keys_than_there_can_be() -> None:
 
 
 @in_virtual_time
-async def test_a_front_end_can_say_at_once_what_a_request_needs() -> None:
+async def test_a_front_end_can_check_all_permissions_of_a_request_at_once() -> None:
     async with bench_of(1) as bench:
         ann = await bench.service(ANN)
         with pytest.raises(PermissionDenied, match="read the key 'other'"):
@@ -227,7 +227,7 @@ async def test_a_front_end_can_say_at_once_what_a_request_needs() -> None:
 
 
 @in_virtual_time
-async def test_users_see_to_their_own_tokens_and_root_to_everything() -> None:
+async def test_users_manage_their_own_tokens_and_root_manages_all() -> None:
     async with bench_of(1) as bench:
         ann, root = await bench.service(ANN), await bench.service(ROOT)
         token = await ann.users.create_token("ann", "ci")
@@ -269,7 +269,7 @@ async def test_a_token_revoked_during_its_creation_raises_a_conflict() -> None:
 
 
 @in_virtual_time
-async def test_a_token_ends_no_later_than_the_one_that_made_it() -> None:
+async def test_a_token_never_outlives_its_parent() -> None:
     """This covers new tokens, rotated secrets, chains of tokens, and previous secrets."""
     async with bench_of(1) as bench:
         ann = await bench.service(ANN)
@@ -333,7 +333,7 @@ async def test_credentials_without_an_expiry_can_create_long_lived_tokens() -> N
 
 
 @in_virtual_time
-async def test_a_full_store_takes_no_right_to_revoke() -> None:
+async def test_a_full_store_still_allows_revocations() -> None:
     async with bench_of(1, quota_bytes=20_000) as bench:
         root = await bench.service(ROOT)
         value = b'"' + b"x" * 1000 + b'"'
@@ -406,7 +406,7 @@ def _known_user(bench: Bench):  # type: ignore[no-untyped-def]
 
 
 @in_virtual_time
-async def test_watches_end_before_the_first_change_that_their_reader_may_not_see() -> None:
+async def test_a_watch_ends_before_the_first_change_after_a_revocation() -> None:
     async with bench_of(3) as bench:
         ann = await bench.service(ANN, bench.follower)
         watch, other = ann.watch(prefix_range(b"jobs/")), ann.watch(single_key(b"jobs/x"))
@@ -446,7 +446,7 @@ async def test_a_token_works_on_restarted_and_new_nodes() -> None:
 
 
 @in_virtual_time
-async def test_a_node_that_is_cut_off_serves_users_for_a_while_only() -> None:
+async def test_an_isolated_node_serves_users_only_for_a_limited_time() -> None:
     async with bench_of(3, stale_rights_s_max=5) as bench:
         ann = await bench.service(ANN, bench.follower)
         root = await bench.service(ROOT, bench.follower)
@@ -480,7 +480,7 @@ async def test_an_isolated_node_still_serves_stale_reads_in_optional_mode() -> N
 
 
 @in_virtual_time
-async def test_an_older_member_is_named_to_who_wants_users() -> None:
+async def test_a_user_change_names_the_member_that_is_too_old() -> None:
     async with cluster_of(3) as cluster:
         one, old, _ = cluster.ids
         await cluster.crash(old)

@@ -72,7 +72,7 @@ async def write_on(cluster: NodeCluster, count: int, tag: str) -> None:
 
 @pytest.mark.parametrize("seed", range(4))
 @in_virtual_time
-async def test_streams_are_the_log_while_nodes_are_killed(seed: int) -> None:
+async def test_resumed_watches_match_the_log_while_nodes_are_killed(seed: int) -> None:
     """Events are ordered, unique and complete, on whichever node a client resumes."""
     async with cluster_of(3, seed=seed, snapshot_entries=60, snapshot_keep_entries=5) as cluster:
         await cluster.leader()
@@ -152,7 +152,7 @@ async def test_a_watch_ends_as_compacted_when_a_snapshot_skips_its_revisions() -
 
 
 @in_virtual_time
-async def test_a_node_that_gives_up_its_requests_ends_its_watches() -> None:
+async def test_a_node_that_stops_serving_ends_its_watches() -> None:
     async with cluster_of(1) as cluster:
         node = await cluster.leader()
         await write(cluster, node, b"a", b"1", "w")
@@ -177,7 +177,7 @@ async def watched(cluster: NodeCluster) -> tuple[NodeId, list[NodeId], list[Watc
 
 
 @in_virtual_time
-async def test_a_node_that_cannot_reach_its_leader_sends_its_watches_on() -> None:
+async def test_a_node_that_cannot_reach_its_leader_cancels_its_watches() -> None:
     """The leader sends it heartbeats, but no entries beyond the flow control window."""
     async with cluster_of(3) as cluster:
         leader, (cut, _), (lone, well) = await watched(cluster)
@@ -211,7 +211,7 @@ async def test_a_watch_does_not_start_on_a_lagging_node() -> None:
 
 
 @in_virtual_time
-async def test_a_node_whose_disk_hangs_sends_its_watches_on() -> None:
+async def test_a_node_with_a_stalled_disk_cancels_its_watches() -> None:
     """It acknowledges nothing, so the leader soon stops sending it entries."""
     async with cluster_of(3) as cluster:
         leader, (hangs, _), (lone, well) = await watched(cluster)
@@ -226,7 +226,7 @@ async def test_a_node_whose_disk_hangs_sends_its_watches_on() -> None:
 
 
 @in_virtual_time
-async def test_a_node_that_cannot_take_a_snapshot_sends_its_watches_on(
+async def test_a_node_that_cannot_install_a_snapshot_cancels_its_watches(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """It hears its leader, but cannot catch up while its disk is full."""
@@ -250,7 +250,7 @@ async def test_a_node_that_cannot_take_a_snapshot_sends_its_watches_on(
 
 
 @in_virtual_time
-async def test_a_node_that_is_cut_off_sends_its_watches_on() -> None:
+async def test_an_isolated_node_cancels_its_watches() -> None:
     async with cluster_of(3) as cluster:
         leader, (cut, other), (lone, well) = await watched(cluster)
         sent_away: list[str] = []

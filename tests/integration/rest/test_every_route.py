@@ -214,7 +214,7 @@ def neighbours(right: Right) -> tuple[tuple[Right, ...], ...]:
 
 @in_virtual_time
 @pytest.mark.parametrize("is_reading", [True, False])
-async def test_it_takes_just_that_right(is_reading: bool) -> None:
+async def test_each_route_requires_exactly_its_permission(is_reading: bool) -> None:
     async with fronted() as front:
         for row in ROWS:
             if (row.method == "GET") is not is_reading:
@@ -251,7 +251,7 @@ async def test_order_of_request_checks() -> None:
 
 
 @in_virtual_time
-async def test_what_a_browser_is_offered() -> None:
+async def test_basic_is_offered_only_to_browser_navigations() -> None:
     """A Basic challenge opens a login dialog, which suits navigation but not a page's script."""
     async with fronted() as front:
         browser = (b"user-agent", b"Mozilla/5.0")

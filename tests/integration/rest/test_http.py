@@ -93,7 +93,7 @@ def test_a_large_value_passes(port: int, service: FakeService) -> None:
     connection.close()
 
 
-def test_too_large_a_body_is_refused_and_the_connection_stays_usable(port: int) -> None:
+def test_too_large_a_body_is_rejected_and_the_connection_stays_usable(port: int) -> None:
     connection = connect(port)
     connection.request("PUT", "/key/k", b" " * 3_000_000, JSON)
     response = connection.getresponse()
@@ -104,7 +104,7 @@ def test_too_large_a_body_is_refused_and_the_connection_stays_usable(port: int) 
     connection.close()
 
 
-def test_a_huge_body_is_refused_before_it_is_sent(port: int) -> None:
+def test_a_huge_body_is_rejected_before_it_is_sent(port: int) -> None:
     answer = exchange(
         port, b"PUT /key/k HTTP/1.1\r\nHost: x\r\nContent-Length: 100000000000\r\n\r\n"
     )

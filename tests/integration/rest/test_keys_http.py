@@ -33,7 +33,7 @@ def test_bytes_in_pieces_are_one_value(client: httpx.Client, service: FakeServic
     assert service.value(b"k") == b"a" * 70_000 + b"b" * 20_000
 
 
-def test_too_many_bytes_are_refused(client: httpx.Client) -> None:
+def test_too_many_bytes_are_rejected(client: httpx.Client) -> None:
     headers = {"Content-Type": "text/plain"}
     assert client.put("/key/k", content=b"x" * 100_001, headers=headers).status_code == 413
     assert client.put("/key/k", content=b"x" * 100_000, headers=headers).status_code == 200

@@ -266,7 +266,7 @@ async def test_a_stale_history_needs_no_leader() -> None:
 
 
 @in_virtual_time
-async def test_a_stale_read_of_the_future_is_refused() -> None:
+async def test_a_stale_read_of_the_future_is_rejected() -> None:
     async with three_nodes() as (cluster, front, leader):
         await front.put(leader, "a", 1)
         for node in cluster.ids:

@@ -65,7 +65,7 @@ def test_a_standard_sse_client_follows_changes_and_resumes(node: NodeProcess) ->
         assert [next(events).id for _ in range(2)] == ["2", "3"]
 
 
-def test_a_client_that_leaves_is_noticed(node: NodeProcess) -> None:
+def test_a_client_that_leaves_is_detected(node: NodeProcess) -> None:
     host, port = node.environ["REST_ADDRESS"].split(":")
     with socket.create_connection((host, int(port)), timeout=10) as client:
         client.sendall(b"GET /watch?prefix= HTTP/1.1\r\nhost: localhost\r\n\r\n")
@@ -74,7 +74,7 @@ def test_a_client_that_leaves_is_noticed(node: NodeProcess) -> None:
     eventually("the watch is closed", lambda: watchers(node) == 0)
 
 
-def test_a_node_that_stops_says_so_to_everyone(node: NodeProcess) -> None:
+def test_a_stopping_node_cancels_all_streams(node: NodeProcess) -> None:
     node.put("k", 1)
     with (
         httpx.Client(timeout=30) as client,

@@ -85,7 +85,7 @@ async def close(ask: Client) -> Header:
 
 
 @in_virtual_time
-async def test_from_open_to_closed_and_back() -> None:
+async def test_authentication_is_enabled_used_and_disabled() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         me = (await ask("GET", "/auth/me")).json
@@ -131,7 +131,7 @@ async def test_a_password_change_revokes_login_tokens() -> None:
 
 
 @in_virtual_time
-async def test_a_found_token_does_not_take_over_its_user() -> None:
+async def test_a_stolen_token_cannot_take_over_its_user() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         root = await close(ask)
@@ -156,7 +156,7 @@ async def test_a_found_token_does_not_take_over_its_user() -> None:
 
 
 @in_virtual_time
-async def test_a_current_password_cannot_be_guessed_by_a_token() -> None:
+async def test_guessing_the_current_password_with_a_token_is_throttled() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         program = {"name": "nightly", "user": "ann"}
@@ -171,7 +171,7 @@ async def test_a_current_password_cannot_be_guessed_by_a_token() -> None:
 
 
 @in_virtual_time
-async def test_who_guesses_passwords_does_not_profit_from_who_knows_them() -> None:
+async def test_a_cached_password_does_not_exempt_another_address_from_throttling() -> None:
     """A verified password is cached per address, so that it is not hashed for each request."""
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
@@ -286,7 +286,7 @@ async def test_a_browser_signs_in_and_out_with_an_api_token() -> None:
 
 
 @in_virtual_time
-async def test_a_cookie_counts_for_own_pages_alone() -> None:
+async def test_a_cookie_is_accepted_only_from_the_same_origin() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         await close(ask)
@@ -323,7 +323,7 @@ async def test_clusters_of_one_host_name_do_not_end_each_others_logins() -> None
 
 
 @in_virtual_time
-async def test_logins_by_https_are_kept_from_http_behind_a_proxy_too() -> None:
+async def test_https_cookies_are_secure_behind_a_proxy() -> None:
     """The proxy reaches the node over HTTP. Browsers send ``Secure`` cookies only over HTTPS."""
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
@@ -367,7 +367,7 @@ async def test_logins_by_https_are_kept_from_http_behind_a_proxy_too() -> None:
 
 
 @in_virtual_time
-async def test_logins_by_earlier_releases_count() -> None:
+async def test_cookies_of_earlier_releases_are_accepted() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         await close(ask)
@@ -406,7 +406,7 @@ async def test_an_applied_user_change_is_returned_even_if_the_quorum_is_then_los
 
 
 @in_virtual_time
-async def test_a_repeated_renewal_leaves_the_former_secret_to_its_program() -> None:
+async def test_a_repeated_rotation_keeps_the_previous_secret_valid() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         root = await close(ask)
@@ -438,7 +438,7 @@ async def test_only_one_of_two_identical_token_requests_gets_the_secret() -> Non
 
 
 @in_virtual_time
-async def test_who_would_be_refused_is_known_before() -> None:
+async def test_optional_mode_lists_the_clients_that_would_be_rejected() -> None:
     async with cluster_of(1) as cluster:
         ask = await client_of(cluster)
         root = await close(ask)
@@ -455,7 +455,7 @@ async def test_who_would_be_refused_is_known_before() -> None:
 
 @in_virtual_time
 @pytest.mark.parametrize(("kind", "per_turn"), [("role", 10), ("user", 1000)])
-async def test_long_lists_of_roles_and_users_leave_turns_to_others(
+async def test_listing_many_users_and_roles_yields_to_the_event_loop(
     kind: str, per_turn: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shown = list[object]()

@@ -25,7 +25,7 @@ def silent() -> Iterator[int]:
 
 
 @pytest.mark.parametrize("collector", [refusing, silent])
-def test_it_serves_and_stops(
+def test_a_node_serves_and_stops_with_a_dead_collector(
     collector: Callable[[], AbstractContextManager[int]], tmp_path: Path
 ) -> None:
     node = NodeProcess(tmp_path)
@@ -47,7 +47,7 @@ def test_it_serves_and_stops(
     assert "opentelemetry" not in node.log
 
 
-def test_a_setting_for_other_programs_costs_the_traces_alone(tmp_path: Path) -> None:
+def test_an_invalid_otlp_endpoint_only_disables_tracing(tmp_path: Path) -> None:
     node = NodeProcess(tmp_path)
     try:
         node.start(OTEL_EXPORTER_OTLP_ENDPOINT="collector:4317")

@@ -93,7 +93,7 @@ async def test_streams_count_while_they_are_open(node: Peer, channel: aio.Channe
     assert node.recorder.open_streams[WATCH] == 0
 
 
-async def test_streams_of_others(node: Peer, channel: aio.Channel) -> None:
+async def test_reflection_and_health_streams_are_counted(node: Peer, channel: aio.Channel) -> None:
     """Reflection yields its responses, whereas the health service writes them."""
     stub_of: Any = reflection_pb2_grpc.ServerReflectionStub
     reflection = stub_of(channel)
@@ -122,7 +122,7 @@ async def test_a_stream_of_a_peer_that_stops(cluster: PeerGroup) -> None:
     assert method == STREAM
 
 
-async def test_a_refused_stream_is_over_at_once(node: Peer, channel: aio.Channel) -> None:
+async def test_a_rejected_stream_is_over_at_once(node: Peer, channel: aio.Channel) -> None:
     stream: Any = channel.stream_stream(f"/{STREAM}")()
     async with asyncio.timeout(30):
         await stream.write(b"nonsense")

@@ -155,7 +155,7 @@ async def test_a_unary_call_without_a_response_times_out(node: Peer, channel: ai
     await eventually(lambda: not node.transport._calls.waiting)
 
 
-async def test_too_many_unary_calls_are_refused(cluster: PeerGroup) -> None:
+async def test_too_many_unary_calls_are_rejected(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     (node,) = await cluster.start(node_options(addresses, 1, unary_calls_max=1))
     async with aio.insecure_channel(node.address) as channel:
@@ -199,7 +199,7 @@ async def test_other_responses_still_use_the_stream_during_a_unary_call(cluster:
         ),
     ],
 )
-async def test_nonsense_in_a_unary_call(
+async def test_a_malformed_unary_call_is_rejected(
     node: Peer, channel: aio.Channel, method: str, raw: bytes
 ) -> None:
     call: Any = channel.unary_unary(f"/raft_protocol.RaftService/{method}", None, None)
@@ -247,7 +247,7 @@ def vote_of(sender: str) -> bytes:
         ),
     ],
 )
-async def test_nonsense_on_a_stream_ends_only_that_stream(
+async def test_a_malformed_message_ends_only_its_stream(
     node: Peer, channel: aio.Channel, frame: bytes, complaint: str
 ) -> None:
     call: Any = channel.stream_stream(STREAM, None, None)(None)
@@ -302,7 +302,7 @@ async def test_a_stream_must_start_with_a_hello(
     assert node.inbox == []
 
 
-async def test_a_caller_that_says_nothing_is_hung_up_on(cluster: PeerGroup) -> None:
+async def test_a_caller_without_a_hello_times_out(cluster: PeerGroup) -> None:
     options = node_options(free_addresses(2), 1, handshake_timeout_ms=50)
     (node,) = await cluster.start(options)
     async with aio.insecure_channel(node.address) as channel:
@@ -364,7 +364,7 @@ async def test_reflection_describes_the_protocol(node: Peer, channel: Any) -> No
     await call.done_writing()
 
 
-async def test_a_second_server_on_one_port_is_refused(node: Peer, cluster: PeerGroup) -> None:
+async def test_a_second_server_on_one_port_is_rejected(node: Peer, cluster: PeerGroup) -> None:
     second = Peer(node_options([node.address], 1))
     cluster.nodes.append(second)
     with pytest.raises(StartError, match=f"SELF_ADDRESS {node.address} is already in use"):

@@ -45,7 +45,7 @@ def replica(places: list[str]) -> TransportOptions:
     return node_options(others, 2, node_id="Reader", cluster_id="cluster-b", asks_to_join=True)
 
 
-async def test_a_program_with_a_certificate_of_its_own_adds_itself_to_no_cluster(
+async def test_a_replica_with_its_own_certificate_cannot_add_itself(
     cluster: PeerGroup, tls: MakeTls, caplog: pytest.LogCaptureFixture
 ) -> None:
     places = addresses()
@@ -125,7 +125,7 @@ async def test_member_lists_are_refreshed_while_there_is_no_leader(
     await three.linked_to(one)
 
 
-async def test_a_node_that_was_added_believes_other_nodes_and_whom_they_name(
+async def test_an_added_node_with_an_empty_log_trusts_members_named_by_verified_peers(
     cluster: PeerGroup, tls: MakeTls
 ) -> None:
     """Its log is empty, so it knows no members."""

@@ -138,7 +138,7 @@ async def test_a_returning_peer_is_dialled_at_once(cluster: PeerGroup) -> None:
     await one.linked_to(two)
 
 
-async def test_a_silent_peer_is_noticed_and_found_again(cluster: PeerGroup) -> None:
+async def test_a_silent_peer_is_detected_and_found_again(cluster: PeerGroup) -> None:
     """The peer's process is paused (SIGSTOP), or the network drops all packets."""
     address_one, listen_two = free_addresses(2)
     fast = {
@@ -168,7 +168,7 @@ async def test_a_silent_peer_is_noticed_and_found_again(cluster: PeerGroup) -> N
             await node.stop()
 
 
-async def test_a_peer_that_hangs_up_is_dialled_on(cluster: PeerGroup) -> None:
+async def test_a_peer_that_closes_connections_is_redialled(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     loop = asyncio.get_running_loop()
     _, _, port = addresses[1].rpartition(":")
@@ -243,7 +243,7 @@ async def test_cancelling_run_stops_the_server(cluster: PeerGroup) -> None:
     await eventually(lambda: two.address not in one.recorder.up)
 
 
-async def test_a_peer_whose_name_does_not_resolve_is_dialled_on(cluster: PeerGroup) -> None:
+async def test_a_peer_whose_name_does_not_resolve_is_redialled(cluster: PeerGroup) -> None:
     """On Kubernetes a peer's name appears with its pod."""
     addresses = [*free_addresses(2), "no-such-host.invalid:8001"]
     one, two = await cluster.start(node_options(addresses, 1), node_options(addresses, 2))

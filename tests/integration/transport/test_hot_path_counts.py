@@ -204,7 +204,7 @@ class Counts:
 
 
 @pytest.mark.parametrize("clients", [PUTS, 50])
-async def test_a_thousand_puts_share_what_they_need(
+async def test_a_thousand_puts_are_batched_into_few_entries_syncs_and_frames(
     clients: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Clients that get their responses together return together, so batches keep their size.

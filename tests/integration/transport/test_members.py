@@ -92,7 +92,7 @@ async def test_a_removed_member_is_notified_and_disconnected(
     assert name not in {task.get_name() for task in asyncio.all_tasks()}
 
 
-async def test_what_waits_for_a_removed_member_still_leaves(cluster: PeerGroup) -> None:
+async def test_queued_messages_still_reach_a_removed_member(cluster: PeerGroup) -> None:
     """The last message that it receives has the commit index of its removal (§4.2.2)."""
     one, two, _ = await pair(cluster, leave_grace_ms=0, stop_grace_ms=60_000)
     last = [append(one.member, two.member, bytes(1 << 20), index) for index in range(1, 9)]
@@ -149,7 +149,7 @@ async def test_a_newcomer_whose_id_is_out_of_date_learns_the_next_one(cluster: P
     assert three.inbox == []
 
 
-async def test_who_is_not_ready_to_judge_is_asked_again_soon(
+async def test_a_peer_that_is_catching_up_is_soon_redialled(
     cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     one, two, addresses = await pair(cluster)
@@ -167,7 +167,7 @@ async def test_who_is_not_ready_to_judge_is_asked_again_soon(
     await eventually(lambda: newcomer.own_node.assigned)
 
 
-async def test_emptied_nodes_stop_talking_once_they_hear_of_another_cluster(
+async def test_emptied_nodes_disconnect_once_they_learn_of_another_cluster(
     cluster: PeerGroup,
 ) -> None:
     """They cannot wait for the next connection sweep, because even one vote would be unsafe."""
@@ -193,7 +193,7 @@ async def test_emptied_nodes_stop_talking_once_they_hear_of_another_cluster(
     assert len(three.inbox) == heard
 
 
-async def test_a_lost_disk_is_noticed_and_the_node_replaced(cluster: PeerGroup) -> None:
+async def test_a_lost_disk_is_detected_and_the_node_replaced(cluster: PeerGroup) -> None:
     one, two, addresses = await pair(cluster)
     for node in (one, two):
         node.own_node.uids = {one.member: "uid-1", two.member: "uid-2"}
@@ -228,7 +228,7 @@ async def test_a_lost_disk_is_noticed_and_the_node_replaced(cluster: PeerGroup) 
     assert one.recorder.up == {successor}
 
 
-async def test_a_data_directory_that_turns_out_wrong_is_cut_off(cluster: PeerGroup) -> None:
+async def test_a_peer_with_the_wrong_data_directory_is_disconnected(cluster: PeerGroup) -> None:
     """The node was behind when it accepted the peer."""
     one, two, _ = await pair(cluster)
     await exchange(one, two, 1)
@@ -240,7 +240,7 @@ async def test_a_data_directory_that_turns_out_wrong_is_cut_off(cluster: PeerGro
     assert one.inbox == []
 
 
-async def test_callers_of_whom_nothing_is_known_are_bounded(
+async def test_connections_from_unknown_peers_are_bounded(
     cluster: PeerGroup, caplog: pytest.LogCaptureFixture
 ) -> None:
     addresses = free_addresses(4)

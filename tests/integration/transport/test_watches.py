@@ -158,7 +158,7 @@ async def test_heartbeats_carry_the_current_revision(node: Peer, stub: Any) -> N
     assert (await read(call)).heartbeat.revision == 1
 
 
-async def test_a_client_that_hangs_up_is_forgotten(node: Peer, stub: Any) -> None:
+async def test_a_cancelled_watch_is_removed(node: Peer, stub: Any) -> None:
     call = await opened(stub, Request(prefix=b""))
     assert node.watches.hub.watchers == 1
     call.cancel()
@@ -239,7 +239,7 @@ class TestRefusals:
         assert names in detail
         assert node.watches.hub.watchers == 0
 
-    async def test_what_is_no_request(self, node: Peer) -> None:
+    async def test_a_malformed_request(self, node: Peer) -> None:
         async with aio.insecure_channel(node.address) as channel:
             watch: Any = channel.unary_stream(f"/{WATCH_SERVICE}/Watch")
             call = watch(b"\xff\xff")

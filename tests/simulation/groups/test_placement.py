@@ -41,7 +41,7 @@ def test_nothing_to_do() -> None:
     assert _decided(_directory(), {1: _seen(), 2: _seen()}, "abc") == []
 
 
-def test_too_much_is_split() -> None:
+def test_an_oversized_range_is_split() -> None:
     seen = {1: _seen(middle=15), 2: _seen()}
     assert _decided(_directory(), seen, "abc") == [OrderSplit(1, 15, 1)]
 
@@ -67,7 +67,7 @@ def test_a_new_node_gets_its_share() -> None:
     assert commands == [Assign(1, ("a", "b", "d")), Assign(2, ("a", "d", "c"))]
 
 
-def test_members_come_before_others_leave() -> None:
+def test_new_members_are_added_before_old_ones_are_removed() -> None:
     wanted, live = ("a", "b", "d"), "abd"
     steps = [
         next_step(_membership(*ABC), wanted, "a", live),

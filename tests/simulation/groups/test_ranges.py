@@ -18,7 +18,7 @@ def test_an_older_version_changes_nothing() -> None:
     assert state.size_kib == 10
 
 
-def test_a_key_of_another_range_is_refused() -> None:
+def test_a_key_of_another_range_is_rejected() -> None:
     state = _range()
     assert state.apply(Write(10, 1, 1))[0] is Outcome.ELSEWHERE
     assert not state.records
@@ -36,7 +36,7 @@ def test_a_split_shares_keys_and_size() -> None:
     assert right == Range(Span(5, 10), 2, False, {7: (1, 4)}, 4)
 
 
-def test_an_order_for_another_generation_is_refused() -> None:
+def test_an_order_for_another_generation_is_rejected() -> None:
     state = _range(WRITE)
     state.apply(Split(5, 2, 1))
     before = state.generation, state.span
@@ -45,7 +45,7 @@ def test_an_order_for_another_generation_is_refused() -> None:
     assert (state.generation, state.span, state.is_sealed) == (*before, False)
 
 
-def test_a_split_at_a_border_is_refused() -> None:
+def test_a_split_at_a_border_is_rejected() -> None:
     assert _range().apply(Split(0, 2, 1)) == (Outcome.REFUSED, None)
     assert _range().apply(Split(10, 2, 1)) == (Outcome.REFUSED, None)
 

@@ -23,7 +23,7 @@ def test_the_table(capsys: pytest.CaptureFixture[str]) -> None:
     assert int(writes.replace(",", "")) > 10_000
 
 
-def test_faults_by_chance() -> None:
+def test_a_trial_with_random_faults_passes() -> None:
     report = run_trial(1)
     assert report.writes > 1000
     assert report.splits
@@ -44,7 +44,7 @@ def test_the_seed_decides_everything(capsys: pytest.CaptureFixture[str]) -> None
     assert other.stdout == capsys.readouterr().out
 
 
-def test_a_replica_that_forgets_a_write_is_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_replica_that_forgets_a_write_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     world = World(WorldOptions(groups=2, nodes=4))
     world.crowd.load = Load(200.0, world.everything)
     world.run(2.0)

@@ -171,7 +171,7 @@ async def test_fast_path_responses_for_several_keys_match_the_framework(case: Ca
 
 
 @pytest.mark.parametrize("case", SPECIAL, ids=lambda case: case.name)
-async def test_what_is_special_goes_the_general_way(case: Case) -> None:
+async def test_unusual_requests_fall_back_to_the_framework(case: Case) -> None:
     assert await answer_to(case, is_direct=True, taken=1) == await answer_to(case, is_direct=False)
 
 
@@ -192,7 +192,7 @@ async def test_a_transaction_whose_reads_were_compacted_responds_without_results
     protocol.connection_lost(None)
 
 
-async def test_plain_requests_are_taken_and_observed() -> None:
+async def test_fast_path_requests_are_recorded_in_metrics() -> None:
     observer, key = Requests(), "/key/{key}"
     async with served(observer=observer) as node, node.client() as (reader, writer):
         for request, route, method, status in (
@@ -230,7 +230,7 @@ SWAP = b'{"oldValue":1,"newValue":2}'
         (b"POST /batch", b'{"operations":[{"delete":{"prefix":"c"}}]}', 200),
     ],
 )
-async def test_each_kind_of_plain_request_is_taken(
+async def test_each_kind_of_simple_request_uses_the_fast_path(
     request_line: bytes, body: bytes, status: int
 ) -> None:
     length = b"Content-Length: %d\r\n" % len(body) if body else b""
@@ -311,7 +311,7 @@ async def test_a_stopping_server_serves_a_request_whose_head_has_arrived() -> No
     protocol.connection_lost(None)
 
 
-async def test_what_comes_in_pieces_is_put_together() -> None:
+async def test_a_request_in_several_reads_is_reassembled() -> None:
     async with served() as node, node.client() as (reader, writer):
         for piece in (put(b"12")[:9], put(b"12")[9:-3], put(b"12")[-3:]):
             writer.write(piece)
@@ -332,7 +332,7 @@ async def test_pipelined_requests_get_responses_in_order() -> None:
         assert b'"value":2,' in answers[3]
 
 
-async def test_a_request_behind_one_under_way_waits_for_it() -> None:
+async def test_a_pipelined_request_waits_for_the_previous_one() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.held = []
         writer.write(put(b"1"))
@@ -443,7 +443,7 @@ async def test_an_error_in_one_response_does_not_affect_others_in_the_batch(
         protocol.connection_lost(None)
 
 
-async def test_what_cannot_be_read_here_is_left_to_the_general_way(
+async def test_a_fast_path_parser_error_falls_back_to_the_framework(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr("kvorum.rest.fastpath.parse_put", lambda *_: 1 / 0)

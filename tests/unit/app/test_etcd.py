@@ -65,7 +65,7 @@ async def test_clients_beyond_the_limit_are_sent_away() -> None:
     await etcd.stop(grace_s=5)
 
 
-async def test_a_client_that_only_listens_is_cut_off_in_the_end() -> None:
+async def test_an_idle_client_is_disconnected_on_stop() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     host, port = listening.getsockname()
     etcd = server(listening, 10)

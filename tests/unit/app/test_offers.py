@@ -69,7 +69,7 @@ async def test_two_pipelined_requests_work_wherever_the_data_is_split() -> None:
         protocol.connection_lost(None)
 
 
-async def test_one_behind_another_request_loses_no_body() -> None:
+async def test_a_pipelined_upgrade_offer_with_a_body_is_rejected() -> None:
     service = FakeService()
     protocol, transport = client_of(service)
     protocol.data_received(GET + write(OFFERS[0]))

@@ -25,7 +25,7 @@ IDENTITY = Identity(
         ("[::1]:2379", "[::1]:2379"),
     ],
 )
-def test_etcds_clients_are_sent_where_others_reach_the_node(setting: str, told: str) -> None:
+def test_the_advertised_etcd_address_uses_the_peer_host(setting: str, told: str) -> None:
     environ = {"SELF_ID": "Node-1", "SELF_ADDRESS": "kv-0.kv:8001", "OTHER_NODES": ""}
     settings = load_settings(None, {**environ, "ETCD_ADDRESS": setting})
     assert transport_options(settings, IDENTITY, (), "0.3.0", descriptors=4).etcd_address == told
@@ -34,7 +34,7 @@ def test_etcds_clients_are_sent_where_others_reach_the_node(setting: str, told: 
 @pytest.mark.parametrize(
     ("election_ms", "most_ms"), [("500", 450), ("150", 135), ("20", 100), ("5000", 1000)]
 )
-def test_an_emptied_node_is_called_before_it_would_elect_itself(
+def test_peers_redial_before_an_emptied_node_can_elect_itself(
     election_ms: str, most_ms: int
 ) -> None:
     environ = {"SELF_ID": "Node-1", "SELF_ADDRESS": "kv-0.kv:8001", "OTHER_NODES": ""}

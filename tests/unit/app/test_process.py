@@ -72,7 +72,7 @@ def test_a_stop_signal_cancels_the_restart(
     assert recorded(tmp_path).member_id == JOINED.member_id, "the next start goes on as that one"
 
 
-def test_nothing_of_a_former_node_stays_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_frozen_objects_are_released_before_a_restart(monkeypatch: pytest.MonkeyPatch) -> None:
     """Objects that exist when a node becomes ready are frozen, and must be unfrozen."""
     assignments = [JOINED, None]
     frozen: list[int] = []

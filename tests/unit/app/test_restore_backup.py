@@ -132,7 +132,7 @@ def test_every_member_starts_from_the_same_state_in_the_same_cluster() -> None:
     assert told[0].members == MEMBERS
 
 
-def test_users_stay_unless_a_copy_for_tests_is_to_have_none() -> None:
+def test_users_are_restored_unless_excluded() -> None:
     machine = full_bench().machine
     fs = write_backup(MemoryFileSystem(), machine)
     closed, opened = restored(fs), restored(fs, "b:1", with_users=False)
@@ -181,7 +181,7 @@ def test_simultaneous_restores_get_different_cluster_ids() -> None:
     assert one.cluster_id != two.cluster_id
 
 
-def test_with_a_clock_that_is_behind_revisions_are_raised_all_the_same() -> None:
+def test_revisions_are_raised_even_if_the_clock_is_behind() -> None:
     fs = write_backup(MemoryFileSystem(), a_machine())
     assert restored(fs, restore_id=new_restore_id(900, 1)).revision == 1005
 
@@ -245,7 +245,7 @@ def test_no_byte_of_a_backup_can_change_unnoticed() -> None:
             load_backup(fs, BACKUP, ignore)
 
 
-def test_a_head_that_belongs_to_another_state_is_noticed() -> None:
+def test_a_head_that_belongs_to_another_state_is_detected() -> None:
     fs = write_backup(MemoryFileSystem(), a_machine(), index=4)
     with pytest.raises(SnapshotDamaged, match="ends with entry 4, but holds the state of entry 5"):
         restored(fs)
@@ -285,7 +285,7 @@ def test_longer_revisions_continue_in_microseconds() -> None:
 
 
 @pytest.mark.parametrize("step", range(0, 60, 3))
-def test_after_a_crash_it_is_repeated_with_the_same_result(step: int) -> None:
+def test_a_restore_repeated_after_a_crash_gives_the_same_result(step: int) -> None:
     usual = restored(write_backup(MemoryFileSystem(), a_machine()))
     fs = write_backup(MemoryFileSystem(), a_machine())
     fs.sync_directory(BACKUP.parent)

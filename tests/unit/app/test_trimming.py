@@ -3,7 +3,7 @@
 from kvorum.app.trimming import REPEAT_AFTER, SLACK_BYTES, TrimSchedule
 
 
-def test_it_is_trimmed_after_recovery_and_twice_after_memory_was_freed() -> None:
+def test_the_heap_is_trimmed_after_recovery_and_twice_after_memory_was_freed() -> None:
     schedule = TrimSchedule()
     assert [schedule.is_due(SLACK_BYTES) for _ in range(10)] == [True] + [False] * 9
     assert schedule.is_due(SLACK_BYTES + 1)

@@ -34,7 +34,9 @@ class Unread:
         self.is_aborted = True
 
 
-def test_above_the_limit_the_last_one_is_cut_off(caplog: pytest.LogCaptureFixture) -> None:
+def test_above_the_limit_the_latest_slow_client_is_disconnected(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     unread = UnreadResponses(100)
     connections = [Unread(40) for _ in range(4)]
     for each in connections:
@@ -49,7 +51,7 @@ def test_above_the_limit_the_last_one_is_cut_off(caplog: pytest.LogCaptureFixtur
     assert not alone.is_aborted
 
 
-def test_a_read_cuts_off_none_but_those_who_take_nothing_for_long() -> None:
+def test_a_read_disconnects_only_stalled_clients() -> None:
     now_s = 0.0
     unread = UnreadResponses(100, lambda: now_s)
     idle, reading, other = Unread(30), Unread(30), Unread(15)
@@ -71,7 +73,7 @@ def test_a_read_cuts_off_none_but_those_who_take_nothing_for_long() -> None:
 
 
 @in_virtual_time
-async def test_a_stream_waits_until_those_who_take_nothing_are_cut_off() -> None:
+async def test_a_stream_waits_until_stalled_clients_are_disconnected() -> None:
     unread = UnreadResponses(100, asyncio.get_running_loop().time)
     idle = Unread(60)
     unread.fell_behind(idle)
@@ -132,7 +134,7 @@ async def test_a_large_response_is_rejected_while_unread_responses_fill_the_limi
 
 
 @in_virtual_time
-async def test_a_watch_that_waits_for_its_turn_gets_signs_of_life() -> None:
+async def test_a_watch_waiting_for_memory_gets_heartbeats() -> None:
     service, limiter, transport = FakeService(), ConnectionLimiter(100), Behind()
     unread = limiter.unread = UnreadResponses(100, lambda: 0.0)
     protocol, _ = connected(general(service), None, limiter=limiter, transport=transport)
@@ -150,7 +152,7 @@ async def test_a_watch_that_waits_for_its_turn_gets_signs_of_life() -> None:
 
 
 @in_virtual_time
-async def test_a_watch_keeps_its_place_from_heartbeat_to_heartbeat() -> None:
+async def test_a_waiting_watch_keeps_its_position_across_heartbeats() -> None:
     service, limiter = FakeService(), ConnectionLimiter(100)
     unread = limiter.unread = UnreadResponses(100, lambda: 0.0)
     reading = Unread(60)
@@ -173,7 +175,7 @@ async def test_a_watch_keeps_its_place_from_heartbeat_to_heartbeat() -> None:
         each.protocol.connection_lost(None)
 
 
-async def test_a_long_change_reaches_all_who_watch_it_in_turn() -> None:
+async def test_a_large_change_reaches_all_watchers_within_the_memory_limit() -> None:
     bytes_max = 8 * LARGE_BYTES
     service, limiter = FakeService(), ConnectionLimiter(100)
     unread = limiter.unread = UnreadResponses(bytes_max)

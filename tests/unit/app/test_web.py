@@ -26,7 +26,7 @@ INFINITE = resource.RLIM_INFINITY
         (INFINITE, INFINITE, 1 << 20, None),
     ],
 )
-def test_descriptors_are_shared_out(
+def test_the_descriptor_limit_is_raised_and_bounds_clients(
     soft: int,
     hard: int,
     clients: int,
@@ -210,14 +210,14 @@ async def test_open_connections_and_probes_are_served_above_the_connection_limit
         await first.close()
 
 
-async def test_a_client_who_never_asks_makes_room() -> None:
+async def test_a_client_that_sends_no_request_is_disconnected() -> None:
     async with _impatient(30, idle_s=1) as port, asyncio.timeout(20):
         client = _Client(port)
         assert await (await client.connect()).read() == b""
         await client.close()
 
 
-async def test_a_client_that_does_not_read_holds_up_no_end() -> None:
+async def test_a_client_that_does_not_read_does_not_block_shutdown() -> None:
     is_full = asyncio.Event()
 
     async def pour(_scope: Scope, _receive: Receive, send: Send) -> None:

@@ -47,7 +47,7 @@ def test_the_new_one_need_not_be_listed_yet() -> None:
     assert NAMES.surplus([at(1), at(2)], at(3), 2) == [at(1)]
 
 
-def test_backups_of_a_lost_cluster_stay_when_an_empty_one_takes_its_place() -> None:
+def test_backups_of_a_lost_cluster_are_kept_when_an_empty_one_replaces_it() -> None:
     """The revision drop marks the new cluster, so the old backups stay until removed manually."""
     there = [at(hour, 50 + hour) for hour in range(4)]
     for hour in range(4, 24):
@@ -59,7 +59,7 @@ def test_backups_of_a_lost_cluster_stay_when_an_empty_one_takes_its_place() -> N
     assert len(there) == 4 + 1 + 2
 
 
-def test_one_made_while_the_clock_was_ahead_does_not_keep_all_later_ones() -> None:
+def test_a_backup_dated_in_the_future_does_not_block_retention() -> None:
     ahead = NAMES.finished(NOW + timedelta(days=365), 3)
     there = [at(1, 1), at(2, 2), ahead]
     for hour in range(4, 24):
@@ -70,13 +70,13 @@ def test_one_made_while_the_clock_was_ahead_does_not_keep_all_later_ones() -> No
     assert NAMES.last_revision_drop(there[:-1], there[-1]) == (ahead, at(1, 1))
 
 
-def test_some_made_while_the_clock_was_behind_go_in_their_turn() -> None:
+def test_backups_expire_by_revision_when_the_clock_was_behind() -> None:
     there = [at(8, 8), at(9, 9), at(1, 10), at(2, 11)]
     assert NAMES.surplus(there, at(3, 12), 4) == [at(8, 8)]
     assert not NAMES.last_revision_drop(there, at(3, 12))
 
 
-def test_two_clusters_with_one_prefix_keep_theirs() -> None:
+def test_two_clusters_with_one_prefix_delete_no_backups() -> None:
     there: list[str] = []
     for hour in range(0, 20, 2):
         for newest in (at(hour, 1000 + hour), at(hour + 1, hour)):
@@ -85,7 +85,7 @@ def test_two_clusters_with_one_prefix_keep_theirs() -> None:
     assert NAMES.last_revision_drop(there, at(20, 1020)) == (at(18, 1018), at(19, 18))
 
 
-def test_after_a_restore_the_former_ones_go_as_ever() -> None:
+def test_backups_from_before_a_restore_expire_normally() -> None:
     there = [at(1, 5), at(2, 6)]
     assert NAMES.surplus(there, at(3, 3 * 10**12), 2) == [at(1, 5)]
     assert not NAMES.last_revision_drop(there, at(3, 3 * 10**12))
@@ -105,7 +105,7 @@ def test_after_a_restore_the_former_ones_go_as_ever() -> None:
         "",
     ],
 )
-def test_what_is_not_of_this_series_stays(name: str) -> None:
+def test_unrelated_files_are_kept(name: str) -> None:
     assert NAMES.surplus([name, at(2)], at(3), 1) == [at(2)]
     assert NAMES.count([name, at(2)]) == 1
 
@@ -114,7 +114,7 @@ def test_a_prefix_is_no_pattern() -> None:
     assert Names("a.c").surplus([at(1, prefix="abc")], at(2, prefix="a.c"), 1) == []
 
 
-def test_unfinished_ones_of_yesterday_are_abandoned() -> None:
+def test_unfinished_files_older_than_a_day_are_abandoned() -> None:
     old, young = NAMES.unfinished(NOW - timedelta(hours=25)), NAMES.unfinished(NOW)
     foreign = Names("other").unfinished(NOW - timedelta(days=9))
     assert NAMES.abandoned([old, young, foreign, at(1)], NOW) == [old]

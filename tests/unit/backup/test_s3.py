@@ -20,14 +20,14 @@ from tests.unit.cli.backup.fake_node import FakeNode, serving
 KEYS = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
 
 
-def test_of_a_store_elsewhere() -> None:
+def test_access_to_a_custom_endpoint() -> None:
     access = access_of({**KEYS, "S3_ENDPOINT": "http://minio.svc:9000/"})
     assert (access.host, access.is_secure, access.region) == ("minio.svc:9000", False, "us-east-1")
     assert access.endpoint == "http://minio.svc:9000"
     assert access.keys == Keys("id", "secret")
 
 
-def test_of_aws() -> None:
+def test_access_to_aws() -> None:
     access = access_of({**KEYS, "S3_ENDPOINT": "", "AWS_SESSION_TOKEN": "token"})
     assert (access.host, access.is_secure, access.region) == ("s3.amazonaws.com", True, "")
     assert access.keys == Keys("id", "secret", "token")
@@ -35,14 +35,14 @@ def test_of_aws() -> None:
     assert access_of({**KEYS, "AWS_DEFAULT_REGION": "a", "AWS_REGION": "b"}).region == "b"
 
 
-def test_line_ends_of_secrets_are_not_meant() -> None:
+def test_trailing_newlines_are_stripped_from_secrets() -> None:
     """``echo secret | base64`` puts one there, and signatures would be wrong."""
     assert access_of({name: f"{value}\n" for name, value in KEYS.items()}).keys == Keys(
         "id", "secret"
     )
 
 
-def test_a_role() -> None:
+def test_access_with_a_role() -> None:
     told = {"AWS_WEB_IDENTITY_TOKEN_FILE": "/token", "AWS_ENDPOINT_URL_STS": "http://sts"}
     access = access_of(told)
     assert (access.keys, access.sts_endpoint) == (None, "http://sts")

@@ -56,7 +56,7 @@ def keep(bucket: FakeBucket, content: bytes, *, reads_back: bool = True) -> S3Ta
     return place
 
 
-def test_it_is_kept(backup: bytes) -> None:
+def test_a_backup_is_uploaded(backup: bytes) -> None:
     bucket = FakeBucket()
     keep(bucket, backup)
     assert bucket.objects == {NAME: backup}
@@ -80,7 +80,7 @@ def test_a_failed_cleanup_warns_of_an_unverified_object(backup: bytes) -> None:
     )
 
 
-def test_another_checksum_is_refused(backup: bytes) -> None:
+def test_another_checksum_is_rejected(backup: bytes) -> None:
     bucket = FakeBucket(etag="0" * 32)
     with pytest.raises(BackupError, match=f"has checksum {'0' * 32}, but [0-9a-f]{{32}} was"):
         keep(bucket, backup, reads_back=False)
@@ -110,7 +110,7 @@ def test_a_size_that_may_not_be_read_costs_no_backup(
     assert bucket.objects == {NAME: backup}
 
 
-def test_another_size_is_refused(backup: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_another_size_is_rejected(backup: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
     bucket = FakeBucket()
     monkeypatch.setattr(bucket, "size_bytes", lambda _name: 7)
     with pytest.raises(BackupError, match=f"has 7 bytes, but {len(backup)} bytes were stored"):

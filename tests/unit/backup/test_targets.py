@@ -86,7 +86,7 @@ def test_a_full_disk(fs: MemoryFileSystem, backup: bytes, operation: str) -> Non
     assert fs.names(PLACE) == []
 
 
-def test_a_disk_that_gives_back_something_else(fs: MemoryFileSystem, backup: bytes) -> None:
+def test_a_read_back_mismatch_fails_the_backup(fs: MemoryFileSystem, backup: bytes) -> None:
     def bad(name: str, path: Path) -> None:
         if name == "sync" and path.name == UNFINISHED:
             fs.replace(path, flipped(backup, 50))
@@ -114,7 +114,9 @@ def test_ctrl_c_leaves_nothing(fs: MemoryFileSystem, backup: bytes) -> None:
     assert fs.names(PLACE) == []
 
 
-def test_two_of_one_second_do_not_meet(fs: MemoryFileSystem, backup: bytes) -> None:
+def test_a_concurrent_backup_in_the_same_second_is_rejected(
+    fs: MemoryFileSystem, backup: bytes
+) -> None:
     fs.replace(PLACE / UNFINISHED, b"of another process")
     with pytest.raises(BackupError) as caught:
         keep(fs, backup)
@@ -122,7 +124,7 @@ def test_two_of_one_second_do_not_meet(fs: MemoryFileSystem, backup: bytes) -> N
     assert fs.read(PLACE / UNFINISHED) == b"of another process"
 
 
-def test_what_was_abandoned_makes_room_before_the_next(fs: MemoryFileSystem) -> None:
+def test_abandoned_files_are_removed_before_a_backup(fs: MemoryFileSystem) -> None:
     old = "kvorum-20200101T000000Z.unfinished"
     fs.replace(PLACE / old, b"")
     fs.replace(PLACE / "kvorum-29990101T000000Z.unfinished", b"")
@@ -156,7 +158,7 @@ def test_all_bytes_pass_in_order(backup: bytes, part: int, read: int) -> None:
     assert passed(backup, part=part, read=read) == backup
 
 
-def test_what_it_holds(backup: bytes) -> None:
+def test_the_verifying_stream_reports_the_content(backup: bytes) -> None:
     stream = VerifyingStream("b.snapshot", parts(backup, 99), len(backup), tell)
     assert stream.head.revision == 5
     while stream.read(99):
@@ -194,7 +196,7 @@ def test_nothing_may_follow(backup: bytes) -> None:
         passed(backup + b"!")
 
 
-def test_what_was_not_announced_is_not_kept(backup: bytes) -> None:
+def test_bytes_beyond_the_announced_length_are_rejected(backup: bytes) -> None:
     """Bytes beyond the announced length are not verified by anything."""
     with pytest.raises(SnapshotDamaged, match="follow"):
         passed(backup + b"!", announced=len(backup))

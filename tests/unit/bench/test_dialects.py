@@ -56,7 +56,7 @@ def test_puts_write_the_same_under_the_same_name() -> None:
     assert (plain(body["key"]), plain(body["value"])) == ("k/0000003", KEYS.value(3))
 
 
-def test_only_stale_gets_say_so() -> None:
+def test_only_stale_gets_request_stale_reads() -> None:
     assert parts(KvorumDialect().get("a"))[1] == "/key/a"
     assert parts(KvorumDialect().stale_get("a"))[1] == "/key/a?consistency=stale"
     assert "serializable" not in parts(EtcdDialect().get("a"))[2]

@@ -50,7 +50,7 @@ def test_h2load_s_report_is_read() -> None:
 
 
 @pytest.mark.parametrize("missing", ["finished in", "requests:", "status codes:", "data"])
-def test_a_report_that_reads_differently_is_refused(missing: str) -> None:
+def test_a_report_that_reads_differently_is_rejected(missing: str) -> None:
     with pytest.raises(ValueError, match="not understood"):
         parse_h2load(H2LOAD.replace(missing, "…"))
 

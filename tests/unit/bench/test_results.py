@@ -36,14 +36,16 @@ def test_rounds_that_do_not_match_leave_the_medians() -> None:
 
 
 @pytest.mark.parametrize(("ours", "theirs"), [([], [1.0]), ([1.0], []), ([1.0], [0.0])])
-def test_nothing_has_no_ratio(ours: list[float], theirs: list[float]) -> None:
+def test_missing_values_have_no_ratio(ours: list[float], theirs: list[float]) -> None:
     assert ratio(ours, theirs) is None
 
 
 @pytest.mark.parametrize(
     ("part", "expected"), [(0.5, 50), (0.99, 99), (0.991, 100), (1.0, 100), (0.0, 1)]
 )
-def test_a_share_is_the_smallest_value_that_covers_it(part: float, expected: int) -> None:
+def test_a_percentile_is_the_smallest_value_that_covers_its_share(
+    part: float, expected: int
+) -> None:
     assert share([float(value) for value in range(100, 0, -1)], part) == expected
 
 

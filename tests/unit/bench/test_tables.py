@@ -98,7 +98,7 @@ def test_only_what_stands_between_the_markers_is_replaced() -> None:
     assert replace_figures(written, FULL) == written
 
 
-def test_a_document_without_markers_is_refused() -> None:
+def test_a_document_without_markers_is_rejected() -> None:
     with pytest.raises(ValueError, match="figures: begin"):
         replace_figures("nothing", FULL)
 

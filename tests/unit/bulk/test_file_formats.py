@@ -74,13 +74,15 @@ class TestJson:
             ('{"a": 1}\n{}', 2, "unexpected text after the object"),
         ],
     )
-    def test_what_is_no_object(self, text: str, line: int, words: str) -> None:
+    def test_invalid_top_level_values_are_rejected_with_their_line(
+        self, text: str, line: int, words: str
+    ) -> None:
         with pytest.raises(Unreadable) as caught:
             read(text, "json")
         assert caught.value.line == line
         assert words in str(caught.value)
 
-    def test_deep_nesting_is_refused(self) -> None:
+    def test_deep_nesting_is_rejected(self) -> None:
         with pytest.raises(Unreadable):
             read('{"a": ' + "[" * 100_000 + "]" * 100_000 + "}", "json")
 
@@ -115,7 +117,7 @@ class TestLines:
             '{"key": "a", "value": 1} x',
         ],
     )
-    def test_a_wrong_line_does_not_keep_the_others(self, line: str) -> None:
+    def test_an_invalid_line_does_not_stop_the_others(self, line: str) -> None:
         wrong, entry = read(f'{line}\n{{"key": "b", "value": 2}}\n', "jsonl")
         assert isinstance(wrong, InvalidEntry)
         assert (wrong.line, entry) == (1, Entry(2, "b", b"2"))
@@ -179,7 +181,7 @@ class TestLines:
             ('"value": 8080, "flags": 0', "its value is not Base64"),
         ],
     )
-    def test_what_would_be_lost_is_refused(self, members: str, words: str) -> None:
+    def test_unsupported_fields_are_rejected(self, members: str, words: str) -> None:
         [wrong] = read(f'{{"key": "a", {members}}}', "jsonl")
         assert isinstance(wrong, InvalidEntry)
         assert words in wrong.reason
@@ -227,7 +229,7 @@ class TestPrinted:
         assert [json.loads(entry.raw) for entry in found] == [{"b": [1, '}\\"']}, []]
         assert found[0].line == 1
 
-    def test_one_without_an_end_does_not_keep_the_others(self) -> None:
+    def test_a_truncated_entry_does_not_stop_the_others(self) -> None:
         first, second = (json.dumps(entry, indent=2) for entry in ENTRIES)
         cut, entry = read(f"{first[:-4]}\n{second}", "jsonl")
         assert isinstance(cut, InvalidEntry)
@@ -260,7 +262,7 @@ class TestPrinted:
             ('{"key": "YQ==", "value": "", "mod_revision": 1}', Content.ENTRIES),
         ],
     )
-    def test_what_a_text_holds(self, text: str, content: Content) -> None:
+    def test_content_is_classified(self, text: str, content: Content) -> None:
         assert content_of(text) is content
 
 
@@ -540,7 +542,7 @@ class TestWhatAFormatCannotSay:
             ),
         ],
     )
-    def test_is_refused_by_name(self, one: KeyValue, form: str, words: str) -> None:
+    def test_the_error_names_the_key(self, one: KeyValue, form: str, words: str) -> None:
         with pytest.raises(BulkError) as caught:
             list(lines_of([one], form))
         assert str(caught.value).startswith(words)

@@ -36,18 +36,18 @@ def shapes(found: Iterable[Batch]) -> list[tuple[int, str]]:
 
 
 class TestBatches:
-    def test_of_a_number(self) -> None:
+    def test_are_limited_by_count(self) -> None:
         assert shapes(batches(entries(*"abcde"), 2)) == [(0, "ab"), (2, "cd"), (4, "e")]
 
     def test_no_key_twice(self) -> None:
         assert shapes(batches(entries(*"abacc"), 9)) == [(0, "ab"), (2, "ac"), (4, "c")]
 
-    def test_of_a_size(self) -> None:
+    def test_are_limited_by_size(self) -> None:
         large = b"x" * (BATCH_BYTES_MAX // 2)
         given_ = [(at, Entry(at, str(at), large)) for at in range(3)]
         assert shapes(batches(given_, 9)) == [(0, "0"), (1, "1"), (2, "2")]
 
-    def test_of_nothing(self) -> None:
+    def test_no_entries_give_no_batch(self) -> None:
         assert shapes(batches([], 9)) == []
 
     @given(st.lists(st.sampled_from("abcd")), st.integers(1, 5))
@@ -116,19 +116,19 @@ class Kit:
 
 class TestImporter:
     @pytest.mark.parametrize("parallel", [1, 2, 5])
-    def test_the_last_of_a_key_stays(self, parallel: int) -> None:
+    def test_the_last_value_of_a_repeated_key_wins(self, parallel: int) -> None:
         kit = Kit(FakeClient(), parallel=parallel)
         keys = [str(at % 5) for at in range(100)]
         kit.run(keys)
         assert kit.client.store == {str(at % 5): str(at) for at in range(95, 100)}
         assert (kit.state.done, kit.state.imported, kit.state.failed) == (100, 100, 0)
 
-    def test_no_more_at_once_than_allowed(self) -> None:
+    def test_concurrency_is_limited(self) -> None:
         kit = Kit(FakeClient(), parallel=3)
         kit.run([str(at) for at in range(100)], count_max=1)
         assert 1 <= kit.client.most_at_once <= 3
 
-    def test_what_is_refused_is_found_in_its_batch(self) -> None:
+    def test_rejected_entries_are_found_by_bisection(self) -> None:
         refused = {key: InvalidRequest(f"no {key}") for key in ("3", "60")}
         kit = Kit(FakeClient(**refused))
         kit.run([str(at) for at in range(64)], count_max=32)
@@ -141,7 +141,9 @@ class TestImporter:
         assert kit.client.requests < 30
 
     @pytest.mark.parametrize("error", [Full("full"), NotSignedIn("who?"), Unavailable("nobody")])
-    def test_what_concerns_all_ends_it(self, error: ClientError) -> None:
+    def test_a_general_error_stops_the_import_and_saves_the_position(
+        self, error: ClientError
+    ) -> None:
         kit = Kit(FakeClient(**{"50": error}), parallel=1)
         with pytest.raises(type(error)):
             kit.run([str(at) for at in range(100)], count_max=1)
@@ -149,7 +151,7 @@ class TestImporter:
         assert kit.client.is_closed
         assert kit.saved[-1] == kit.state.done == 50
 
-    def test_what_is_done_is_counted_from_the_start_without_a_hole(self) -> None:
+    def test_the_position_never_passes_an_unfinished_batch(self) -> None:
         """A slow batch delays the progress count, but not the other batches."""
         release = threading.Event()
 
@@ -176,14 +178,14 @@ class TestImporter:
 
 
 class TestState:
-    def test_there_and_back(self, tmp_path: Path) -> None:
+    def test_round_trip(self, tmp_path: Path) -> None:
         state = ImportState(JOB, 7, 6, 1, [Failure(3, "no", "k")])
         save_state(tmp_path / "s", state)
         save_state(tmp_path / "s", state)
         assert load_state(tmp_path / "s", JOB) == state
         assert [one.name for one in tmp_path.iterdir()] == ["s"]
 
-    def test_none(self, tmp_path: Path) -> None:
+    def test_a_missing_file_gives_a_fresh_state(self, tmp_path: Path) -> None:
         assert load_state(tmp_path / "s", JOB) == ImportState(JOB)
 
     @pytest.mark.parametrize(
@@ -196,7 +198,9 @@ class TestState:
             (Job(1, 2, "", "jsonl", "d"), "another cluster"),
         ],
     )
-    def test_of_another_import(self, tmp_path: Path, other: Job, words: str) -> None:
+    def test_the_state_of_another_import_is_rejected(
+        self, tmp_path: Path, other: Job, words: str
+    ) -> None:
         save_state(tmp_path / "s", ImportState(JOB, done=3))
         with pytest.raises(BulkError, match=words):
             load_state(tmp_path / "s", other)

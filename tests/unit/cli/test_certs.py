@@ -30,7 +30,7 @@ def handshake(server: ssl.SSLContext, client: ssl.SSLContext, name: str) -> ssl.
     return ours
 
 
-def test_nodes_and_users_know_each_other_by_them(tmp_path: Path) -> None:
+def test_generated_certificates_work_for_mutual_tls(tmp_path: Path) -> None:
     directory = tmp_path / "new" / "certs"
     certs(directory, "--host", "kv.example,*.pods.example", "--host", "10.1.2.3")
     certs(directory, "--user", "alice")
@@ -56,7 +56,7 @@ def test_a_renewal_keeps_the_ca_and_the_hosts(tmp_path: Path) -> None:
     assert (tmp_path / "tls.crt").read_bytes() != before
 
 
-def test_keys_are_for_their_owner_alone(tmp_path: Path) -> None:
+def test_private_keys_are_readable_only_by_their_owner(tmp_path: Path) -> None:
     certs(tmp_path)
     modes = {path.name: path.stat().st_mode & 0o077 for path in tmp_path.iterdir()}
     assert {name for name, mode in modes.items() if not mode} == {"ca.key", "tls.key"}
@@ -95,7 +95,7 @@ def test_an_incomplete_ca_is_not_replaced(tmp_path: Path) -> None:
         ("--user", "alice", "--host", "kv.example"),
     ],
 )
-def test_what_makes_no_sense_is_refused(tmp_path: Path, words: tuple[str, ...]) -> None:
+def test_invalid_options_are_a_usage_error(tmp_path: Path, words: tuple[str, ...]) -> None:
     certs(tmp_path, *words, code=2)
     assert not list(tmp_path.iterdir())
 

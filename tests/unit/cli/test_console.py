@@ -47,7 +47,7 @@ def test_a_closed_stream(closed: str) -> None:
     assert (ran.returncode, ran.stderr) == (0, "")
 
 
-def test_what_an_encoding_lacks_is_written_as_json_has_it() -> None:
+def test_unencodable_characters_are_printed_as_json_escapes() -> None:
     """A value meant for programs causes an error instead."""
     text = "printed \U0001f600 \xfc"
     program = (

@@ -28,7 +28,7 @@ def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     return {"DATA_DIR": str(tmp_path), "KVORUM_ENDPOINT": ENDPOINT}
 
 
-def test_a_login_counts_on_a_nodes_machine(environ: dict[str, str]) -> None:
+def test_a_saved_login_takes_precedence_over_the_admin_socket(environ: dict[str, str]) -> None:
     socket = Credentials(socket_file=str(Path(environ["DATA_DIR"]) / ADMIN_SOCKET))
     assert credentials_of(parse(["user", "list"], environ)) == socket
     Logins().keep([ENDPOINT], "kvt_1")
@@ -95,7 +95,7 @@ def test_login_commands_do_not_use_the_admin_socket(environ: dict[str, str], com
     assert parse([command], environ).endpoint == (ENDPOINT,)
 
 
-def test_a_certificate_that_is_named_comes_before_a_login(environ: dict[str, str]) -> None:
+def test_a_certificate_option_takes_precedence_over_a_saved_login(environ: dict[str, str]) -> None:
     by_option = ["--cert", "a.crt", "user", "list"]
     assert credentials_of(parse(by_option, environ)) == Credentials()
     Logins().keep([ENDPOINT], "kvt_1")

@@ -43,10 +43,10 @@ def exported(monkeypatch: pytest.MonkeyPatch, outage_s: float, *options: str, co
     return CommandLine("http://a:1")("export", *options, code=code)
 
 
-def test_it_outlasts_a_restart(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_export_outlasts_a_node_restart(monkeypatch: pytest.MonkeyPatch) -> None:
     ran = exported(monkeypatch, 40, code=Exit.DONE)
     assert [item["key"] for item in ran.json_lines] == ["a", "b"]
 
 
-def test_the_user_decides_for_how_long(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_timeout_option_limits_the_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     exported(monkeypatch, 40, "--timeout", "20s", code=Exit.UNAVAILABLE)

@@ -46,7 +46,7 @@ def test_a_range(monkeypatch: pytest.MonkeyPatch, end: httpx.Response, code: int
     assert ("--request-id" in err) is (code == Exit.UNKNOWN)
 
 
-def test_a_range_for_programs(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_partly_deleted_range_is_reported_in_json(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(part(6), last=NOBODY))
     err = run("del", "--all", "-o", "json", "--timeout", "1s", code=Exit.FAILED).err
     told = json.loads(err)

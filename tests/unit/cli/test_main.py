@@ -136,7 +136,7 @@ def test_wrong_usage_as_json(line: str, error: str, capsys: pytest.CaptureFixtur
 @pytest.mark.parametrize(
     "line", ["ls --limit 0 -o json -o table", "ls --limit 0 -o", "lock --ttl 0 a -- x -o json"]
 )
-def test_wrong_usage_in_words(line: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_wrong_usage_as_text(line: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(line.split())
     assert capsys.readouterr().err.startswith("usage: kvorum ")
@@ -226,7 +226,9 @@ def test_help_loads_neither_grpc_nor_the_web_framework() -> None:
         ("transfer -o xml", "invalid choice: 'xml'"),
     ],
 )
-def test_wrong_questions(line: str, words: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_arguments_are_a_usage_error(
+    line: str, words: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     with pytest.raises(SystemExit) as caught:
         main(line.split())
     assert caught.value.code == 2

@@ -47,7 +47,7 @@ def test_the_table_is_aligned() -> None:
     )
 
 
-def test_a_follower_says_that_it_does_not_know() -> None:
+def test_a_follower_table_notes_that_state_and_lag_are_unknown() -> None:
     text = member_table(answer(member(2, active=None, lag=None), is_leader=False, is_joint=True))
     assert "localhost:8002  Node-2  voter  -      -\n" in text
     assert text.endswith(
@@ -57,7 +57,7 @@ def test_a_follower_says_that_it_does_not_know() -> None:
     )
 
 
-def test_without_a_leader_that_is_said() -> None:
+def test_the_table_notes_an_unknown_leader() -> None:
     text = member_table(answer(member(2), is_leader=False, leader_id=""))
     assert "state and lag are known only to the leader (unknown; see /readyz)" in text
 
@@ -76,7 +76,7 @@ def test_how_many_may_fail(count: int, words: str) -> None:
     assert voters_of(answer(*voters, learner)) == words
 
 
-def test_after_adding_comes_starting_and_promoting() -> None:
+def test_adding_a_member_prints_how_to_start_and_promote_it() -> None:
     new = member(6, id="localhost:8006#1f", role="learner")
     text = learner_instructions(new, answer(member(1), new))
     assert "SELF_ADDRESS=localhost:8006 " in text
@@ -88,7 +88,7 @@ def test_after_adding_comes_starting_and_promoting() -> None:
 @pytest.mark.parametrize(
     ("first", "warned"), [("localhost:8001", True), ("[::1]:8001", True), ("node1:8001", False)]
 )
-def test_a_node_elsewhere_cannot_call_one_at_localhost(first: str, warned: bool) -> None:
+def test_adding_a_remote_node_to_a_localhost_cluster_warns(first: str, warned: bool) -> None:
     new = member(2, id="node2:8001#5", address="node2:8001", role="learner")
     text = learner_instructions(new, answer(member(1, id=first, address=first), new))
     assert (f"cannot reach {first}." in text) is warned

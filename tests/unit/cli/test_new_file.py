@@ -80,7 +80,7 @@ def test_an_interrupt_leaves_only_the_old_file(fs: MemoryFileSystem) -> None:
     assert (fs.names(PLACE), fs.read(FILE)) == ([FILE.name], OLD)
 
 
-def test_two_at_a_time_do_not_meet(fs: MemoryFileSystem) -> None:
+def test_concurrent_writers_use_separate_temporary_files(fs: MemoryFileSystem) -> None:
     with written(fs, FILE, [NEW]), written(fs, FILE, [b"of the other"]):
         assert len(fs.names(PLACE)) == 3
     assert fs.read(FILE) == NEW
@@ -121,7 +121,7 @@ def test_a_link_is_followed_even_to_what_is_not_there_yet(tmp_path: Path) -> Non
         (errno.EIO, ""),
     ],
 )
-def test_what_to_do(number: int, hint: str) -> None:
+def test_write_errors_come_with_advice(number: int, hint: str) -> None:
     failed = cannot_write(FILE, OSError(number, os.strerror(number)))
     assert str(failed) == f"{FILE} cannot be written: {os.strerror(number)}"
     assert hint in failed.hint

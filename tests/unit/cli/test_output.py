@@ -94,7 +94,7 @@ def test_an_error_takes_one_or_two_lines(error: ClientError | CommandFailed, lin
     assert len(text.splitlines()) == lines
 
 
-def test_what_a_condition_met_may_be_forgotten() -> None:
+def test_a_failed_condition_may_have_no_revision() -> None:
     problem = Problem(412, "precondition-failed", "the key had changed")
     forgotten = PreconditionFailed("x", problem=problem)
     assert told(forgotten, as_json=False) == "kvorum: condition not met: the key had changed\n"
@@ -267,7 +267,7 @@ def test_an_interrupt_at_any_moment_of_a_wait() -> None:
     assert moment > 3, "there are some moments"
 
 
-def test_what_another_thread_gives_ends_one_wait() -> None:
+def test_each_notification_ends_one_wait() -> None:
     notice = InterruptibleEvent()
     threading.Thread(target=notice.set).start()
     assert notice.wait(60)

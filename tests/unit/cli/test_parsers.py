@@ -56,7 +56,7 @@ def test_options_are_accepted_before_and_after_the_command() -> None:
     assert (before.output, before.timeout) == (after.output, after.timeout) == ("json", 2.0)
 
 
-def test_what_stands_after_the_command_wins() -> None:
+def test_an_option_after_the_command_wins() -> None:
     line = ["--endpoint", "a:1", "transfer", "--endpoint", "b:2,c:3"]
     assert parse(line, {}).endpoint == ("http://b:2", "http://c:3")
 
@@ -149,7 +149,7 @@ class TestOptionsAnywhere:
         assert (found.value, found.ttl) == ("--ttl", None)
 
     @pytest.mark.parametrize("line", ["put a b --ttl", "put a b --tt 5s", "put a b c", "put"])
-    def test_what_is_wrong_stays_wrong(self, line: str) -> None:
+    def test_invalid_arguments_are_still_rejected(self, line: str) -> None:
         with pytest.raises(SystemExit) as caught:
             parse(line.split(), {})
         assert caught.value.code == 2

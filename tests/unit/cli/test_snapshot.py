@@ -55,7 +55,9 @@ def tell(done: int) -> None:
 
 
 class TestSave:
-    def test_it_is_named_once_it_is_sound(self, backup: Path, tmp_path: Path) -> None:
+    def test_the_file_gets_its_name_only_after_verification(
+        self, backup: Path, tmp_path: Path
+    ) -> None:
         content, target = backup.read_bytes(), tmp_path / "copy"
 
         def parts() -> Iterator[bytes]:
@@ -133,7 +135,7 @@ class TestSaveCommand:
         assert run.code == 5
         assert not list(tmp_path.iterdir())
 
-    def test_a_silent_node_is_passed_over(self, backup: Path, tmp_path: Path) -> None:
+    def test_a_silent_node_is_skipped(self, backup: Path, tmp_path: Path) -> None:
         target = tmp_path / "copy"
         with (
             socket.create_server(("127.0.0.1", 0)) as silent,
@@ -168,14 +170,14 @@ class TestSaveCommand:
 
 
 class TestStatus:
-    def test_it_says_what_is_in_it(self, backup: Path) -> None:
+    def test_status_describes_the_content(self, backup: Path) -> None:
         run = kvorum(f"snapshot status {backup}")
         assert (run.code, run.err) == (0, "")
         assert "revision            5" in run.out
         assert "voters              x:1" in run.out
         assert run.out.endswith("verified: every block was read and loaded\n")
 
-    def test_for_programs(self, backup: Path) -> None:
+    def test_json_output(self, backup: Path) -> None:
         told = json.loads(kvorum(f"-o json snapshot status {backup}").out)
         assert (told["clusterId"], told["keys"], told["leases"]) == ("old", 5, 1)
         assert told["sizeBytes"] == backup.stat().st_size
@@ -187,7 +189,7 @@ class TestStatus:
         assert run.err.startswith(f"kvorum: {backup}: damaged near byte")
 
     @pytest.mark.parametrize("content", [b"", b"#!/bin/sh\n" * 20])
-    def test_another_file_is_called_that(self, backup: Path, content: bytes) -> None:
+    def test_a_foreign_file_is_rejected(self, backup: Path, content: bytes) -> None:
         backup.write_bytes(content)
         run = kvorum(f"snapshot status {backup}")
         assert run.code == 1
@@ -255,7 +257,9 @@ class TestRestore:
         assert (run.code, "is for another backup" in run.err) == (1, True)
         assert not (tmp_path / "2").exists()
 
-    def test_an_id_that_is_none(self, backup: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    def test_an_invalid_restore_id_is_rejected(
+        self, backup: Path, capsys: pytest.CaptureFixture[str]
+    ) -> None:
         with pytest.raises(SystemExit):
             kvorum(f"snapshot restore {backup} --restore-id 00f6d36cc4e07076")
         told = capsys.readouterr().err
@@ -295,7 +299,7 @@ class TestRestore:
         opened = kvorum(f"{line} {tmp_path}/two --without-users").err
         assert "--without-users disables it" in opened if mode is Mode.ON else opened == ""
 
-    def test_alone_it_is_for_serve_without_settings(
+    def test_the_defaults_match_serve_without_settings(
         self, backup: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.chdir(tmp_path)
@@ -304,12 +308,12 @@ class TestRestore:
         assert "--restore-id" not in run.out
         assert (tmp_path / "kvorum-data" / "identity.json").exists()
 
-    def test_half_a_cluster_is_refused(self, backup: Path) -> None:
+    def test_half_a_cluster_is_rejected(self, backup: Path) -> None:
         run = kvorum(f"snapshot restore {backup} --other-nodes b:1")
         assert run.code == 2
         assert "SELF_ADDRESS is missing, but OTHER_NODES is set" in run.err
 
-    def test_data_that_are_there_stay(self, backup: Path, tmp_path: Path) -> None:
+    def test_a_non_empty_directory_is_rejected(self, backup: Path, tmp_path: Path) -> None:
         (tmp_path / "one").mkdir()
         (tmp_path / "one" / "thesis.tex").touch()
         run = kvorum(f"snapshot restore {backup} --data-dir {tmp_path}/one")
@@ -330,7 +334,7 @@ class TestRestore:
         assert not (tmp_path / "one").exists()
 
     @pytest.mark.parametrize("bump", ["-1", "much", "9" * 16])
-    def test_a_bump_that_is_none(
+    def test_an_invalid_revision_bump_is_rejected(
         self, bump: str, backup: Path, capsys: pytest.CaptureFixture[str]
     ) -> None:
         with pytest.raises(SystemExit):

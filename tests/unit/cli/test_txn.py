@@ -27,7 +27,7 @@ def then(line: str) -> object:
 EQUALS_ZERO = {"op": "=", "value": 0}
 
 
-def test_all_of_it() -> None:
+def test_a_complete_transaction() -> None:
     text = """
     # move 30 from a to b
     if account/a = 50
@@ -137,7 +137,7 @@ def test_numbers_lose_no_digits() -> None:
         'put a {"b": 1} c',
     ],
 )
-def test_a_value_takes_in_nothing_else(line: str) -> None:
+def test_text_after_a_value_is_rejected(line: str) -> None:
     with pytest.raises(TxnSyntaxError, match="line 1: unexpected text after the value"):
         parse_txn(f"{line}\nget x")
 
@@ -168,7 +168,7 @@ def test_a_value_takes_in_nothing_else(line: str) -> None:
         ('get "a', "line 1:"),
     ],
 )
-def test_what_is_wrong_is_said_with_its_line(text: str, words: str) -> None:
+def test_syntax_errors_name_their_line(text: str, words: str) -> None:
     with pytest.raises(TxnSyntaxError) as caught:
         parse_txn(text)
     assert words in str(caught.value)

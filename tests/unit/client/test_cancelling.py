@@ -88,14 +88,14 @@ def claims(cluster: FakeCluster) -> int:
     ],
     ids=["lease", "lock", "election"],
 )
-async def test_a_block_that_is_given_up_ends_its_lease(
+async def test_cancelling_a_block_revokes_its_lease(
     cluster: FakeCluster, client: AsyncClient, block: Callable[[AsyncClient], Block]
 ) -> None:
     await give_up_within(block(client))
     await until(lambda: not cluster.leases)
 
 
-async def test_a_lock_that_is_given_up_is_free_though_its_lease_lives(
+async def test_cancelling_a_lock_releases_it_under_a_shared_lease(
     cluster: FakeCluster, client: AsyncClient
 ) -> None:
     async with client.lease(60) as kept:
@@ -117,7 +117,7 @@ async def test_a_cancelled_waiter_leaves_the_queue(
         await until(lambda: len(cluster.leases) == 2)
 
 
-async def test_a_lease_that_is_given_up_while_it_is_granted_ends(
+async def test_a_lease_cancelled_during_its_grant_is_revoked(
     cluster: FakeCluster, network: Network, client: AsyncClient
 ) -> None:
     network.is_open.clear()
@@ -129,7 +129,7 @@ async def test_a_lease_that_is_given_up_while_it_is_granted_ends(
     await until(lambda: not cluster.leases)
 
 
-async def test_one_cancellation_as_the_block_ends_is_survived(
+async def test_cleanup_survives_a_cancellation_at_the_end_of_the_block(
     cluster: FakeCluster, network: Network, client: AsyncClient
 ) -> None:
     async def work() -> None:
@@ -145,7 +145,7 @@ async def test_one_cancellation_as_the_block_ends_is_survived(
     await until(lambda: not cluster.leases)
 
 
-async def test_a_lock_is_not_taken_again_before_it_is_given_back(
+async def test_a_lock_is_not_reacquired_before_its_release_completes(
     cluster: FakeCluster, network: Network, client: AsyncClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise the pending release would end the new acquisition, which has the same lease."""
@@ -164,7 +164,7 @@ async def test_a_lock_is_not_taken_again_before_it_is_given_back(
         await lock.release()
 
 
-async def test_a_client_that_is_given_up_too_gives_everything_back(
+async def test_a_cancelled_client_releases_everything(
     cluster: FakeCluster, network: Network
 ) -> None:
     client = network.client()
@@ -181,7 +181,7 @@ async def test_a_client_that_is_given_up_too_gives_everything_back(
     assert cluster.leases == {}
 
 
-async def test_a_client_closes_though_nothing_can_be_given_back(
+async def test_a_client_closes_even_if_cleanup_hangs(
     network: Network, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(connections, "CLEANUP_TIMEOUT_S", 0.01)
@@ -196,7 +196,7 @@ async def test_a_client_closes_though_nothing_can_be_given_back(
     assert not caplog.messages
 
 
-def test_a_loop_that_ends_lets_it_be_given_back(node: EchoServer) -> None:
+def test_cleanup_completes_before_the_loop_ends(node: EchoServer) -> None:
     client = AsyncClient(node.url)
 
     async def main() -> None:
@@ -206,7 +206,7 @@ def test_a_loop_that_ends_lets_it_be_given_back(node: EchoServer) -> None:
     assert node.cluster.leases == {}
 
 
-def test_a_loop_ends_though_nothing_can_be_given_back(
+def test_a_loop_ends_even_if_cleanup_hangs(
     cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(connections, "CLEANUP_TIMEOUT_S", 0.01)
@@ -222,7 +222,7 @@ def test_a_loop_ends_though_nothing_can_be_given_back(
     assert not caplog.messages
 
 
-async def test_a_watch_that_is_given_up_closes_its_connection() -> None:
+async def test_a_cancelled_watch_closes_its_connection() -> None:
     class Slow(Pieces):
         async def aclose(self) -> None:
             await asyncio.sleep(0)

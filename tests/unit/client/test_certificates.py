@@ -42,7 +42,7 @@ def server_context(authority: Authority, own: PairFiles | None = None) -> ssl.SS
     return context
 
 
-async def test_calls_and_watches_show_the_new_one(
+async def test_calls_and_watches_use_a_renewed_certificate(
     kind: str, node: EchoServer, authority: Authority, own: PairFiles
 ) -> None:
     node.socket = server_context(authority).wrap_socket(node.socket, server_side=True)
@@ -154,7 +154,7 @@ def shown(context: ssl.SSLContext, authority: Authority) -> str:
     return str((server.getpeercert() or {})["serialNumber"])
 
 
-def test_half_a_pair_changes_nothing(
+def test_a_half_renewed_key_pair_keeps_the_old_certificate(
     authority: Authority, own: PairFiles, caplog: pytest.LogCaptureFixture
 ) -> None:
     renew(own, authority.user("alice"))

@@ -94,7 +94,7 @@ async def test_keys_travel_unharmed(kind: str) -> None:
     ]
 
 
-async def test_what_a_put_says(kind: str) -> None:
+async def test_put_options_become_the_right_request(kind: str) -> None:
     log = Log(lambda _: ok(revision=9, requestId="r", previous=None))
     async with entered(make_client(kind, log)) as client:
         result = await settled(client.put("k", {"x": [1, None]}, ttl_s=1.5, previous=True))
@@ -146,7 +146,9 @@ async def test_accessing_an_unavailable_previous_value_raises(kind: str) -> None
         {"value": 1, "request_id": "x" * 129},
     ],
 )
-async def test_nonsense_is_refused_before_it_is_sent(kind: str, arguments: dict[str, Any]) -> None:
+async def test_invalid_arguments_are_rejected_before_sending(
+    kind: str, arguments: dict[str, Any]
+) -> None:
     log = Log(lambda _: written())
     async with entered(make_client(kind, log)) as client:
         with pytest.raises(InvalidRequest):
@@ -286,7 +288,7 @@ async def test_keys_alone_have_no_value(kind: str) -> None:
             found.value  # noqa: B018  # reading it is the point
 
 
-async def test_deleting_everything_has_to_be_said(kind: str) -> None:
+async def test_deleting_all_keys_must_be_explicit(kind: str) -> None:
     log = Log(lambda _: ok(deleted=3, more=False, revision=5, requestId="r"))
     async with entered(make_client(kind, log)) as client:
         for arguments in ({}, {"prefix": ""}, {"prefix": "x", "everything": True}):
@@ -350,7 +352,7 @@ async def test_a_batch(kind: str) -> None:
     assert log.requests[0].url.path == "/batch"
 
 
-async def test_an_outcome_of_an_earlier_request_says_so(kind: str) -> None:
+async def test_a_replayed_outcome_is_marked(kind: str) -> None:
     fields = {"revision": 1, "requestId": "r", "changed": 1, "deleted": 1, "succeeded": True}
 
     def handler(request: httpx.Request) -> httpx.Response:
@@ -374,7 +376,7 @@ async def test_an_outcome_of_an_earlier_request_says_so(kind: str) -> None:
             assert caught.value.replayed is (request_id == "again")
 
 
-async def test_a_lock_that_is_taken_says_so(kind: str) -> None:
+async def test_a_held_lock_raises_taken(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if request.url.path == "/leases":
             return ok(id=json.loads(request.content)["id"], ttlSeconds=10, revision=1)
@@ -390,14 +392,14 @@ async def test_a_lock_that_is_taken_says_so(kind: str) -> None:
     assert log.requests[-1].url.path.startswith("/leases/")
 
 
-async def test_a_closed_client_says_so(kind: str) -> None:
+async def test_a_closed_client_raises_client_closed(kind: str) -> None:
     client = make_client(kind, lambda _: written())
     await settled(client.close())
     with pytest.raises(ClientClosed):
         await settled(client.put("k", 1))
 
 
-async def test_a_call_that_the_closing_overtakes_says_so_too(kind: str) -> None:
+async def test_a_call_that_races_with_close_raises_client_closed(kind: str) -> None:
     client = make_client(kind, lambda _: written())
     await settled(client._adapter.close())
     client._state.closed.set() if kind == "sync" else await client._state.end()

@@ -17,7 +17,7 @@ def classes(base: type[ClientError] = ClientError) -> Iterator[type[ClientError]
 
 
 @pytest.mark.parametrize("kind", dict.fromkeys(classes()))
-def test_they_pass_from_one_process_to_another(kind: type[ClientError]) -> None:
+def test_errors_can_be_pickled_and_copied(kind: type[ClientError]) -> None:
     problem = Problem(409, "conflict", "why", fields={"modRevision": 7})
     error = kind("why", problem=problem)
     error.reasons = {"http://a": "timed out"}
@@ -28,7 +28,7 @@ def test_they_pass_from_one_process_to_another(kind: type[ClientError]) -> None:
         assert vars(again) == vars(error)
 
 
-def test_none_shares_what_it_was_not_given() -> None:
+def test_errors_share_no_mutable_defaults() -> None:
     first, second = ClientError("a"), Compacted("b")
     assert first.reasons is not second.reasons
     assert errors.Problem(500, "", "").fields == {}

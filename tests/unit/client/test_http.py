@@ -37,11 +37,11 @@ def test_a_body_has_its_length() -> None:
         ("http://straße.example", ("xn--strae-oqa.example", 80, False, "xn--strae-oqa.example")),
     ],
 )
-def test_an_endpoint_is_somewhere(endpoint: str, place: tuple[object, ...]) -> None:
+def test_an_endpoint_is_parsed_into_its_origin(endpoint: str, place: tuple[object, ...]) -> None:
     assert parse_origin(endpoint) == place
 
 
-def test_addresses_of_one_kind_are_mixed_and_kinds_are_not() -> None:
+def test_addresses_are_shuffled_within_each_family() -> None:
     found = [(kind, 1, 6, "", number) for kind in (10, 2) for number in range(3)]
     orders = [order_addresses(found, None) for _ in range(200)]
     assert {order[0][4] for order in orders} == {0, 1, 2}

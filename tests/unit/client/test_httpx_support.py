@@ -16,7 +16,7 @@ from kvorum.client.retry import Send
         ("https://[::1]:8081", "::1"),
     ],
 )
-def test_the_certificate_is_to_be_for_the_host_as_dns_has_it(endpoint: str, name: str) -> None:
+def test_sni_uses_the_dns_form_of_the_host(endpoint: str, name: str) -> None:
     call: Call[Response] = Call("watch", "GET", "/watch", lambda answer: answer, is_stream=True)
     with httpx.Client() as client:
         request = build_request(client, Send(endpoint, call, 1.0, 1.0, 1.0), ())

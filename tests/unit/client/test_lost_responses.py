@@ -120,7 +120,7 @@ async def test_no_write_is_repeated_after_a_long_sleep_of_the_machine(
 
 
 @pytest.mark.parametrize("is_out", [False, True])
-async def test_a_claim_that_comes_after_the_release_claims_nothing(
+async def test_a_delayed_acquire_after_the_release_holds_nothing(
     kind: str, monkeypatch: pytest.MonkeyPatch, *, is_out: bool
 ) -> None:
     """The lease stays alive, so the lock would never be released again."""

@@ -99,7 +99,7 @@ async def test_few_connections_are_made_at_a_time(kind: str, node: EchoServer, g
     await settled(client.close())
 
 
-async def test_one_connection_that_fails_is_one_call_s_affair(
+async def test_a_failed_connection_fails_only_one_call(
     kind: str, node: EchoServer, gate: Gate
 ) -> None:
     gate.failures = [ConnectionResetError("reset")]

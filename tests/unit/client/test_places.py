@@ -269,7 +269,7 @@ def test_a_loop_may_be_closed_with_a_lease_in_it(
     assert lost.is_set()
 
 
-def test_a_closed_client_leaves_the_loop_nothing_to_do(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_closed_client_schedules_nothing_on_its_loop(monkeypatch: pytest.MonkeyPatch) -> None:
     client = AsyncClient("http://a", transport=Answering())
     loop = asyncio.new_event_loop()
     loop.run_until_complete(client.value("k"))
@@ -288,7 +288,7 @@ def test_a_transport_follows_the_client_from_loop_to_loop(node: EchoServer) -> N
         assert [asyncio.run(client.value(name)) for name in ("one", "two")] == ["one", "two"]
 
 
-def test_a_transport_with_connections_stays_where_it_is_used(node: EchoServer) -> None:
+def test_a_pooled_transport_cannot_move_to_another_loop_or_process(node: EchoServer) -> None:
     client = AsyncClient(node.url, transport=httpx.AsyncHTTPTransport())
 
     async def read() -> None:
@@ -302,7 +302,7 @@ def test_a_transport_with_connections_stays_where_it_is_used(node: EchoServer) -
         assert "one client per process" in in_fork(lambda: threads.value("child"))
 
 
-def test_a_fork_can_leave_what_needs_the_transport_of_its_parent(node: EchoServer) -> None:
+def test_a_fork_can_exit_a_watch_that_uses_the_transport_of_its_parent(node: EchoServer) -> None:
     client = Client(node.url, transport=httpx.HTTPTransport())
     with client, client.watch(prefix="") as changes:
         assert next(changes).revision == 1

@@ -76,7 +76,9 @@ async def test_a_rejected_token_is_renewed(kind: str, start: Any) -> None:
     [(WHOLE, None), (WHOLE.replace(b"\r\n\r\n", b"\r\nconnection: close\r\n\r\n", 1), b"")],
     ids=["closed", "to be closed"],
 )
-async def test_one_that_a_node_ended_is_not_used_again(kind: str, end: Any, start: Any) -> None:
+async def test_a_connection_closed_by_the_node_is_not_reused(
+    kind: str, end: Any, start: Any
+) -> None:
     node = start(end, (WHOLE,))
     client = client_of(kind, node.url)
     assert await value(client) == "v"
@@ -139,14 +141,16 @@ async def test_a_call_is_retried_after_a_dropped_connection(kind: str, start: An
     [(b"HTTP/1.1 200 OK", b"\r\nb ad: x\r\n"), (b"HTTP/1.1 101 Go\r\nupgrade: x\r\n\r\n",)],
     ids=["malformed", "another protocol"],
 )
-async def test_after_nonsense_a_write_may_be_applied(kind: str, answer: Any, start: Any) -> None:
+async def test_an_invalid_response_makes_a_write_unknown(
+    kind: str, answer: Any, start: Any
+) -> None:
     client = client_of(kind, start(*[(*answer, b"")] * 50).url, timeout_s=1)
     with pytest.raises(WriteUnconfirmed, match="not valid HTTP"):
         await settled(client.put("k", 1))
     await settled(client.close())
 
 
-async def test_a_request_that_is_refused_before_its_end_is_sent_once(kind: str) -> None:
+async def test_a_request_that_is_rejected_before_its_end_is_sent_once(kind: str) -> None:
     refused = b"HTTP/1.1 413 Too Large\r\ncontent-length: 2\r\nconnection: close\r\n\r\n{}"
     requests: list[int] = []
 
@@ -206,7 +210,7 @@ async def test_an_abandoned_connection_is_reset_and_an_idle_one_is_not(
     assert (silent.resets, healthy.resets) == (1, 0)
 
 
-async def test_silence_has_a_limit(kind: str, start: Any) -> None:
+async def test_a_silent_node_times_out(kind: str, start: Any) -> None:
     client = client_of(kind, start((b"",)).url, timeout_s=0.2)
     with pytest.raises(Exception, match=r"no response within 0\.\d* s"):
         await value(client)
@@ -248,7 +252,7 @@ async def test_closing_ends_a_call_that_waits(kind: str, start: Any) -> None:
         await asyncio.wait_for(waiting, 5)
 
 
-async def test_closing_does_not_call_a_write_under_way_refused(kind: str, start: Any) -> None:
+async def test_closing_during_a_write_gives_an_unknown_outcome(kind: str, start: Any) -> None:
     node = start((b"",))
     client = client_of(kind, node.url)
 
@@ -309,7 +313,7 @@ async def test_an_address_that_is_dead_does_not_hide_the_next_one(
     await settled(client.close())
 
 
-async def test_nor_does_it_for_a_watch(
+async def test_a_dead_address_does_not_hide_the_next_one_from_a_watch(
     kind: str, start: Any, deaf: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = start((OPENED, b""))

@@ -84,7 +84,7 @@ def test_every_attempt_at_a_write_has_the_same_request_id(failure: Reply) -> Non
 
 
 @pytest.mark.parametrize("status", [200, 302, 404, 405, 409, 410, 507])
-def test_a_page_of_a_proxy_says_nothing_of_an_attempt_before_it(status: int) -> None:
+def test_a_proxy_error_page_does_not_resolve_an_unknown_attempt(status: int) -> None:
     page = Response(status, {}, b"<html>maintenance", "http://x")
     with pytest.raises(OutcomeUnknown, match="earlier attempt") as caught:
         Course().run(calls.put("k", 1, request_id="mine"), in_turn(BROKEN, page))
@@ -132,7 +132,7 @@ def test_pauses_at_a_lone_endpoint_grow_up_to_a_limit() -> None:
     assert course.now_s - 1000 <= 10.0
 
 
-def test_the_first_attempt_is_made_even_at_an_endpoint_that_rests_for_longer() -> None:
+def test_the_first_attempt_ignores_the_backoff() -> None:
     course = Course("a")
     course.router.failed("a", course.now_s, retry_after_s=20)
     course.run(calls.get("k"), in_turn(FOUND), timeout_s=1.0)
@@ -148,7 +148,7 @@ def test_a_write_that_no_node_accepted_is_reported_as_not_applied() -> None:
     assert "b, c: 503 why" in str(caught.value)
 
 
-def test_what_a_node_says_of_one_attempt_is_not_said_of_the_call() -> None:
+def test_an_unknown_outcome_omits_the_nothing_applied_text_of_a_later_attempt() -> None:
     detail = "no leader: why; nothing was applied by this request, it is safe to send again"
     refused = problem(503, "no-leader", detail=detail)
     with pytest.raises(WriteUnconfirmed) as caught:
@@ -180,7 +180,7 @@ def test_no_retry_is_suggested_for_calls_without_a_request_id(call: Call[object]
     [calls.put("k", 1, request_id="mine"), calls.grant_lease(10.0, "lease", request_id="mine")],
     ids=lambda call: call.operation,
 )
-def test_what_takes_a_request_id_is_repeated_with_it(call: Call[object]) -> None:
+def test_an_unknown_outcome_suggests_retrying_with_the_request_id(call: Call[object]) -> None:
     with pytest.raises(WriteUnconfirmed, match="repeat it only with request_id='mine'"):
         Course().run(call, in_turn(BROKEN))
 
@@ -253,7 +253,7 @@ def test_a_silent_keepalive_is_repeated_under_its_id_at_a_single_endpoint() -> N
     assert second.call.request_id == first.call.request_id != ""
 
 
-def test_a_lone_endpoint_gets_all_of_it() -> None:
+def test_a_single_endpoint_gets_the_whole_timeout() -> None:
     course = Course("a")
     course.run(calls.get("k"), in_turn(FOUND), timeout_s=2.0)
     assert course.sent[0].read_timeout_s == pytest.approx(2.0)
@@ -274,7 +274,7 @@ def test_a_large_request_has_time_to_arrive() -> None:
     assert course.sent[1].read_timeout_s == pytest.approx(5.0)
 
 
-def test_what_a_node_holds_by_agreement_is_added_to_its_time() -> None:
+def test_the_long_poll_time_is_added_to_the_read_timeout() -> None:
     course = Course()
     call = write_call("poll", "POST", "/locks/x", lambda got: got.status, long_poll_s=60.0)
     assert course.run(call, in_turn(DONE), timeout_s=2.0) == 200
@@ -312,7 +312,7 @@ def test_a_write_after_faults_is_unknown() -> None:
     assert caught.value.request_id == "mine"
 
 
-def test_an_outcome_that_was_forgotten_is_unknown_not_refused() -> None:
+def test_an_expired_outcome_is_unknown_and_not_rejected() -> None:
     detail = "an earlier attempt may have been applied and forgotten"
     with pytest.raises(OutcomeUnknown):
         Course().run(calls.put("k", 1), in_turn(BROKEN, problem(409, "conflict", detail=detail)))
@@ -374,7 +374,7 @@ def test_machines_that_are_switched_off_do_not_hide_the_others(silent: int) -> N
 class TestNobodyThere:
     LIMITS = replace_limits(LIMITS, unreached_s=3.0)
 
-    def test_it_is_given_up_sooner(self) -> None:
+    def test_unreachable_endpoints_fail_early(self) -> None:
         course = Course(limits=self.LIMITS)
         with pytest.raises(Unavailable, match=r"gave up after 3[\d.]* s \(a, b, c: cannot be"):
             course.run(calls.put("k", 1), in_turn(NOBODY))
@@ -405,7 +405,7 @@ class TestRefusedCertificates:
         refusals = [self.REFUSED] * 5
         assert course.run(calls.get("k"), in_turn(*refusals, FOUND)).value == 1
 
-    def test_another_endpoint_may_yet_come(self) -> None:
+    def test_unreachable_endpoints_are_still_retried(self) -> None:
         course = Course()
         replies: list[Reply] = [self.REFUSED, NOBODY, self.REFUSED, NOBODY, FOUND]
         assert course.run(calls.get("k"), in_turn(*replies)).value == 1
@@ -430,7 +430,7 @@ class TestOneRound:
 class TestBackup:
     """A node may take minutes to send the first byte of a backup."""
 
-    def test_its_work_is_not_cut_short(self) -> None:
+    def test_the_snapshot_request_gets_its_whole_timeout(self) -> None:
         course = Course()
         head = answer()
         course.latency_s = 500.0
@@ -488,7 +488,7 @@ def test_endpoints(given: str | list[str], expected: tuple[str, ...]) -> None:
         "ä..b",
     ],
 )
-def test_what_is_no_endpoint(given: str | list[str]) -> None:
+def test_an_invalid_endpoint_is_rejected(given: str | list[str]) -> None:
     with pytest.raises(InvalidRequest, match="http://localhost:8081"):
         parse_endpoints(given)
 
@@ -499,7 +499,7 @@ def test_the_router_keeps_the_endpoint_that_last_served() -> None:
     assert where(chosen) == "b"
 
 
-def test_one_that_failed_rests_longer_each_time() -> None:
+def test_backoff_grows_with_each_failure() -> None:
     chosen = router("a")
     now_s, rests = 0.0, []
     for _ in range(10):
@@ -512,7 +512,7 @@ def test_one_that_failed_rests_longer_each_time() -> None:
     assert where(chosen) == "a"
 
 
-def test_calls_that_break_together_are_one_failure() -> None:
+def test_simultaneous_failures_count_as_one() -> None:
     """This happens behind a load balancer when one of its nodes stops."""
     chosen = router("a")
     for _ in range(20):
@@ -527,7 +527,7 @@ def test_the_longest_retry_after_wins() -> None:
     assert chosen.choose(0.0, prefers_leader=True).wait_s == 5
 
 
-def test_the_one_whose_rest_ends_first_is_waited_for() -> None:
+def test_the_endpoint_whose_backoff_ends_first_is_chosen() -> None:
     chosen = router("a", "b")
     chosen.failed("a", 0.0, retry_after_s=5)
     chosen.failed("b", 0.0, retry_after_s=2)
@@ -536,7 +536,7 @@ def test_the_one_whose_rest_ends_first_is_waited_for() -> None:
     assert choice.wait_s == pytest.approx(1.5)
 
 
-def test_the_leader_is_looked_for_among_those_who_have_not_said() -> None:
+def test_the_leader_is_searched_among_untried_endpoints() -> None:
     chosen = router()
     chosen.served("a")
     chosen.observe_leader("a", is_leader=False, leader_id="C")
@@ -547,13 +547,13 @@ def test_the_leader_is_looked_for_among_those_who_have_not_said() -> None:
     assert [where(chosen), chosen.leader] == ["c", "c"]
 
 
-def test_reads_that_need_no_leader_do_not_look_for_it() -> None:
+def test_stale_reads_do_not_search_for_the_leader() -> None:
     chosen = router()
     chosen.observe_leader("a", is_leader=False, leader_id="C")
     assert where(chosen, prefers_leader=False) == "a"
 
 
-def test_a_leader_outside_the_endpoints_is_not_looked_for_again_and_again() -> None:
+def test_a_leader_outside_the_endpoints_is_searched_only_once() -> None:
     chosen = router()
     for endpoint in ("a", "b", "c"):
         chosen.observe_leader(endpoint, is_leader=False, leader_id="Z")
@@ -568,7 +568,7 @@ def test_a_failed_endpoint_is_skipped_when_looking_for_the_leader() -> None:
     assert where(chosen, 100.0) == "c"
 
 
-def test_a_former_leader_is_found_again_without_looking() -> None:
+def test_a_former_leader_is_found_again_by_its_id() -> None:
     chosen = router()
     chosen.observe_leader("a", is_leader=True, leader_id="A")
     chosen.observe_leader("b", is_leader=True, leader_id="B")
@@ -576,7 +576,7 @@ def test_a_former_leader_is_found_again_without_looking() -> None:
     assert where(chosen) == "a"
 
 
-def test_an_endpoint_that_denies_to_lead_is_not_the_leaders() -> None:
+def test_an_endpoint_that_reports_not_leading_is_cleared() -> None:
     chosen = router("a", "b")
     chosen.observe_leader("a", is_leader=True, leader_id="A")
     chosen.observe_leader("a", is_leader=False, leader_id="A")  # A moved to another address
@@ -584,7 +584,7 @@ def test_an_endpoint_that_denies_to_lead_is_not_the_leaders() -> None:
     assert where(chosen) == "b"
 
 
-def test_a_leader_that_failed_is_passed_over_while_it_rests() -> None:
+def test_a_failed_leader_is_skipped_during_its_backoff() -> None:
     chosen = router()
     chosen.observe_leader("c", is_leader=True, leader_id="C")
     chosen.failed("c", 0.0)

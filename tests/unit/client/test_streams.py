@@ -218,7 +218,7 @@ async def test_an_idle_watch_resumes_at_the_revision_that_the_node_gave(
     assert log.header("last-event-id") == ["", "80"]
 
 
-async def test_changes_that_are_forgotten_are_an_error(kind: str) -> None:
+async def test_a_compacted_revision_raises(kind: str) -> None:
     end = frame("cancelled", reason="compacted", resumeRevision=40, detail="too late")
     for log in (
         in_turn(streamed(opened(4), end)),
@@ -229,12 +229,12 @@ async def test_changes_that_are_forgotten_are_an_error(kind: str) -> None:
         assert caught.value.oldest_revision == 40
 
 
-async def test_events_of_a_later_release_are_passed_over(kind: str) -> None:
+async def test_events_of_a_later_release_are_skipped(kind: str) -> None:
     log = in_turn(streamed(opened(4), frame("weather", sun=True), b": hello\n\n", change(5)))
     assert await revisions(kind, log, 1, key="k") == [5]
 
 
-async def test_what_is_no_event_stream_is_an_error(kind: str) -> None:
+async def test_an_invalid_event_stream_raises(kind: str) -> None:
     with pytest.raises(UnexpectedAnswer):
         await revisions(kind, in_turn(ok()), 1, key="k")
     garbled = streamed(opened(4), b"event: change\ndata: {\n\n")
@@ -279,7 +279,7 @@ async def test_opening_has_a_deadline(kind: str) -> None:
         await revisions(kind, Log(node), 1, key="k", timeout_s=0.2)
 
 
-def test_a_watch_of_nothing_is_refused(kind: str) -> None:
+def test_a_watch_of_nothing_is_rejected(kind: str) -> None:
     client = make_client(kind, lambda _: ok())
     with pytest.raises(InvalidRequest):
         client.watch(puts=False, deletes=False)
@@ -371,7 +371,7 @@ async def test_closing_from_another_task_ends_a_waiting_watch(
         assert await asyncio.wait_for(reader, 10) == []
 
 
-async def test_silence_beyond_two_heartbeats_is_an_end(
+async def test_two_missed_heartbeats_cause_a_reconnect(
     kind: str, quiet: QuietNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert feeds._read_timeout_s(15) > 2 * 15
@@ -397,7 +397,7 @@ async def test_an_idle_watch_outlasts_the_request_timeout(kind: str, quiet: Quie
         assert await asyncio.wait_for(reader, 10) is None
 
 
-async def test_a_watch_of_a_closed_client_says_so(kind: str) -> None:
+async def test_a_watch_of_a_closed_client_raises_client_closed(kind: str) -> None:
     client = make_client(kind, lambda _: ok())
     watch = client.watch("k")
     await settled(client.close())
@@ -405,7 +405,7 @@ async def test_a_watch_of_a_closed_client_says_so(kind: str) -> None:
         await first_of(watch)
 
 
-async def test_a_forgotten_watch_of_a_thread_closes_its_connection() -> None:
+async def test_a_garbage_collected_sync_watch_closes_its_connection() -> None:
     body = Pieces((opened(4), change(5), change(6)))
     log = in_turn(httpx.Response(200, headers=EVENT_STREAM, stream=body))
     with make_client("sync", log) as client:

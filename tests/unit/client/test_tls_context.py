@@ -24,7 +24,7 @@ def authorities() -> int:
     return context.latest.cert_store_stats()["x509_ca"]
 
 
-def test_a_variable_that_names_nothing_takes_no_trust_away(
+def test_a_missing_ssl_cert_file_keeps_the_default_cas(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Environments often contain a stale SSL_CERT_FILE."""
@@ -34,7 +34,9 @@ def test_a_variable_that_names_nothing_takes_no_trust_away(
     assert authorities() == usual
 
 
-def test_a_variable_names_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ssl_cert_file_replaces_the_default_cas(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     end = "-----END CERTIFICATE-----\n"
     one = tmp_path / "one.pem"
     one.write_text(Path(certifi.where()).read_text(encoding="utf-8").partition(end)[0] + end)
@@ -42,7 +44,7 @@ def test_a_variable_names_others(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     assert authorities() == 1
 
 
-def test_a_file_that_was_given_has_to_be_one(tmp_path: Path) -> None:
+def test_an_invalid_ca_file_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(InvalidRequest, match="cannot be read: No such file"):
         tls_context(HTTPS, tmp_path / "gone.pem", None, None)
     (tmp_path / "other.pem").write_text("no certificate")

@@ -139,7 +139,7 @@ async def test_a_watch_propagates_the_trace_context(kind: str, traced: Traced) -
     assert all("traceparent" in headers for headers in told)
 
 
-def test_without_a_provider_nothing_of_it_is_imported() -> None:
+def test_opentelemetry_is_not_imported_without_a_provider() -> None:
     code = (
         "import sys; from kvorum.client import Client; Client('a:1').close(); "
         "assert not [name for name in sys.modules if name.startswith('opentelemetry')]"

@@ -133,7 +133,7 @@ def test_one_or_several() -> None:
         (Write, [put("k", 1), get("k")], "not a valid write: use put"),
     ],
 )
-def test_what_was_meant_otherwise_is_refused_with_the_way(kind: Any, given: Any, told: str) -> None:
+def test_wrong_argument_types_are_rejected_with_advice(kind: Any, given: Any, told: str) -> None:
     with pytest.raises(InvalidRequest, match=told):
         many_of(kind, given)
 

@@ -49,7 +49,7 @@ async def test_a_linearizable_list_is_one_that_has_caught_up() -> None:
     assert node.caught_up == 1
 
 
-async def test_a_member_comes_is_promoted_and_goes() -> None:
+async def test_a_member_is_added_promoted_and_removed() -> None:
     node = FakeService()
     added = await add(node, "http://localhost:8004")
     assert added.member.isLearner

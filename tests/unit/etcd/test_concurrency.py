@@ -85,7 +85,7 @@ async def test_a_lock_goes_from_one_to_the_next(clients: Clients) -> None:
     assert (await third).key == b"n/3"
 
 
-async def test_who_gives_up_leaves_the_queue(clients: Clients) -> None:
+async def test_a_cancelled_waiter_leaves_the_queue(clients: Clients) -> None:
     first = await clients.lock(1)
     second, third = clients.lock(2), clients.lock(3)
     await turns()
@@ -119,7 +119,7 @@ async def test_a_failed_repetition_does_not_take_the_lock_away(clients: Clients)
     assert (await clients.lock(1)).key == held.key
 
 
-async def test_a_request_that_was_given_up_does_not_take_the_lock_away(clients: Clients) -> None:
+async def test_a_late_cancellation_does_not_release_the_lock_of_a_retry(clients: Clients) -> None:
     """The server can notice the cancellation long after the client has retried."""
     first = await clients.lock(1)
     given_up, again = clients.lock(2), clients.lock(2)
@@ -164,7 +164,7 @@ async def test_a_waiter_whose_key_was_deleted_fails(clients: Clients) -> None:
         await waiting
 
 
-async def test_who_gives_up_twice_leaves_the_queue(clients: Clients) -> None:
+async def test_cancelling_both_requests_of_a_waiter_leaves_the_queue(clients: Clients) -> None:
     await clients.lock(1)
     waiting = [clients.lock(2), clients.lock(2)]
     await turns()
@@ -174,7 +174,7 @@ async def test_who_gives_up_twice_leaves_the_queue(clients: Clients) -> None:
     assert clients.node.value(b"n/2") is None
 
 
-async def test_who_lost_the_lease_while_waiting_does_not_get_the_lock(clients: Clients) -> None:
+async def test_a_waiter_whose_lease_was_revoked_does_not_get_the_lock(clients: Clients) -> None:
     first = await clients.lock(1)
     second = clients.lock(2)
     await turns()
@@ -184,7 +184,7 @@ async def test_who_lost_the_lease_while_waiting_does_not_get_the_lock(clients: C
         await second
 
 
-async def test_a_lock_without_a_lease_gets_one_that_ends(clients: Clients) -> None:
+async def test_a_lock_without_a_lease_gets_an_expiring_one(clients: Clients) -> None:
     held = await clients.lock(0)
     assert clients.node.value(held.key) == b""
     waiting = clients.lock(0)
@@ -220,7 +220,7 @@ async def test_a_release_during_a_renewal_is_not_missed() -> None:
 
 
 @in_virtual_time
-async def test_who_waits_without_a_lease_for_long_gets_all_of_its_time() -> None:
+async def test_an_implicit_lease_has_its_full_ttl_after_a_long_wait() -> None:
     clients = Clients(FakeService())
     clients.node.append(Put("go", b"n/mutex", b"1"))
     waiting = clients.lock(0)
@@ -236,7 +236,7 @@ async def test_who_waits_without_a_lease_for_long_gets_all_of_its_time() -> None
 
 
 @in_virtual_time
-async def test_who_gives_up_without_a_leader_leaves_the_queue_later() -> None:
+async def test_a_waiter_cancelled_without_a_leader_is_removed_later() -> None:
     clients = Clients(FakeService())
     await clients.lock(1)
     waiting = clients.lock(2)
@@ -278,7 +278,7 @@ async def test_all_leaders_and_their_values_are_observed(clients: Clients) -> No
     await turns()
 
 
-async def test_a_leader_that_proclaims_without_a_lease_gets_one_that_ends(
+async def test_a_proclaim_without_a_lease_gets_an_expiring_one(
     clients: Clients,
 ) -> None:
     leader = (await clients.campaign(1, b"a")).leader
@@ -289,14 +289,14 @@ async def test_a_leader_that_proclaims_without_a_lease_gets_one_that_ends(
     assert clients.node.value(leader.key) is None
 
 
-async def test_who_does_not_lead_leaves_no_lease_behind(clients: Clients) -> None:
+async def test_a_failed_proclaim_leaves_no_lease(clients: Clients) -> None:
     with pytest.raises(CallFailed, match="UNKNOWN: election: not leader"):
         await clients.proclaim(pb.LeaderKey(name=b"e", key=b"e/1", rev=5), b"a")
     await turns()
     assert len(clients.node.leases("", limit=10)) == 3
 
 
-async def test_observers_are_sent_on_when_the_node_stops(clients: Clients) -> None:
+async def test_observers_get_unavailable_when_the_node_stops(clients: Clients) -> None:
     _, observing = clients.observe()
     await turns()
     clients.node.hub.close()

@@ -56,7 +56,7 @@ def outcome(status: Ending) -> Outcome:
 
 
 @pytest.mark.parametrize("status", [Ending.SUCCESS, Ending.OTHERWISE])
-def test_an_outcome_that_was_asked_for_passes(status: Ending) -> None:
+def test_an_expected_status_raises_no_error(status: Ending) -> None:
     assert check(outcome(status)).status is status
 
 

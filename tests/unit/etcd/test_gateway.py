@@ -86,7 +86,9 @@ async def test_errors_have_the_fields_of_all_releases() -> None:
     ("code", "status", "phrase"),
     [(Status.NOT_FOUND, 404, "Not Found"), (Status.CANCELLED, 499, "")],
 )
-def test_so_have_those_within_a_stream(code: Status, status: int, phrase: str) -> None:
+def test_stream_errors_have_the_fields_of_all_releases(
+    code: Status, status: int, phrase: str
+) -> None:
     line = json.loads(stream_error(CallFailed(code, "gone")))
     assert line["error"] == {
         "grpc_code": int(code),
@@ -97,7 +99,7 @@ def test_so_have_those_within_a_stream(code: Status, status: int, phrase: str) -
     }
 
 
-async def test_what_stands_behind_a_request_is_ignored() -> None:
+async def test_data_after_a_request_is_ignored() -> None:
     node = FakeService()
     body = b' {"key": "YQ", "nothing": 5} {"key": "Yg"}'
     assert (await ask(node, "POST", "/v3/kv/put", body=body)).status == 200

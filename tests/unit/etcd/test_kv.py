@@ -204,7 +204,9 @@ async def test_a_transaction_can_read_the_stores_own_key(node: FakeService, clie
     assert node.value(b"a") == b"1"
 
 
-async def test_a_node_that_lagged_behind_writes_nothing(node: FakeService, client: Client) -> None:
+async def test_a_lagging_node_does_not_write_the_first_revision(
+    node: FakeService, client: Client
+) -> None:
     node.held = []
     call = client.begin("Range", pb.RangeRequest(key=b"a"))
     await asyncio.sleep(0)
@@ -451,9 +453,7 @@ async def test_an_oversized_response_says_that_the_write_was_applied(
     assert [each.value for each in (await client.get(b"a", b"z")).kvs] == [b"new"]
 
 
-async def test_a_transaction_that_only_reads_is_no_entry_of_the_log(
-    node: FakeService, client: Client
-) -> None:
+async def test_a_read_only_transaction_adds_no_log_entry(node: FakeService, client: Client) -> None:
     await client.put(b"a", b"1")
     entries = len(node.log)
     inner = pb.TxnRequest(success=[range_op(b"a")], failure=[range_op(b"b")])
@@ -509,7 +509,7 @@ async def carried_out(node: FakeService, request: pb.TxnRequest) -> pb.TxnRespon
     return await ask(node_services(node), "/etcdserverpb.KV/Txn", request, pb.TxnResponse)
 
 
-async def test_what_was_compared_has_changed_meanwhile(level: int) -> None:
+async def test_a_concurrent_change_to_a_compared_key_is_seen(level: int) -> None:
     node = at_level(Contended(Put("r", b"a", b"2")), level)
     node.append(Put("1", b"a", b"1"))
     request = pb.TxnRequest(compare=[by_value()], success=[put(b"a")], failure=[get(b"a")])
@@ -520,7 +520,7 @@ async def test_what_was_compared_has_changed_meanwhile(level: int) -> None:
     assert node.revision == answer.header.revision == 2
 
 
-async def test_what_else_changed_does_not_matter(level: int) -> None:
+async def test_a_concurrent_change_to_another_key_causes_no_retry(level: int) -> None:
     node = at_level(Contended(Put("r", b"b", b"2")), level)
     node.append(Put("1", b"a", b"1"))
     entries = len(node.log)
@@ -541,7 +541,7 @@ async def test_a_range_that_was_compared_has_changed(rival: Command, level: int)
     assert node.value(b"d") is None
 
 
-async def test_a_range_without_keys_has_one_by_now(level: int) -> None:
+async def test_a_concurrent_put_into_an_empty_compared_range_is_seen(level: int) -> None:
     node = at_level(Contended(Put("r", b"b", b"1")), level)
     node.append(Put("1", b"z", b"1"))
     there = pb.Compare(key=b"a", range_end=b"c", result=pb.Compare.GREATER)  # version > 0
@@ -573,7 +573,7 @@ async def test_a_put_keeps_the_lease_of_another_front_end(level: int) -> None:
     assert node.value(b"a") is None
 
 
-async def test_rivals_without_end_are_too_many_requests() -> None:
+async def test_endless_contention_fails_with_too_many_requests() -> None:
     rivals = 1 + ATTEMPTS  # One before it is queued, and the rest after.
     node = Contended(*(Put(f"r{number}", b"a", b"%d" % number) for number in range(rivals)))
     node.append(Put("1", b"a", b"1"))

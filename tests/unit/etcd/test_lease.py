@@ -76,7 +76,7 @@ async def test_leases_whose_requests_wait_are_renewed_together_and_once() -> Non
     assert await renewing == [60] * 6
 
 
-async def test_what_is_no_request_ends_the_renewals_after_those_before_it() -> None:
+async def test_a_malformed_keepalive_ends_the_stream_after_earlier_ones() -> None:
     node, call = FakeService(), FakeStreamCall()
     await grant(node, 60, 7)
     call.request(pb.LeaseKeepAliveRequest(ID=7))
@@ -250,7 +250,7 @@ async def test_a_cancelled_lookup_leaves_the_scan_to_the_others() -> None:
     assert [lease and lease.id for lease in await asyncio.gather(*others)] == names[1:5]
 
 
-async def test_more_are_searched_for_at_once_than_are_remembered(
+async def test_more_concurrent_lookups_than_cache_entries_succeed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(known_leases, "CACHE_MAX", 10)

@@ -97,7 +97,7 @@ async def test_an_empty_store_has_a_revision_before_it_is_watched() -> None:
     client.task.cancel()
 
 
-async def test_a_client_that_leaves_an_empty_store_leaves_the_others_there() -> None:
+async def test_a_disconnect_on_an_empty_store_does_not_affect_other_streams() -> None:
     node = FakeService()
     node.held = []
     handlers = node_services(node)
@@ -131,9 +131,7 @@ async def test_progress_is_reported_to_a_client_that_has_sent_its_last_request()
     client.task.cancel()
 
 
-async def test_a_node_that_stops_sends_on_who_only_listens(
-    node: FakeService, client: Client
-) -> None:
+async def test_a_stopping_node_fails_half_closed_streams(node: FakeService, client: Client) -> None:
     await client.create()
     client.call.finish()
     await turns()
@@ -200,7 +198,9 @@ async def test_a_watch_from_a_compacted_revision_gets_the_oldest_one(
     assert (answer.canceled, answer.compact_revision) == (True, 4)
 
 
-async def test_a_node_that_stops_sends_its_clients_on(node: FakeService, client: Client) -> None:
+async def test_a_stopping_node_fails_watches_with_unavailable(
+    node: FakeService, client: Client
+) -> None:
     await client.create()
     node.hub.close()
     with pytest.raises(CallFailed) as caught:
@@ -301,7 +301,7 @@ async def test_the_last_historical_response_has_the_progress_revision(
 
 
 @pytest.mark.parametrize(("gathered_max", "answers"), [(1000, 1), (300, 2)])
-async def test_history_for_clients_that_take_parts_comes_together(
+async def test_history_is_batched_for_clients_that_accept_fragments(
     node: FakeService,
     client: Client,
     monkeypatch: pytest.MonkeyPatch,
@@ -323,7 +323,7 @@ async def test_history_for_clients_that_take_parts_comes_together(
 
 
 @in_virtual_time
-async def test_quiet_watches_report_progress_if_they_are_to() -> None:
+async def test_idle_watches_report_progress_only_with_progress_notify() -> None:
     node = FakeService()
     put(node)
     client = Client(node)
@@ -433,7 +433,7 @@ async def test_progress_notify_gets_progress_by_id_before_compaction() -> None:
     client.task.cancel()
 
 
-async def test_a_node_that_cannot_know_who_may_watch_sends_its_clients_on(
+async def test_a_node_that_cannot_authorize_a_watch_returns_unavailable(
     node: FakeService, client: Client
 ) -> None:
     """Clients treat a rejected watch as final."""
@@ -492,7 +492,7 @@ async def test_a_large_deletion_is_sent_in_slices(
     assert {len(event.prev_kv.value) for event in events} == {20_000}
 
 
-async def test_a_client_may_cancel_what_progress_without_a_number_was_of(client: Client) -> None:
+async def test_cancelling_the_progress_watch_id_gets_a_response(client: Client) -> None:
     """The Erlang client does this, and waits for a response."""
     await client.create()
     client.call.request(pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=NO_WATCH)))

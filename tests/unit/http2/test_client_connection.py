@@ -88,7 +88,7 @@ ENDS = {
 
 
 @pytest.mark.parametrize(("sent", "status"), ENDS.values(), ids=ENDS)
-async def test_it_ends_the_call(sent: bytes, status: Status) -> None:
+async def test_an_invalid_response_fails_the_call(sent: bytes, status: Status) -> None:
     wire = Wire(message_bytes_max=1000)
     call = wire.begin()
     wire.connection.receive(sent)
@@ -116,7 +116,7 @@ async def test_messages_come_before_the_error() -> None:
         await call.receive()
 
 
-async def test_the_server_says_how_many_calls_it_takes() -> None:
+async def test_the_stream_limit_and_goaway_of_the_server_are_respected() -> None:
     wire = Wire()
     wire.connection.receive(settings(MAX_CONCURRENT_STREAMS=1))
     call = wire.begin()

@@ -25,7 +25,7 @@ BROKEN = {
 
 
 @pytest.mark.parametrize(("block", "code"), BROKEN.values(), ids=BROKEN)
-def test_it_ends_the_connection(block: bytes, code: ErrorCode) -> None:
+def test_an_invalid_header_block_fails_the_connection(block: bytes, code: ErrorCode) -> None:
     with pytest.raises(ConnectionFailed) as failed:
         hpack.Decoder(list).read(block)
     assert failed.value.code is code
@@ -55,14 +55,14 @@ def test_long_texts_are_sent_whole() -> None:
         _request_headers("http", "there:1", "/test/echo", ()),
     ],
 )
-def test_who_has_no_table_reads_every_first_block(block: bytes) -> None:
+def test_first_blocks_decode_without_a_dynamic_table(block: bytes) -> None:
     """A peer without a dynamic table requires a table size update first."""
     decoder = other.Decoder()
     decoder.max_allowed_table_size = 0
     assert decoder.decode(block)
 
 
-def test_a_size_that_changes_nothing_keeps_what_is_known() -> None:
+def test_an_unchanged_table_size_keeps_the_block_cache() -> None:
     decoder = hpack.Decoder(list)
     block = hpack.NO_TABLE + hpack.encode([("x", "a")])
     decoder.read(block)  # the table becomes smaller

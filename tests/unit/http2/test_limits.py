@@ -78,7 +78,7 @@ EFFORTS: dict[str, tuple[Callable[[], Iterator[bytes]], int]] = {
 
 
 @pytest.mark.parametrize(("sent", "count"), EFFORTS.values(), ids=EFFORTS)
-def test_what_asks_for_nothing_has_a_limit_in_each_second(
+def test_frames_without_a_request_are_rate_limited(
     sent: Callable[[], Iterator[bytes]], count: int
 ) -> None:
     assert _until_refused(Wire(effort_max=1000), sent()) == count
@@ -143,7 +143,7 @@ class TestHeaderBlocks:
         [(b"", HEADER_BLOCK_FRAMES), (bytes(16384), HEADER_BLOCK_BYTES // 16384)],
         ids=["empty frames", "full frames"],
     )
-    def test_one_that_does_not_end_ends_the_connection(self, part: bytes, count: int) -> None:
+    def test_an_endless_header_block_fails_the_connection(self, part: bytes, count: int) -> None:
         wire = Wire()
         parts = [frame(frames.CONTINUATION, 0, 1, part)] * 1000
         assert _until_refused(wire, iter([headers(flags=0), *parts])) == count
@@ -169,7 +169,7 @@ class TestHeaderBlocks:
         assert resets(wire.ask(_with_block(oversized + b"\x40\x04name\x03Ann", 1)))
         assert message(wire.ask(_with_block(b"\xbe", 3), data(b"", 3)), 3) == b"Ann"
 
-    def test_a_few_bytes_do_not_become_many(self) -> None:
+    def test_table_references_cannot_amplify_a_block(self) -> None:
         """The block refers to one table entry many times."""
         large = b"\x40\x01x\x7f" + bytes([4000 - 127 & 0x7F | 0x80, 4000 - 127 >> 7]) + b"a" * 4000
         wire = Wire()
@@ -178,7 +178,7 @@ class TestHeaderBlocks:
         wire.send(_with_block(b"\xbe" * 20, 3))
         assert wire.connection.held_bytes > 20 * 4000
 
-    def test_long_ones_count_as_parts_of_their_requests(self) -> None:
+    def test_large_blocks_count_toward_the_request_memory_limit(self) -> None:
         wire = Wire(held_bytes_max=10_000)
         more = [("token", "x" * 4000)]
         wire.send(
@@ -190,7 +190,7 @@ class TestHeaderBlocks:
         wire.send(frames.reset(1, ErrorCode.CANCEL))
         assert wire.ask(headers(7, path="/test/wait", more=more)) == []
 
-    def test_long_ones_are_released_with_the_response(self) -> None:
+    def test_large_blocks_are_released_with_the_response(self) -> None:
         wire = Wire()
         answer = wire.ask(headers(more=[("token", "x" * 4000)]), data(b"fine"))
         assert message(answer) == b"fine"
@@ -198,7 +198,7 @@ class TestHeaderBlocks:
 
 
 class TestRequests:
-    def test_incomplete_ones_are_rejected_above_a_total(self) -> None:
+    def test_incomplete_requests_are_rejected_above_the_memory_limit(self) -> None:
         wire = Wire(held_bytes_max=20_000)
         half = frame(frames.DATA, 0, 1, framed(bytes(16_000))[:9_000])
         assert wire.ask(headers(1), half) == []
@@ -231,7 +231,7 @@ class TestRequests:
 
 
 class TestAnswers:
-    def test_a_client_that_takes_none_gets_no_new_ones(self) -> None:
+    def test_a_client_that_does_not_read_gets_no_new_responses(self) -> None:
         wire = Wire(waiting_bytes_max=1000)
         wire.ask(settings(INITIAL_WINDOW_SIZE=0))
         wire.ask(headers(1), data(bytes(500), 1), headers(3), data(bytes(500), 3))
@@ -254,7 +254,7 @@ class TestAnswers:
         answer = wire.ask(headers(3), data(b"x", 3))
         assert message(answer, 3) == b"x"
 
-    def test_their_sum_is_bounded_for_those_who_read_too(self) -> None:
+    def test_buffered_responses_are_bounded_for_reading_clients_too(self) -> None:
         wire = Wire(waiting_bytes_max=2000)
         wire.ask(settings(INITIAL_WINDOW_SIZE=0))
         for stream_id in (1, 3, 5):

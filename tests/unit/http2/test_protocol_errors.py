@@ -86,7 +86,7 @@ BROKEN = {
 
 
 @pytest.mark.parametrize(("sent", "code"), BROKEN.values(), ids=BROKEN)
-def test_it_ends_the_connection(sent: bytes, code: ErrorCode) -> None:
+def test_a_connection_error_sends_goaway(sent: bytes, code: ErrorCode) -> None:
     wire = Wire()
     with pytest.raises(ConnectionFailed) as failed:
         wire.send(sent)
@@ -118,7 +118,7 @@ MALFORMED = {
 
 
 @pytest.mark.parametrize("sent", MALFORMED.values(), ids=MALFORMED)
-def test_it_ends_the_stream_alone(sent: bytes) -> None:
+def test_a_stream_error_resets_only_that_stream(sent: bytes) -> None:
     wire = Wire()
     assert resets(wire.ask(sent)).keys() == {1}
     assert not wire.connection.streams
@@ -132,7 +132,7 @@ def test_nothing_follows_the_end_of_a_stream(sent: bytes) -> None:
     assert resets(wire.ask(sent)) == {1: ErrorCode.STREAM_CLOSED}
 
 
-def test_what_is_under_way_when_a_stream_ends_is_ignored() -> None:
+def test_frames_for_a_closed_stream_are_ignored() -> None:
     wire = Wire()
     assert resets(wire.ask(headers(path="/nothing"))) == {1: ErrorCode.NO_ERROR}
     late = data(b"", end=False) + headers(flags=ALL) + frames.window_update(1, 5)
@@ -144,7 +144,7 @@ def test_a_ping_comes_back() -> None:
     assert Wire().ask(sent) == [(frames.PING, frames.ACK, 0, b"12345678")]
 
 
-def test_the_server_says_what_it_takes_and_acknowledges_what_the_client_says() -> None:
+def test_the_server_sends_its_settings_and_acknowledges_those_of_the_client() -> None:
     wire = Wire(streams_max=7)
     assert [frame.kind for frame in wire.greeting] == [frames.SETTINGS, frames.WINDOW_UPDATE]
     told = frames.read_settings(wire.greeting[0].payload)

@@ -171,7 +171,7 @@ def test_the_limit_is_that_of_the_unpacked_message() -> None:
     assert (end["grpc-status"], end["grpc-message"]) == ("8", text)
 
 
-def test_of_a_bomb_only_as_much_is_unpacked_as_is_allowed() -> None:
+def test_a_gzip_bomb_is_unpacked_only_up_to_the_limit() -> None:
     bomb = gzip.compress(bytes(8 << 20))
     tracemalloc.start()
     try:
@@ -187,7 +187,7 @@ def test_of_a_bomb_only_as_much_is_unpacked_as_is_allowed() -> None:
     [b"", b"plain", gzip.compress(b"a")[:-1], gzip.compress(b"a") + b"b"],
     ids=["empty", "not packed", "cut short", "more behind"],
 )
-def test_what_gzip_cannot_have_made_is_an_error(packed: bytes) -> None:
+def test_invalid_gzip_data_is_an_error(packed: bytes) -> None:
     end = trailers(Wire().ask(packed_call(packed)))
     assert end["grpc-status"] == "13"
     assert end["grpc-message"].startswith("grpc: failed to decompress the received message: ")
@@ -406,7 +406,7 @@ def test_a_client_may_ping_for_long_before_it_calls() -> None:
     assert first.all_bytes() == PREFACE + settings(ENABLE_PUSH=0) + headers() + PING
 
 
-def test_all_that_came_is_handed_over_even_half_a_frame() -> None:
+def test_all_received_bytes_are_handed_over_including_a_partial_frame() -> None:
     first = _first()
     sent = headers(path="/first") + data(b"a") + headers(3, path="/second") + data(b"b", 3)
     first.receive(sent[:-3])
@@ -423,13 +423,13 @@ def test_half_a_header_block_is_waited_for() -> None:
     assert first.all_bytes() == PREFACE + headers() + headers(3)
 
 
-def test_only_the_first_acknowledgement_is_of_the_greeting() -> None:
+def test_only_the_first_settings_ack_is_dropped() -> None:
     first = _first()
     first.receive(headers() + ACKNOWLEDGED * 2)
     assert first.all_bytes() == PREFACE + headers() + ACKNOWLEDGED
 
 
-def test_it_keeps_only_so_much() -> None:
+def test_bytes_buffered_before_the_first_call_are_bounded() -> None:
     part = frame(0xBB, 0, 0, bytes(16_000))
     with pytest.raises(ConnectionFailed) as failed:
         _first().receive(part * (KEPT_BYTES_MAX // 16_000 + 1))

@@ -80,7 +80,7 @@ async def test_messages_are_taken_as_they_come() -> None:
     assert wire.connection.held_bytes == 0
 
 
-async def test_what_takes_messages_may_end_the_call() -> None:
+async def test_a_message_callback_may_fail_the_call() -> None:
     taken: list[bytes] = []
 
     def take(message: bytes) -> None:
@@ -191,7 +191,7 @@ async def test_a_server_that_stops_ends_streams_and_serves_what_is_under_way() -
     assert resets(late) == {7: ErrorCode.REFUSED_STREAM}
 
 
-async def test_streams_that_are_spared_outlast_a_farewell() -> None:
+async def test_spared_streams_survive_goaway() -> None:
     wire = _wire(echo_all)
     wire.send(headers(1))
     await asyncio.sleep(0)  # Let the handler start.

@@ -16,7 +16,7 @@ from tests.unit.client.scripted import make_client, refusal
         (refusal(401, "unauthenticated"), NotSignedIn),
     ],
 )
-async def test_a_refused_login_is_no_fault_of_a_key(
+async def test_a_failed_login_is_not_blamed_on_a_key(
     answer: httpx.Response, error: type[Exception]
 ) -> None:
     async with make_client("async", lambda _request: answer) as client:
@@ -36,7 +36,7 @@ async def test_a_lease_may_be_granted_twice_at_once() -> None:
         assert await KvorumStore(client, "").hold("w", 60)
 
 
-async def test_the_revision_takes_no_more_rights_than_the_keys() -> None:
+async def test_reading_the_revision_needs_only_permission_for_the_prefix() -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if not request.url.params.get("start", "").startswith("app/"):
             return refusal(403, "permission-denied")

@@ -98,7 +98,7 @@ async def test_a_revision_that_is_too_long_for_one_write_comes_in_several() -> N
 
 
 @in_virtual_time
-async def test_an_interrupted_copy_is_made_good_by_the_next() -> None:
+async def test_an_interrupted_copy_is_completed_by_the_next() -> None:
     move = Move()
     await move.old.put(**{f"k{number}": "1" for number in range(20)})
     page, move.old.compacts_after_pages = move.old.page, 0
@@ -144,7 +144,7 @@ async def test_keys_of_others_are_replaced_only_if_asked() -> None:
 
 
 @in_virtual_time
-async def test_what_programs_have_written_since_is_not_lost() -> None:
+async def test_newer_writes_in_the_target_are_not_overwritten() -> None:
     move = Move()
     await move.old.put(a="1")
     await move.copy()
@@ -228,7 +228,7 @@ async def test_a_target_that_was_restored_gets_everything_again() -> None:
 
 
 @in_virtual_time
-async def test_nor_is_anything_missing_if_the_source_was_quiet_meanwhile() -> None:
+async def test_a_rolled_back_target_is_detected_by_the_next_write() -> None:
     move = Move()
     await move.old.put(a="1")
     async with move.following():
@@ -244,7 +244,7 @@ async def test_nor_is_anything_missing_if_the_source_was_quiet_meanwhile() -> No
 
 
 @in_virtual_time
-async def test_it_does_not_claim_what_a_restored_target_has_lost() -> None:
+async def test_confirm_clears_the_revision_if_the_target_was_rolled_back() -> None:
     move = Move()
     await move.old.put(a="1")
     async with move.following():
@@ -260,7 +260,7 @@ async def test_it_does_not_claim_what_a_restored_target_has_lost() -> None:
 
 
 @in_virtual_time
-async def test_it_claims_nothing_of_a_target_that_is_out_of_reach() -> None:
+async def test_confirm_clears_the_revision_if_the_target_is_unreachable() -> None:
     move = Move()
     await move.old.put(a="1")
     async with move.following():
@@ -273,7 +273,7 @@ async def test_it_claims_nothing_of_a_target_that_is_out_of_reach() -> None:
 
 @pytest.mark.parametrize(("outage_s", "claimed"), [(3, 1), (10, 0)])
 @in_virtual_time
-async def test_it_claims_nothing_once_a_lease_could_not_be_renewed(
+async def test_confirm_clears_the_revision_if_a_lease_may_have_expired(
     outage_s: float, claimed: int
 ) -> None:
     move = Move()
@@ -288,7 +288,7 @@ async def test_it_claims_nothing_once_a_lease_could_not_be_renewed(
 
 
 @in_virtual_time
-async def test_a_deletion_that_compaction_hides_is_made_good() -> None:
+async def test_a_deletion_hidden_by_compaction_is_copied() -> None:
     move = Move()
     await move.old.put(a="1", b="1")
     async with move.following():
@@ -316,7 +316,7 @@ async def test_a_write_whose_response_is_lost_is_retried() -> None:
 
 
 @in_virtual_time
-async def test_refused_keys_are_named_and_counted_and_the_others_copied() -> None:
+async def test_rejected_keys_are_named_and_counted_and_the_others_copied() -> None:
     move = Move()
     longest = "k" * 30
     await move.old.put(a="1", b="1", **{longest: "1"}, z="1")
@@ -444,7 +444,7 @@ async def test_many_short_leases_are_renewed_in_time() -> None:
 
 
 @in_virtual_time
-async def test_two_moves_into_one_store_are_noticed() -> None:
+async def test_a_second_migration_into_one_store_is_detected() -> None:
     move = Move()
     await move.old.put(a="1")
     first = asyncio.create_task(move.mover.run(follows=True, replaces=False))
@@ -469,7 +469,7 @@ async def test_each_store_keeps_the_record_of_its_own_backups() -> None:
 
 
 @in_virtual_time
-async def test_refused_keys_cost_the_target_hardly_any_writes() -> None:
+async def test_rejected_keys_cost_the_target_hardly_any_writes() -> None:
     move = Move()
     await move.old.change(
         *(Entry(b"a very long key no. %02d" % number, b"1") for number in range(40))

@@ -84,7 +84,7 @@ def test_nothing_to_change_makes_no_revision(
     assert machine.revision == 1
 
 
-def test_it_is_done_once(machine: StateMachine, apply: Apply) -> None:
+def test_a_repeated_transaction_is_applied_once(machine: StateMachine, apply: Apply) -> None:
     create = Compare(b"a", Field.VERSION, Relation.EQUAL, 0)
     txn = Txn("t", (create,), (PutOp(b"a", b"1"),))
     [first] = apply(txn)
@@ -160,7 +160,7 @@ def test_times_to_live_are_leases_of_their_own(machine: StateMachine, apply: App
     assert sorted(contents(machine)) == [b"b", b"c"]
 
 
-def test_a_lease_of_a_keys_own_may_change_its_keys_at_one_revision(
+def test_an_implicit_lease_may_swap_its_keys_within_one_revision(
     machine: StateMachine, apply: Apply
 ) -> None:
     """The lease briefly has no keys, and must not be deleted for that."""
@@ -173,7 +173,7 @@ def test_a_lease_of_a_keys_own_may_change_its_keys_at_one_revision(
     assert machine.lease("ttl-1") is None
 
 
-def test_too_many_deletions_are_refused_as_a_whole(machine: StateMachine, apply: Apply) -> None:
+def test_too_many_deletions_are_rejected_as_a_whole(machine: StateMachine, apply: Apply) -> None:
     count = DELETE_KEYS_MAX + 1
     apply(*(Put(f"p{n}", b"%06d" % n, b"1") for n in range(count)))
     too_many = [

@@ -85,7 +85,7 @@ def test_a_new_password_makes_a_new_generation(bench: UsersBench) -> None:
         (SetMode(Mode.OPTIONAL), "root user does not exist"),
     ],
 )
-def test_what_is_refused_changes_nothing(bench: UsersBench, change: Change, refusal: str) -> None:
+def test_what_is_rejected_changes_nothing(bench: UsersBench, change: Change, refusal: str) -> None:
     bench.do(AddRole("reader"), GrantPermission("reader", READ_A), AddUser("ann", "", ("reader",)))
     before = bench.table.digest
     assert bench.change(change) == refusal
@@ -111,7 +111,7 @@ def test_a_deleted_role_is_removed_from_all_users(bench: UsersBench) -> None:
     assert bench.table.users["ann"].roles == ("b",)
 
 
-def test_a_permission_takes_the_place_of_the_one_to_the_same_range(bench: UsersBench) -> None:
+def test_a_permission_replaces_one_for_the_same_range(bench: UsersBench) -> None:
     wide = Permission(Access.WRITE, KeyRange(b"a", None))
     bench.do(AddRole("r"), GrantPermission("r", wide), GrantPermission("r", READ_A))
     both = Permission(Access.BOTH, single_key(b"a"))
@@ -154,7 +154,9 @@ def test_only_changes_that_remove_access_count_as_revocations(bench: UsersBench)
     assert not revokes(SetMode(Mode.OFF))
 
 
-def test_bounds_are_those_of_the_log(bench: UsersBench, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_users_roles_and_permissions_are_bounded(
+    bench: UsersBench, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(auth, "USERS_MAX", 1)
     monkeypatch.setattr(auth, "ROLES_MAX", 1)
     monkeypatch.setattr(auth, "PERMISSIONS_MAX", 1)
@@ -165,7 +167,7 @@ def test_bounds_are_those_of_the_log(bench: UsersBench, monkeypatch: pytest.Monk
     bench.do(GrantPermission("a", Permission(Access.BOTH, single_key(b"a"))))
 
 
-def test_a_new_cluster_is_set_up_at_once_and_once(bench: UsersBench) -> None:
+def test_initial_setup_is_atomic_and_happens_once(bench: UsersBench) -> None:
     set_up = SetUp((ROOT, AddUser("jobs", "h", ("r",))), ("r",), (GrantPermission("r", READ_A),))
     assert bench.change(SetUp((AddUser("ann"),))) is AuthReason.ROOT_USER_MISSING
     assert bench.change(SetUp((ROOT, AddUser("jobs", "h", ("r",))))) is AuthReason.ROLE_NOT_FOUND
@@ -191,7 +193,7 @@ def test_a_change_makes_no_revision_and_happens_once() -> None:
     assert (bench.machine.revision, bench.table.counters.revision) == (0, 2)
 
 
-def test_what_was_allowed_before_a_right_was_taken_away_is_not_done() -> None:
+def test_a_write_checked_before_a_revocation_is_not_applied() -> None:
     bench = UsersBench()
     bench.enable()
     bench.do(AddRole("r"), AddUser("ann", "", ("r",)))
@@ -232,7 +234,7 @@ def test_a_skipped_batch_still_advances_time() -> None:
     assert bench.machine.time_ms == bench.now_ms
 
 
-def test_a_leader_stamps_a_checked_batch_and_keeps_what_it_was_checked_by() -> None:
+def test_stamping_a_batch_keeps_its_checked_index() -> None:
     batch = encode_batch((), Stamp(), 77)
     assert checked_index_of(stamped(batch, Stamp(5, 6))) == 77
     assert checked_index_of(encode_batch((), Stamp(5, 6))) == 0
@@ -265,7 +267,7 @@ def test_snapshots_of_many_users_have_blocks_of_bounded_length() -> None:
     assert list(restored(bench.blocks()).table.users) == [f"user-{n}" for n in range(1200)]
 
 
-def test_a_state_whose_users_were_never_changed_speaks_of_none() -> None:
+def test_a_state_without_user_changes_keeps_the_old_format_and_hash() -> None:
     """Older releases must be able to read its backups and compare hashes with it."""
     untouched, touched = StateMachine(), UsersBench(StateMachine())
     for machine in (untouched, touched.machine):
@@ -278,7 +280,7 @@ def test_a_state_whose_users_were_never_changed_speaks_of_none() -> None:
 
 
 @pytest.mark.parametrize("broken", ["twice", "level", "changed"])
-def test_a_damaged_table_is_refused(broken: str) -> None:
+def test_a_damaged_table_is_rejected(broken: str) -> None:
     head, users, *others = full_bench().blocks()
     if broken == "twice":
         others.insert(0, users)

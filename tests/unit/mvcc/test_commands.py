@@ -71,7 +71,7 @@ def test_batch_is_unstamped_until_a_leader_stamps_it() -> None:
     assert decode_batch(stamped(batch, STAMP)) == (STAMP, [Put("r1", b"k", b"1")])
 
 
-def test_another_version_is_refused_by_number() -> None:
+def test_another_version_is_rejected_by_number() -> None:
     version_1 = b"\x01" + encode_batch([])[1:22]  # A complete batch in version 1.
     for batch in (version_1, b"\x01" + encode_batch([PUT])[1:]):
         with pytest.raises(ValueError, match="batch version 1: this release reads versions 2 to 5"):
@@ -89,13 +89,13 @@ def test_another_version_is_refused_by_number() -> None:
         pytest.param(b"\x90\x90", id="something follows"),
     ],
 )
-def test_other_contents_are_refused(commands: bytes) -> None:
+def test_other_contents_are_rejected(commands: bytes) -> None:
     header = encode_batch([])[:-5]
     with pytest.raises(ValueError, match="not a list of commands"):
         decode_batch(header + commands)
 
 
-def test_every_truncation_is_refused() -> None:
+def test_every_truncation_is_rejected() -> None:
     batch = encode_batch([PUT, PUT], STAMP)
     for length in range(len(batch)):
         with pytest.raises(ValueError, match="batch"):

@@ -30,7 +30,7 @@ def flipped(data: bytes, bit: int) -> bytes:
     return (int.from_bytes(data, "big") ^ 1 << bit).to_bytes(len(data), "big")
 
 
-def test_every_bit_of_a_record_counts() -> None:
+def test_every_bit_of_a_record_affects_its_digest() -> None:
     key = b"key"
     changed = [of(flipped(key, bit), RECORD) for bit in range(len(key) * 8)]
     value_bits = range(len(RECORD.value) * 8)
@@ -42,18 +42,18 @@ def test_every_bit_of_a_record_counts() -> None:
     assert len(set(changed)) == len(changed), "nor are any two of them alike"
 
 
-def test_many_records_count_as_each_of_them() -> None:
+def test_the_digest_of_many_records_is_the_sum_of_theirs() -> None:
     records = [RECORD, replace(RECORD, lease="l"), replace(RECORD, content_type="text/plain")]
     crcs = [crc32(b"a"), crc32(b"b"), crc32(b"c")]
     assert records_digest(crcs, records) == sum(map(record_digest, crcs, records))
 
 
-def test_the_boundary_of_key_and_value_counts() -> None:
+def test_the_boundary_between_key_and_value_affects_the_digest() -> None:
     assert of(b"ab", Record(b"c", 1, 1, 1)) != of(b"a", Record(b"bc", 1, 1, 1))
 
 
 @pytest.mark.parametrize("field", ["value", "create_revision", "mod_revision", "version"])
-def test_contents_that_trade_places_show(field: str) -> None:
+def test_swapping_fields_between_records_changes_the_sum(field: str) -> None:
     """A plain sum of checksums would not change."""
     one, other = Record(b"1111", 10, 20, 3), Record(b"2222", 11, 25, 7)
     traded = (
@@ -66,7 +66,9 @@ def test_contents_that_trade_places_show(field: str) -> None:
 
 @pytest.mark.parametrize("old", [RECORD, replace(RECORD, lease="l"), replace(RECORD, lease="m")])
 @pytest.mark.parametrize("attributes", [("", ""), ("l", ""), ("", "text/plain"), ("l", "t/p")])
-def test_overwriting_is_taking_off_and_adding(old: Record, attributes: tuple[str, str]) -> None:
+def test_the_overwrite_digest_is_the_difference_of_both_records(
+    old: Record, attributes: tuple[str, str]
+) -> None:
     crc, new = (
         crc32(b"key"),
         Record(b"2", old.create_revision, 2_000_001, old.version + 1, *attributes),
@@ -75,13 +77,13 @@ def test_overwriting_is_taking_off_and_adding(old: Record, attributes: tuple[str
     assert overwrite_digest(crc, old, new) == difference
 
 
-def test_lease_and_content_type_of_a_record_count() -> None:
+def test_lease_and_content_type_affect_the_digest() -> None:
     attributes = [("", ""), ("l", ""), ("", "l"), ("la", "b"), ("l", "ab"), ("l", "a"), ("m", "a")]
     digests = {of(b"key", replace(RECORD, lease=a, content_type=b)) for a, b in attributes}
     assert len(digests) == len(attributes)
 
 
-def test_every_bit_of_an_events_place_counts() -> None:
+def test_every_bit_of_an_event_position_affects_its_factor() -> None:
     place = (1_000, 5, 3_600_000)
     factors = {event_factor(*place) % PRIME}
     for position in range(3):
@@ -93,7 +95,7 @@ def test_every_bit_of_an_events_place_counts() -> None:
     assert 0 not in factors
 
 
-def test_events_that_trade_places_show() -> None:
+def test_swapping_events_changes_the_digest() -> None:
     one, other = of(b"a", RECORD), of(b"b", RECORD)
     early, late = event_factor(9, 0, 100), event_factor(9, 1, 100)
     assert (one * early + other * late) % PRIME != (one * late + other * early) % PRIME
@@ -109,13 +111,13 @@ def test_events_that_trade_places_show() -> None:
         replace(OUTCOME, time_ms=3_600_001),
     ],
 )
-def test_every_field_of_an_outcome_counts(changed: Outcome) -> None:
+def test_every_field_of_an_outcome_affects_its_digest(changed: Outcome) -> None:
     assert outcome_digest(changed, 7) != outcome_digest(OUTCOME, 7)
     assert outcome_digest(OUTCOME, 8) != outcome_digest(OUTCOME, 7)
 
 
 @pytest.mark.parametrize("field", ["revision", "time_ms", "changed"])
-def test_every_bit_of_an_outcomes_counters_counts(field: str) -> None:
+def test_every_bit_of_the_outcome_counters_affects_the_digest(field: str) -> None:
     numbers = [getattr(OUTCOME, field) ^ 1 << bit for bit in range(60)]
     digests = {outcome_digest(replace(OUTCOME, **{field: number}), 7) for number in numbers}
     digests |= {outcome_digest(OUTCOME, 7 ^ 1 << bit) for bit in range(60)}
@@ -124,7 +126,7 @@ def test_every_bit_of_an_outcomes_counters_counts(field: str) -> None:
     assert 0 < min(digests) < max(digests) < 1 << 62
 
 
-def test_digests_of_successes_and_of_their_events_come_in_rows() -> None:
+def test_batch_digests_equal_the_individual_ones() -> None:
     ids = ["a", "bc", "2a599fd1f6949ec5-1f"]
     outcomes = [
         Outcome(request_id, Status.SUCCESS, SUCCESS_MESSAGE, revision, 3_600_000, 1)
@@ -137,7 +139,7 @@ def test_digests_of_successes_and_of_their_events_come_in_rows() -> None:
     ]
 
 
-def test_every_bit_of_every_part_counts() -> None:
+def test_every_bit_of_every_part_affects_the_combined_hash() -> None:
     parts = [0, 5, 2**64 - 1, 123_456_789, 0, 2**60]
     whole = combine(*parts)
     for position in range(len(parts)):

@@ -135,7 +135,7 @@ def test_shallow_values_pass(text: bytes) -> None:
         b"[" * 1_000_000,
     ],
 )
-def test_deep_values_are_refused(text: bytes) -> None:
+def test_deep_values_are_rejected(text: bytes) -> None:
     with pytest.raises(ValueError, match="nested deeper than 100 levels"):
         check_nesting(text)
 
@@ -181,7 +181,7 @@ def test_numbers_by_value_however_large() -> None:
 @pytest.mark.parametrize(
     ("a", "b"), [("-0", "0e5"), ("1.0", "1"), ("10", "1e1"), ("-2.50", "-25e-1")]
 )
-def test_equal_numbers_in_other_words(a: str, b: str) -> None:
+def test_different_spellings_of_a_number_are_not_ordered(a: str, b: str) -> None:
     assert not json_less(a.encode(), b.encode())
     assert not json_less(b.encode(), a.encode())
 

@@ -149,7 +149,7 @@ def test_a_granted_lease_stays_without_keys(machine: StateMachine, at: At) -> No
     assert (machine.lease_count, machine.key_count) == (0, 1)
 
 
-def test_whatever_takes_a_key_out_of_its_lease_saves_it(machine: StateMachine, at: At) -> None:
+def test_a_key_detached_from_its_lease_survives_the_expiry(machine: StateMachine, at: At) -> None:
     at(
         0,
         LeaseGrant("g", "l", 1_000),
@@ -167,7 +167,7 @@ def test_whatever_takes_a_key_out_of_its_lease_saves_it(machine: StateMachine, a
     assert [key for key, _ in machine._store] == [b"0", b"1", b"2", b"3"]
 
 
-def test_a_time_to_live_is_a_lease_of_the_keys_own(machine: StateMachine, at: At) -> None:
+def test_a_ttl_creates_an_implicit_lease(machine: StateMachine, at: At) -> None:
     at(0, Put("a", b"x", b"1"), Put("b", b"k", b"1", ttl_ms=1_000))
     assert [lease.id for lease in machine.leases("", 9)] == ["ttl-2"]
     assert lease_of(machine, b"k") == "ttl-2"
@@ -180,7 +180,9 @@ def test_a_time_to_live_is_a_lease_of_the_keys_own(machine: StateMachine, at: At
 
 
 @pytest.mark.parametrize("last", [Delete("z", b"k"), Put("z", b"k", b"2")])
-def test_a_lease_of_a_keys_own_goes_with_it(machine: StateMachine, at: At, last: Command) -> None:
+def test_an_implicit_lease_is_removed_with_its_last_key(
+    machine: StateMachine, at: At, last: Command
+) -> None:
     at(0, Put("a", b"k", b"1", ttl_ms=1_000), LeaseGrant("g", "l", 1_000))
     at(1, Put("b", b"other", b"1", lease="ttl-1"))
     at(2, last)
@@ -189,7 +191,7 @@ def test_a_lease_of_a_keys_own_goes_with_it(machine: StateMachine, at: At, last:
     assert [lease.id for lease in machine.leases("", 9)] == ["l"]
 
 
-def test_ids_of_the_stores_own_cannot_be_granted(machine: StateMachine, at: At) -> None:
+def test_implicit_lease_ids_cannot_be_granted(machine: StateMachine, at: At) -> None:
     assert is_implicit(implicit_lease_id(5))
     assert (implicit_lease_id(255), implicit_lease_id(255, 10)) == ("ttl-ff", "ttl-ff-a")
     [outcome] = at(0, LeaseGrant("g", "ttl-1", 1_000))
@@ -261,7 +263,7 @@ def test_due_is_the_earliest_deadline(machine: StateMachine, at: At) -> None:
     assert machine.due_ms(stamp) is None
 
 
-def test_clients_may_grant_so_many_leases_and_no_more(machine: StateMachine, at: At) -> None:
+def test_the_number_of_granted_leases_is_limited(machine: StateMachine, at: At) -> None:
     machine.use_thresholds(Thresholds(leases_max=2))
     at(0, LeaseGrant("a", "a", 1_000), LeaseGrant("b", "b", 1_000))
     full, put = at(0, LeaseGrant("c", "c", 1_000), Put("p", b"k", b"1", ttl_ms=1_000))
@@ -272,9 +274,7 @@ def test_clients_may_grant_so_many_leases_and_no_more(machine: StateMachine, at:
     assert granted.success
 
 
-def test_times_to_live_that_no_front_end_lets_pass_are_bounded(
-    machine: StateMachine, at: At
-) -> None:
+def test_out_of_range_ttls_are_clamped(machine: StateMachine, at: At) -> None:
     at(7, LeaseGrant("a", "a", -5), LeaseGrant("b", "b", 1 << 60))
     assert [lease.deadline_ms for lease in machine.leases("", 9)] == [8, 7 + (1 << 53)]
 

@@ -59,7 +59,7 @@ def test_a_second_copy_of_an_introduction_is_executed_again(machine: StateMachin
     assert machine.members["a:1"].name == "node-a"
 
 
-def test_who_is_no_member_any_more_is_forgotten(machine: StateMachine) -> None:
+def test_the_introduction_of_a_removed_member_is_dropped(machine: StateMachine) -> None:
     apply(machine, Introduce("j", "b:1", "uid-b", "node-b"))
     machine.apply_membership(3, ["b:1", "c:1"])
     assert machine.members == {"b:1": Introduction("uid-b", "node-b")}

@@ -96,7 +96,7 @@ def test_a_view_shows_what_was_kept_when_it_was_taken() -> None:
     assert [outcome.request_id for outcome, _index in view] == ids[-SEGMENT_OUTCOMES - 10 :]
 
 
-def test_forgotten_index_is_the_newest_entry_that_lost_an_outcome() -> None:
+def test_forgotten_index_is_the_newest_entry_with_an_evicted_outcome() -> None:
     table = OutcomeTable()
     for index, request_id in enumerate("abcd", start=1):
         table.add(Outcome(request_id, Status.SUCCESS, "success", 1, 0), index=index * 10)
@@ -152,7 +152,7 @@ def test_request_ids_are_new_if_none_is_known_or_stands_there_twice() -> None:
     assert not table.are_new(["a", "b", "a"])
 
 
-def test_their_memory_is_bounded_by_their_number() -> None:
+def test_large_outcomes_count_as_several() -> None:
     """An error message can contain a whole key."""
     table = OutcomeTable()
     message = "x" * (2 * OUTCOME_BYTES - OVERHEAD_BYTES - 1)  # Counts as two outcomes.

@@ -88,20 +88,22 @@ def test_exactly_the_quota_fits_a_transaction_too(machine: StateMachine, apply: 
     assert (fits.status, machine.size_bytes) == (Status.SUCCESS, 100_000)
 
 
-def test_full_at_once_within_a_batch(machine: StateMachine, apply: Apply) -> None:
+def test_the_store_becomes_full_within_a_batch(machine: StateMachine, apply: Apply) -> None:
     _, over, small = apply(
         Put("a", b"a", text(94)), Put("b", b"b", text(11)), Put("c", b"c", text(2))
     )
     assert (over.status, small.status) == (Status.FULL, Status.FULL)
 
 
-def test_room_counts_at_once_within_a_batch(machine: StateMachine, apply: Apply) -> None:
+def test_freed_space_is_usable_within_a_batch(machine: StateMachine, apply: Apply) -> None:
     apply(Put("a", b"a", text(79)), Put("b", b"b", text(11)), Put("c", b"c", text(11)))
     deleted, put = apply(Delete("d", b"b"), Put("e", b"c", text(11)))
     assert (deleted.success, put.success, machine.is_full) == (True, True, False)
 
 
-def test_what_does_not_grow_passes_while_full(machine: StateMachine, apply: Apply) -> None:
+def test_writes_that_do_not_grow_the_store_pass_while_it_is_full(
+    machine: StateMachine, apply: Apply
+) -> None:
     apply(Put("a", b"a", b"1"), Put("b", b"b", text(96)), Put("c", b"c", text(11)))
     outcomes = apply(
         Put("d", b"a", b"2"),
@@ -151,7 +153,9 @@ def test_a_lower_quota_lets_the_store_shrink_but_not_grow(
 
 
 @pytest.mark.parametrize("quota_kb", [0, 1000])
-def test_a_higher_quota_or_none_ends_it(machine: StateMachine, apply: Apply, quota_kb: int) -> None:
+def test_raising_or_removing_the_quota_clears_the_full_state(
+    machine: StateMachine, apply: Apply, quota_kb: int
+) -> None:
     [_, refused] = apply(Put("a", b"a", text(99)), Put("b", b"b", b"1"))
     assert refused.status is Status.FULL
     apply(quota_kb=quota_kb)
@@ -160,9 +164,7 @@ def test_a_higher_quota_or_none_ends_it(machine: StateMachine, apply: Apply, quo
     assert put.success
 
 
-def test_a_batch_without_a_stamp_changes_nothing_about_it(
-    machine: StateMachine, apply: Apply
-) -> None:
+def test_an_unstamped_batch_keeps_the_full_state(machine: StateMachine, apply: Apply) -> None:
     apply(Put("a", b"a", text(99)), Put("b", b"b", b"1"))
     apply(stamp=UNSTAMPED)
     assert machine.is_full
@@ -184,7 +186,9 @@ WAYS = [
 
 @pytest.mark.parametrize("overwrites", [False, True])
 @pytest.mark.parametrize(("write", "extra_bytes"), WAYS)
-def test_what_takes_memory_counts(write: Put | Txn, extra_bytes: int, *, overwrites: bool) -> None:
+def test_the_quota_includes_per_key_overhead(
+    write: Put | Txn, extra_bytes: int, *, overwrites: bool
+) -> None:
     """Small keys use far more memory than their length, so the quota must count overhead."""
     needed = KEY_BYTES + 2 + extra_bytes
     for room, status in ((needed, Status.SUCCESS), (needed - 1, Status.FULL)):
@@ -202,7 +206,7 @@ def test_what_takes_memory_counts(write: Put | Txn, extra_bytes: int, *, overwri
             assert machine.size_bytes == 0
 
 
-def test_it_is_part_of_the_states_hash() -> None:
+def test_the_full_state_is_part_of_the_state_hash() -> None:
     assert StateMachine(is_full=True).state_hash != StateMachine().state_hash
 
 

@@ -88,7 +88,7 @@ def test_bytes_are_those_of_version_3() -> None:
     assert [block.hex(" ") for block in blocks_of(small_machine())] == BLOCKS
 
 
-def test_without_the_past_it_is_what_a_restore_makes_of_it() -> None:
+def test_a_snapshot_without_history_equals_the_rebased_state() -> None:
     machine = small_machine()
     machine.apply_level(machine.applied_index + 1, NEWEST_LEVEL)
     for number in range(50):
@@ -246,7 +246,7 @@ def test_a_write_costs_the_same_while_frozen_however_many_keys_there_are() -> No
     state.close()
 
 
-def test_what_is_forgotten_meanwhile_does_not_go_all_at_once() -> None:
+def test_records_held_only_by_a_frozen_view_are_freed_gradually() -> None:
     """Records and events held only by the frozen state are freed as they are written out."""
     keys = [b"%05d" % number for number in range(6 * BLOCK_ITEMS)]
     machine = StateMachine()
@@ -335,7 +335,7 @@ def test_garbage_collector_does_not_see_restored_records() -> None:
 # --- damage ----------------------------------------------------------------------------
 
 
-def test_every_flipped_bit_is_noticed() -> None:
+def test_every_flipped_bit_is_detected() -> None:
     """This does not rely on the checksum of the file that holds the blocks."""
     blocks = blocks_of(small_machine())
     for number, block in enumerate(blocks):
@@ -346,7 +346,7 @@ def test_every_flipped_bit_is_noticed() -> None:
                 restored([*blocks[:number], bytes(damaged), *blocks[number + 1 :]])
 
 
-def test_missing_repeated_and_cut_blocks_are_noticed() -> None:
+def test_missing_repeated_and_cut_blocks_are_detected() -> None:
     blocks = blocks_of(small_machine())
     assert len(blocks) == 5
     wrong = [blocks[:2], blocks[1:], [blocks[0], blocks[2]], [*blocks, blocks[1]]]
@@ -358,7 +358,7 @@ def test_missing_repeated_and_cut_blocks_are_noticed() -> None:
             restored(sequence)
 
 
-def test_outcomes_out_of_order_are_noticed() -> None:
+def test_outcomes_out_of_order_are_detected() -> None:
     """The hash would not change, but the outcomes would be evicted in a different order."""
     machine = StateMachine()
     for number in range(BLOCK_ITEMS + 1):
@@ -394,7 +394,7 @@ def rows_of(block: bytes) -> list[list[object]]:
         (0, 2, b"k", "redundant previous record"),
     ],
 )
-def test_a_history_that_cannot_be_is_refused(
+def test_an_impossible_history_is_rejected(
     row: int, field: int, value: object, message: str
 ) -> None:
     *blocks, events = blocks_of(small_machine())
@@ -404,7 +404,7 @@ def test_a_history_that_cannot_be_is_refused(
         restored([*blocks, msgpack.encode([4, rows])])
 
 
-def test_a_history_that_does_not_lead_to_the_records_is_refused() -> None:
+def test_a_history_that_does_not_lead_to_the_records_is_rejected() -> None:
     *blocks, events = blocks_of(small_machine())
     rows = rows_of(events)
     for some in (rows[1:], rows[:1], rows[:-1], [], [*rows[:2], *rows[3:]]):
@@ -416,7 +416,7 @@ def test_a_history_that_does_not_lead_to_the_records_is_refused() -> None:
 
 
 @pytest.mark.parametrize("level", [FIRST_LEVEL - 1, NEWEST_LEVEL + 1])
-def test_another_level_is_refused_by_number(level: int) -> None:
+def test_another_level_is_rejected_by_number(level: int) -> None:
     head, *others = blocks_of(small_machine())
     with pytest.raises(SnapshotDamaged, match=f"format level {level}: this release knows 3 to"):
         restored([bytes((level,)) + head[1:], *others])

@@ -196,7 +196,7 @@ def test_state_does_not_depend_on_the_process() -> None:
     assert digests == [some_state_digest()] * 2
 
 
-def test_a_command_whose_earlier_attempt_may_be_forgotten_is_refused() -> None:
+def test_a_command_whose_earlier_outcome_may_be_evicted_is_rejected() -> None:
     """Otherwise a node's own second attempt could apply what the first one applied (§6.3)."""
     machine = StateMachine()
     keep_one = Stamp(1, 1, 60)
@@ -212,7 +212,7 @@ def test_a_command_whose_earlier_attempt_may_be_forgotten_is_refused() -> None:
     assert machine.outcome("late") is None, "a refusal is no outcome"
 
 
-def test_a_command_younger_than_everything_forgotten_is_executed() -> None:
+def test_a_command_newer_than_all_evicted_outcomes_is_executed() -> None:
     machine = StateMachine()
     keep_one = Stamp(1, 1, 60)
     for index in (1, 2):
@@ -264,7 +264,7 @@ def test_compaction(machine: StateMachine, apply: Apply) -> None:
 KEEP_NONE = replace(HISTORY, history_revisions_max=0, history_bytes_max=0, history_age_s_max=0)
 
 
-def test_no_entry_forgets_the_events_that_it_made(machine: StateMachine, apply: Apply) -> None:
+def test_an_entry_never_evicts_its_own_events(machine: StateMachine, apply: Apply) -> None:
     """Watchers read the events between two entries."""
     apply(Put("a", b"k", b"1"), stamp=KEEP_NONE)
     apply(*(Put(f"r{n}", b"k", b"%d" % n) for n in range(5)), stamp=KEEP_NONE)
@@ -287,9 +287,7 @@ def test_a_compaction_keeps_the_events_of_its_own_entry(
     assert [event.revision for event in machine.events(2, 10)] == [3, 4]
 
 
-def test_memory_that_a_compaction_could_not_give_back_at_once_is_due(
-    machine: StateMachine, apply: Apply
-) -> None:
+def test_an_unfinished_sweep_makes_a_batch_due(machine: StateMachine, apply: Apply) -> None:
     stamp = replace(HISTORY, history_revisions_max=10**6, history_bytes_max=10**9)
     for n in range(20):
         apply(*(Put(f"{n}-{m}", b"k", b"1") for m in range(1_000)), stamp=stamp)
@@ -322,7 +320,7 @@ def test_history_over_a_lower_limit_is_due_at_once(
     assert machine.due_ms(lower) != due_ms
 
 
-def test_a_batch_without_a_stamp_forgets_nothing(machine: StateMachine, apply: Apply) -> None:
+def test_an_unstamped_batch_evicts_nothing(machine: StateMachine, apply: Apply) -> None:
     apply(Put("a", b"k", b"1"), stamp=HISTORY)
     apply(Put("b", b"k", b"2"), stamp=UNSTAMPED)
     assert (machine.history_revisions, machine.outcome_count, machine.time_ms) == (2, 2, 5_000)

@@ -229,7 +229,7 @@ def test_events_come_by_whole_revisions() -> None:
 
 
 @pytest.mark.parametrize("reverse", [False, True])
-def test_a_page_of_the_past_passes_over_so_many_younger_keys(
+def test_a_historical_page_skips_a_bounded_number_of_newer_keys(
     monkeypatch: pytest.MonkeyPatch, *, reverse: bool
 ) -> None:
     """A page skips a bounded number of newer keys, and the caller continues after them."""
@@ -253,7 +253,7 @@ def test_a_page_of_the_past_passes_over_so_many_younger_keys(
     assert pages >= 100 // (10 + 2)
 
 
-def test_a_page_of_the_past_goes_back_through_so_many_changes(
+def test_a_historical_page_follows_a_bounded_number_of_changes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(store_reads, "STEPS_MAX", 10)
@@ -267,7 +267,7 @@ def test_a_page_of_the_past_goes_back_through_so_many_changes(
     assert ([key for key, _ in page.items], page.more) == ([b"c"], False)
 
 
-def test_changes_of_a_key_that_was_left_alone_are_not_looked_for_later(
+def test_the_changes_of_an_unmodified_key_need_no_search_of_later_history(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     store = Store()
@@ -277,7 +277,7 @@ def test_changes_of_a_key_that_was_left_alone_are_not_looked_for_later(
     assert [change.revision for change in store.changes(b"a", 4, 9)] == [2, 1]
 
 
-def test_compacting_forgets_what_was_before() -> None:
+def test_compaction_drops_earlier_revisions() -> None:
     store = small_store()
     forgetting(store).compact(4)
     assert (store.compacted_revision, store.history_revisions) == (4, 2)
@@ -341,7 +341,7 @@ def rewind(store: Store, step: int) -> None:
             store.delete(b"a")
 
 
-def test_no_batch_forgets_what_it_made() -> None:
+def test_a_batch_never_evicts_its_own_events() -> None:
     store = Store()
     store.begin(0)
     for number in range(6):
@@ -402,7 +402,7 @@ def test_a_revision_of_many_events_is_searched() -> None:
         assert [record and record.value for record in former] == [b"1", b"2", b"3"]
 
 
-def test_a_revision_without_a_change_is_a_mistake() -> None:
+def test_a_revision_without_a_change_fails_an_assertion() -> None:
     store = Store()
     store.next_revision()
     with pytest.raises(AssertionError, match="a revision without a change"):

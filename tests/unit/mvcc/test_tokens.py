@@ -63,14 +63,14 @@ def test_a_service_token_lasts_its_time_used_or_not(bench: UsersBench) -> None:
     assert names(bench) == {"e"}
 
 
-def test_a_token_that_ends_needs_an_empty_batch(bench: UsersBench) -> None:
+def test_an_expiring_token_makes_a_batch_due(bench: UsersBench) -> None:
     stamp = Stamp(bench.now_ms, 1, 1, 1, 1, 1)
     assert bench.machine.due_ms(stamp) is None
     bench.do(AddToken("s", "ann", b"d", "ci", 5000))
     assert bench.machine.due_ms(stamp) == 6000
 
 
-def test_a_name_is_one_tokens_of_a_user(bench: UsersBench) -> None:
+def test_token_names_are_unique_per_user(bench: UsersBench) -> None:
     bench.do(AddToken("s", "ann", b"d", "ci"), AddToken("t", "bob", b"d", "ci"))
     assert bench.change(AddToken("u", "ann", b"d", "ci")) is AuthReason.TOKEN_EXISTS
     assert bench.change(AddToken("s", "ann", b"d", "other")) is AuthReason.TOKEN_EXISTS
@@ -165,7 +165,7 @@ def test_one_login_too_many_ends_the_one_unused_for_the_longest(
     assert names(bench) == {"s", "t1", "t3"}
 
 
-def test_a_great_many_that_end_go_bit_by_bit(
+def test_many_tokens_expire_over_several_batches(
     bench: UsersBench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(auth, "EXPIRE_TOKENS_MAX", 2)

@@ -64,7 +64,7 @@ def test_one_small_key_weighs_one(machine: StateMachine, command: Command) -> No
         (Compact("r", 1), HEAVY),
     ],
 )
-def test_what_costs_much_weighs_much(
+def test_costly_commands_have_a_high_weight(
     machine: StateMachine, command: Command, at_least: int
 ) -> None:
     assert at_least <= weight_of(command, machine) <= at_least + DELETE_KEYS_MAX

@@ -63,7 +63,7 @@ async def test_an_empty_batch_is_applied_like_any_other() -> None:
     assert applier.applied == 1
 
 
-async def test_a_gap_is_a_bug_that_is_not_papered_over() -> None:
+async def test_a_gap_in_the_log_fails_an_assertion() -> None:
     applier = applier_of(StateMachine(), Bench())
     with pytest.raises(AssertionError, match="entry 2 applied where 1 was next"):
         applier.apply([entry(1, 2)])

@@ -66,7 +66,7 @@ def test_the_burst_is_one_second_of_requests() -> None:
     assert sum(not rates.take(1) for _ in range(30)) == 10, "nobody saves up"
 
 
-def test_over_a_long_time_it_is_just_that_rate() -> None:
+def test_the_long_term_rate_matches_the_limit() -> None:
     clock = FakeClock()
     rates = RateLimiter(7, clock)
     allowed = 0

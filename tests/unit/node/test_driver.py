@@ -418,7 +418,7 @@ async def test_the_inbox_is_bounded_and_says_what_it_dropped() -> None:
         assert bench.dropped() == 4
 
 
-async def test_a_leaders_message_is_contact() -> None:
+async def test_only_messages_of_the_current_leader_count_as_contact() -> None:
     async with DriverBench() as bench:
         await bench.follow(term=2)
         bench.clock.advance(0.25)
@@ -438,7 +438,7 @@ async def test_a_stalled_loop_does_not_start_an_election() -> None:
         assert bench.leadership.leader == OTHER
 
 
-async def test_messages_that_waited_are_heard_before_time_passes() -> None:
+async def test_queued_messages_are_handled_before_missed_ticks() -> None:
     """A heartbeat that arrived during a pause is handled before the missed ticks."""
     async with DriverBench() as bench:
         await bench.follow()

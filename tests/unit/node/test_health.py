@@ -90,7 +90,7 @@ async def test_a_node_that_is_becoming_a_voter_is_not_ready(
     assert ("becoming a voter" in bench.service.is_ready()[1]) != ready
 
 
-async def test_a_new_member_is_not_ready_before_it_has_heard_of_itself() -> None:
+async def test_a_new_member_is_not_ready_before_it_has_applied_its_addition() -> None:
     """Its first message may be a snapshot, which does not reveal the leader's commit index."""
     bench = ServiceBench()
     bench.core.state.node = NodeId(f"{SELF}#9")
@@ -222,7 +222,7 @@ async def test_the_node_is_fenced_even_if_the_mark_cannot_be_saved(
     assert "cannot save" in caplog.text
 
 
-def test_a_fence_stays_up_that_was_raised_for_something_else() -> None:
+def test_lowering_one_reason_keeps_a_fence_raised_for_another() -> None:
     fence = Fence()
     fence.raise_for("removed")
     fence.raise_for("differs")

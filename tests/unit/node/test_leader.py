@@ -40,7 +40,7 @@ def test_losing_the_leader_restarts_the_grace_period() -> None:
     assert watch.is_leaderless()
 
 
-def test_repeated_news_of_no_leader_does_not_prolong_the_grace() -> None:
+def test_repeated_reports_of_no_leader_do_not_extend_the_grace_period() -> None:
     clock = FakeClock()
     watch = KnownLeader(OPTIONS, clock)
     watch.report(OTHER)
@@ -84,7 +84,7 @@ def test_a_former_leader_counts_contact_from_the_end_of_its_leadership() -> None
     assert watch.last_contact_s() == 0.25
 
 
-def test_what_was_heard_before_a_suspension_is_as_old_as_that() -> None:
+def test_contact_age_includes_the_time_of_a_suspension() -> None:
     lasting = FakeClock()
     watch = KnownLeader(OPTIONS, FakeClock(), boot_clock=lasting)
     watch.report(OTHER)

@@ -165,7 +165,9 @@ async def test_one_connection_leaves_a_reserve_and_is_named(
 
 
 @pytest.mark.parametrize("take", [watch_key, put, get])
-async def test_what_has_ended_no_longer_counts(take: Callable[[LimitsBench, str], object]) -> None:
+async def test_finished_requests_no_longer_count_toward_a_limit(
+    take: Callable[[LimitsBench, str], object],
+) -> None:
     node = LimitsBench(watchers_max=100, pending_writes_max=100, pending_reads_max=100)
     node.take_all(take)
     node.member.fail_pending_requests()

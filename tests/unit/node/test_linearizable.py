@@ -229,7 +229,7 @@ async def test_confirmed_but_unserved_reads_fail_on_close() -> None:
     assert bench.reads.pending == 0
 
 
-async def test_what_waits_is_bounded_by_what_it_costs_too() -> None:
+async def test_pending_reads_are_bounded_by_weight() -> None:
     bench = Bench()
     most = PENDING_WEIGHT_FACTOR * bench.options.pending_reads_max
     alone = submit(bench, 2 * most)
@@ -536,7 +536,7 @@ def rounds_until_one_waits(kit: Kit) -> int:
     raise AssertionError("none waits any more")
 
 
-def test_after_a_wait_in_vain_rounds_do_not_wait() -> None:
+def test_a_useless_delay_is_skipped_for_later_rounds() -> None:
     """The number of skipped rounds doubles while waiting remains ineffective."""
     kit, skipped = Kit(), []
     for _ in range(9):
@@ -553,7 +553,7 @@ def test_the_delay_stays_on_if_half_of_the_clients_return() -> None:
     assert rounds_until_one_waits(kit) == 0
 
 
-def test_success_makes_up_for_earlier_waits() -> None:
+def test_a_useful_delay_resets_the_backoff() -> None:
     kit = Kit()
     for _ in range(3):
         rounds_until_one_waits(kit)

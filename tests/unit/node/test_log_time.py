@@ -85,11 +85,11 @@ def stamped(*facts: tuple[int, float]) -> Sequence[Stamped]:
     return [Stamped(Index(n), ms, born) for n, (ms, born) in enumerate(facts, 1)]
 
 
-def test_time_in_the_log_may_be_slow() -> None:
+def test_log_time_may_run_slower_than_real_time() -> None:
     check_log_clock(stamped((0, 10.0), (500, 11.0), (1500, 12.0), (1500, 90.0), (2500, 91.0)))
 
 
-def test_notices_time_that_was_made_up_for() -> None:
+def test_log_time_that_runs_faster_than_real_time_is_detected() -> None:
     with pytest.raises(WrongAnswer, match="900 ms passed in the log, and 300 ms outside"):
         check_log_clock(stamped((0, 10.0), (100, 11.0), (200, 11.2), (1100, 11.5)))
 

@@ -57,7 +57,7 @@ def test_the_note_of_the_last_backup() -> None:
     ],
     ids=lambda value: value[:50].decode(errors="replace"),
 )
-def test_what_is_no_such_note_is_ignored(value: bytes) -> None:
+def test_an_invalid_backup_record_is_ignored(value: bytes) -> None:
     """Any client can write to that key."""
     assert last_backup(machine_with(value)) is None
 

@@ -309,7 +309,7 @@ async def test_one_client_going_away_does_not_take_another_with_it() -> None:
     assert await staying == "a"
 
 
-async def test_a_write_under_the_id_of_a_cancelled_one_has_a_clock_of_its_own() -> None:
+async def test_a_write_that_reuses_a_cancelled_id_has_its_own_timeout() -> None:
     """The first attempt is in flight without a client, and the second must still time out."""
     bench = Bench()
     first = bench.submit("a", put_command("a"))
@@ -322,7 +322,7 @@ async def test_a_write_under_the_id_of_a_cancelled_one_has_a_clock_of_its_own() 
     assert second.done()
 
 
-async def test_only_so_many_bytes_are_handed_over_at_once() -> None:
+async def test_forwarded_bytes_in_flight_are_bounded() -> None:
     """The queue to the leader is bounded, and overflow would cause needless unknown outcomes."""
     bench = Bench(options(pending_bytes_max=100 << 20))
     for number in range(40):
@@ -331,7 +331,7 @@ async def test_only_so_many_bytes_are_handed_over_at_once() -> None:
     assert HANDED_OVER_BYTES_MAX == 8 << 20
 
 
-async def test_the_slower_the_receipts_come_the_less_is_handed_over() -> None:
+async def test_slow_receipts_shrink_the_forwarding_window() -> None:
     """On a slow link, a node's acknowledgements queue behind its forwarded proposals."""
     bench = Bench(options(pending_bytes_max=100 << 20))
     for number in range(40):
@@ -382,7 +382,7 @@ def hand_over(bench: Bench, receipts_after_s: float) -> int:
     return len(batches)
 
 
-async def test_after_a_rejection_slow_receipts_do_not_raise_what_is_handed_over() -> None:
+async def test_after_a_rejection_slow_receipts_do_not_grow_the_window() -> None:
     bench = Bench()
     for number in range(20):
         _ = bench.submit(f"r{number}", put_command(f"r{number}", b"1" * (20 << 10)))
@@ -506,7 +506,7 @@ async def test_a_receipt_for_an_applied_index_causes_a_retry() -> None:
     assert ids_of(data) == ["a"]
 
 
-async def test_two_leaders_entries_for_one_place_each_find_their_batch() -> None:
+async def test_entries_of_two_terms_at_one_index_match_their_own_batches() -> None:
     bench = Bench()
     lost = bench.submit("lost", put_command("lost"))
     first, _ = send(bench)
@@ -534,7 +534,7 @@ async def test_unacknowledged_writes_are_resent_to_a_new_leader() -> None:
     assert decode_batch(data)[0] == STAMP
 
 
-async def test_what_was_acknowledged_is_not_sent_to_the_new_leader() -> None:
+async def test_a_batch_with_a_receipt_is_not_resent_to_a_new_leader() -> None:
     bench = Bench()
     future = bench.submit("a", put_command("a"))
     ticket, data = send(bench)
@@ -573,7 +573,7 @@ async def test_without_a_receipt_a_batch_is_repeated_less_and_less_often() -> No
     assert pauses_s == pytest.approx(expected_s, abs=2 * bench.options.tick_s)
 
 
-async def test_after_a_long_silence_a_batch_is_soon_repeated_all_the_same() -> None:
+async def test_the_retry_interval_of_a_batch_is_capped() -> None:
     """No other batch is sent meanwhile, even if the leader is reachable again."""
     bench = Bench(options(request_timeout_s=60.0))
     _ = bench.submit("a", put_command("a"))
@@ -612,7 +612,7 @@ async def test_a_write_never_sent_is_rejected_for_certain() -> None:
 
 
 @pytest.mark.parametrize("is_former", [False, True])
-async def test_writes_that_a_leader_rejects_until_the_end_met_an_overload(is_former: bool) -> None:
+async def test_writes_rejected_until_their_timeout_fail_as_overloaded(is_former: bool) -> None:
     bench = Bench()
     refused = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
@@ -716,7 +716,7 @@ async def test_a_write_appended_nowhere_that_finds_no_leader_is_rejected_for_cer
 
 
 @pytest.mark.parametrize("second_attempt", ["queued", "refused", "superseded"])
-async def test_doubt_stays_whatever_becomes_of_later_attempts(second_attempt: str) -> None:
+async def test_an_unknown_attempt_keeps_the_outcome_unknown(second_attempt: str) -> None:
     """The first leader never responded, so it may have appended the write."""
     bench = Bench()
     future = bench.submit("a", put_command("a"))
@@ -733,7 +733,7 @@ async def test_doubt_stays_whatever_becomes_of_later_attempts(second_attempt: st
     assert_empty(bench)
 
 
-async def test_doubt_is_per_write_not_per_batch() -> None:
+async def test_unknown_outcomes_are_tracked_per_write() -> None:
     bench = Bench()
     doubtful = bench.submit("a", put_command("a"))
     send(bench)
@@ -828,7 +828,9 @@ async def test_a_repetition_is_rejected_once_the_outcome_of_the_first_is_known()
         _ = bench.submit("a", put_command("a"))
 
 
-async def test_only_so_many_doubts_are_remembered(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_number_of_unknown_writes_remembered_is_bounded(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(proposals, "IN_DOUBT_MIN", 2)
     monkeypatch.setattr(proposals, "IN_DOUBT_FACTOR", 0)
     bench = Bench()
@@ -844,7 +846,7 @@ async def test_only_so_many_doubts_are_remembered(monkeypatch: pytest.MonkeyPatc
             _ = bench.submit(request_id, put_command(request_id))
 
 
-async def test_as_many_doubts_are_remembered_as_writes_may_wait() -> None:
+async def test_as_many_unknown_writes_are_remembered_as_may_be_pending() -> None:
     count = 10_001
     bench = Bench(options(pending_writes_max=count))
     writes = [bench.submit(str(number), put_command("k")) for number in range(count)]
@@ -857,7 +859,7 @@ async def test_as_many_doubts_are_remembered_as_writes_may_wait() -> None:
         _ = bench.submit("0", put_command("k"))
 
 
-async def test_doubts_are_forgotten_with_outcomes() -> None:
+async def test_unknown_writes_expire_with_the_outcomes() -> None:
     """The state machine rejects a command that arrives later than that."""
     bench = Bench()
     _ = bench.submit("a", put_command("a"))
@@ -872,7 +874,7 @@ async def test_doubts_are_forgotten_with_outcomes() -> None:
         _ = bench.submit("a", put_command("a"))
 
 
-async def test_expiring_many_doubts_is_cheap() -> None:
+async def test_expiring_many_unknown_writes_is_cheap() -> None:
     bench = Bench(options(pending_writes_max=20_000))
     writes, waiter = bench.proposals.writes, asyncio.Future[Outcome]()
     for number in range(60_000):

@@ -55,7 +55,7 @@ async def test_a_long_count_yields_to_the_event_loop(bench: ServiceBench, *, sta
     assert (asked.result().count, asked.result().revision) == (3, 3)
 
 
-async def test_of_many_long_counts_one_takes_a_step_at_a_time(
+async def test_long_counts_run_one_step_per_loop_iteration(
     bench: ServiceBench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     count = bench.service.count
@@ -68,7 +68,7 @@ async def test_of_many_long_counts_one_takes_a_step_at_a_time(
     assert [each.result().count for each in asked] == [3, 3, 3]
 
 
-async def test_only_so_many_long_counts_wait(
+async def test_the_number_of_waiting_long_counts_is_limited(
     bench: ServiceBench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Cancelled requests do not count against the limit."""
@@ -137,7 +137,7 @@ def test_the_oldest_go_first_when_they_are_too_large() -> None:
     assert reads.find("b") is not None
 
 
-def test_bytes_that_were_forgotten_make_room_again() -> None:
+def test_evicted_results_free_their_bytes() -> None:
     reads = RecentReads(bytes_max=100)
     for number in range(50):
         reads.add(result(str(number), 50))

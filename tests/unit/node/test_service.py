@@ -87,7 +87,7 @@ async def test_each_write_becomes_its_command() -> None:
     ]
 
 
-async def test_a_write_says_that_it_is_younger_than_what_is_applied_here() -> None:
+async def test_a_write_carries_the_applied_index_as_after_index() -> None:
     """The node has checked for an earlier outcome only up to its applied index."""
     bench = ServiceBench([entry(1, 1, batch("x"))], commit=1, applied=1)
     bench.core.state.leader_commit = Index(7)
@@ -158,7 +158,7 @@ async def test_a_stale_read_is_local_and_reports_its_staleness() -> None:
     assert bench.service.staleness() == Staleness(0, 1, 2, None), "nobody has confirmed it"
 
 
-async def test_a_leader_that_may_have_been_cut_off_does_not_say_that_it_has_everything() -> None:
+async def test_the_staleness_of_a_leader_grows_until_it_is_confirmed_again() -> None:
     """The followers that confirmed it may have restarted and elected another leader."""
     bench = ServiceBench([entry(1, 1, batch("a"))], commit=1, applied=1)
     bench.core.state.log.take_committed(1, 1 << 30)

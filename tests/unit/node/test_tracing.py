@@ -98,7 +98,7 @@ def test_a_failed_sync_marks_its_span() -> None:
     assert span.end_ns is None
 
 
-def test_an_entry_of_another_term_is_not_the_one() -> None:
+def test_an_entry_of_another_term_does_not_match_the_span() -> None:
     bench = EntryBench()
     bench.lead(2, 3)
     bench.sync(traced_entry(1, 3))
@@ -144,7 +144,7 @@ def test_an_acknowledgement_ends_all_that_it_covers() -> None:
     assert bench.replication.context(PEER, eid(1, 3)) is None
 
 
-def test_what_a_peer_acknowledged_to_an_earlier_leader_says_nothing() -> None:
+def test_an_ack_from_an_earlier_term_or_another_peer_does_not_end_a_span() -> None:
     bench = EntryBench()
     bench.lead(2, 3)
     bench.entries.sent(append(traced_entry(2, 3)), 0)
@@ -165,7 +165,7 @@ def test_a_repeated_entry_is_followed_once() -> None:
     assert len(bench.spans.named("kvorum.follow")) == 1
 
 
-def test_what_another_leader_writes_replaces_what_was_there() -> None:
+def test_overwritten_entries_end_their_spans_as_abandoned() -> None:
     bench = EntryBench()
     for index in (3, 4, 5):
         bench.follow(1, index)
@@ -232,7 +232,7 @@ def test_a_snapshot_takes_the_place_of_entries() -> None:
 # --- bounds ------------------------------------------------------------------------------
 
 
-def test_no_more_than_so_many_entries() -> None:
+def test_the_number_of_traced_entries_is_bounded() -> None:
     bench = EntryBench()
     for index in range(OPEN_MAX):
         bench.lead(1, index + 1)
@@ -306,7 +306,7 @@ def test_a_waiter_that_is_no_future_ends_its_span(error: str) -> None:
     assert spans.one("kvorum.propose") not in spans.open
 
 
-async def test_two_who_wait_for_one_write_both_have_spans() -> None:
+async def test_two_waiters_for_one_write_both_have_spans() -> None:
     spans = RecordedSpans()
     writes = WriteTraces(spans)
     with spans.of_request():
@@ -322,7 +322,7 @@ async def test_two_who_wait_for_one_write_both_have_spans() -> None:
     two.cancel()
 
 
-def test_questions_of_followers_are_bounded_and_forgotten() -> None:
+def test_spans_of_follower_reads_are_bounded_and_expire() -> None:
     spans = RecordedSpans()
     confirms = ConfirmTraces(spans)
     for number in range(OPEN_MAX + 1):
@@ -341,7 +341,7 @@ def test_questions_of_followers_are_bounded_and_forgotten() -> None:
 # --- notes -------------------------------------------------------------------------------
 
 
-def test_what_this_node_does_not_sample_is_not_followed() -> None:
+def test_unsampled_trace_notes_are_ignored() -> None:
     spans = RecordedSpans()
     tracing = NodeTracing(spans, str)
     spans.foreign_accepted = False
@@ -420,7 +420,7 @@ def test_entries_are_applied_whether_they_are_traced_or_not() -> None:
     assert len(bench.spans.named("kvorum.follow")) == 1, "applied long ago"
 
 
-def test_a_snapshot_ends_what_it_took_the_place_of() -> None:
+def test_a_snapshot_ends_the_spans_of_the_entries_that_it_covers() -> None:
     bench, source = ApplierBench(), StateMachine()
     for index in (1, 2):
         source.apply(index, batch(f"r{index}"))

@@ -201,7 +201,7 @@ async def test_light_results_are_omitted_after_compaction() -> None:
 @pytest.mark.parametrize(
     "op", [Get(prefix_range(b"k"), 1), DeleteOp(b"k", b"l"), DeleteOp(b"", b"")]
 )
-def test_whatever_concerns_several_keys_is_not_light(op: TxnOp) -> None:
+def test_a_branch_with_a_range_operation_is_not_cheap(op: TxnOp) -> None:
     assert not is_cheap_branch((PutOp(b"a", b"1"), op))
 
 

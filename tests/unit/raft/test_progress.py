@@ -13,7 +13,7 @@ def make_progress(*, replicating: bool = False) -> Progress:
     return progress
 
 
-def test_a_new_follower_is_probed_and_owed_a_heartbeat() -> None:
+def test_a_new_follower_is_probed_and_due_a_heartbeat() -> None:
     progress = make_progress()
     assert (progress.state, progress.next, progress.match) == (ProgressState.PROBE, 5, 0)
     assert progress.due

@@ -56,7 +56,7 @@ async def test_parts_become_one_body() -> None:
         pytest.param(Uploader([], "leave"), None, InvalidRequest, id="it leaves at once"),
     ],
 )
-async def test_what_never_becomes_a_body(
+async def test_an_incomplete_or_oversized_body_raises(
     client: Uploader, declared: int | None, error: type[Exception]
 ) -> None:
     with pytest.raises(error):
@@ -126,7 +126,7 @@ class Maker:
         return b"x" * self._size_bytes
 
 
-def test_those_who_watch_alike_share_one_frame() -> None:
+def test_identical_changes_share_one_frame() -> None:
     maker = Maker()
     frames = FrameCache(maker)
     one = change(1, b"a", b"b")
@@ -136,7 +136,7 @@ def test_those_who_watch_alike_share_one_frame() -> None:
     assert maker.made == [1]
 
 
-def test_those_who_watch_otherwise_do_not() -> None:
+def test_different_changes_get_different_frames() -> None:
     maker = Maker()
     frames = FrameCache(maker)
     both = change(1, b"a", b"b")
@@ -203,7 +203,7 @@ def test_readers_of_the_same_changes_share_what_is_sent() -> None:
     assert third == first
 
 
-def test_much_is_sent_in_parts_that_are_made_when_they_are_needed() -> None:
+def test_large_output_is_encoded_lazily_in_parts() -> None:
     maker = Maker(size_bytes=30_000)
     changes = tuple(change(revision, b"k") for revision in range(1, 8))
     for _ in range(2):
@@ -215,7 +215,7 @@ def test_much_is_sent_in_parts_that_are_made_when_they_are_needed() -> None:
         maker.made.clear()
 
 
-def test_a_part_that_is_full_is_not_all() -> None:
+def test_a_full_part_does_not_drop_later_changes() -> None:
     frames = FrameCache(Maker(size_bytes=70_000))
     changes = change(1, b"k"), change(2, b"k")
     for _ in range(2):
@@ -247,7 +247,7 @@ async def test_the_block_completes_if_the_client_stays_connected() -> None:
     assert reached
 
 
-async def test_the_body_ends_where_it_waits_when_the_client_leaves() -> None:
+async def test_a_disconnect_cancels_the_block() -> None:
     client = Client()
     reached = []
     async with cancel_on_disconnect(client.receive):
@@ -259,14 +259,14 @@ async def test_the_body_ends_where_it_waits_when_the_client_leaves() -> None:
     assert reached == ["body", "after"]
 
 
-async def test_what_the_body_raises_is_raised() -> None:
+async def test_an_exception_in_the_block_propagates() -> None:
     client = Client()
     with pytest.raises(TimeoutError, match="mine"):
         async with cancel_on_disconnect(client.receive):
             raise TimeoutError("mine")
 
 
-async def test_what_receiving_raises_is_raised() -> None:
+async def test_an_exception_from_receive_propagates() -> None:
     client = Client()
     client.error = RuntimeError("broken")
     client.left.set()
@@ -275,7 +275,7 @@ async def test_what_receiving_raises_is_raised() -> None:
             await asyncio.Event().wait()
 
 
-async def test_a_cancelled_request_is_cancelled() -> None:
+async def test_an_outer_cancellation_propagates() -> None:
     client = Client()
 
     async def request() -> None:
@@ -307,7 +307,7 @@ class Part(bytes):
         Part.released += 1
 
 
-async def test_what_was_sent_is_not_kept_until_more_comes() -> None:
+async def test_a_sent_part_is_released_before_the_next() -> None:
     client = Client()
 
     async def parts() -> AsyncGenerator[bytes, None]:

@@ -144,7 +144,7 @@ async def test_a_local_node_serves_only_its_own_host_names() -> None:
 
 @pytest.mark.parametrize("version", ["1.0", "1.1"])
 @pytest.mark.parametrize("hosts", [[], [b""]])
-def test_what_names_no_host_is_no_browser(hosts: list[bytes], version: str) -> None:
+def test_a_request_without_a_host_is_served(hosts: list[bytes], version: str) -> None:
     """Load balancer health checks send such requests."""
     headers = [(b"host", host) for host in hosts]
     scope = {"method": "GET", "http_version": version, "headers": headers}
@@ -163,7 +163,7 @@ def test_names_can_be_allowed() -> None:
 
 
 @pytest.mark.parametrize("host", [b"", b"a b", b"a/b", b"a:x", b"[::1", b"a@b"])
-def test_what_is_no_host(host: bytes) -> None:
+def test_invalid_hosts_are_rejected(host: bytes) -> None:
     assert not OPEN.serves(host)
 
 

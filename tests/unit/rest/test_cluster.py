@@ -277,7 +277,7 @@ class TestSnatched:
     async def service(self) -> FakeService:
         return Snatched()
 
-    async def test_a_member_that_is_gone_again_is_left_out(self, app: ASGIApp) -> None:
+    async def test_a_concurrently_removed_member_is_omitted(self, app: ASGIApp) -> None:
         reply = await post(app, b"/cluster/members", ADD)
         assert reply.status == 201
         assert "member" not in reply.json
@@ -314,7 +314,7 @@ class TestNaming:
         with pytest.raises(Conflict, match=r"several members: a:1 \(Node-1\), a:1#7 \(Node-1\)"):
             find_member(self.VIEW, "Node-1")
 
-    def test_a_member_without_a_name_is_not_named_by_nothing(self) -> None:
+    def test_an_empty_name_matches_no_member(self) -> None:
         silent = replace(self.NEW, name="")
         with pytest.raises(RequestFailed, match=r"are a:1#7$"):
             find_member(MembersView("test", 7, False, (silent,)), "")

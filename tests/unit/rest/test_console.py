@@ -53,7 +53,7 @@ async def test_without_its_slash_it_leads_to_the_page(site: ASGIApp, prefix: str
     assert urljoin(f"{prefix}/console", location) == f"{prefix}/console/"
 
 
-async def test_files_are_sent_small(site: ASGIApp) -> None:
+async def test_files_are_compressed_if_accepted(site: ASGIApp) -> None:
     plain = await get(site, b"/console/console.js")
     small = await get(site, b"/console/console.js", GZIP)
     assert small.headers[b"content-encoding"] == b"gzip"

@@ -104,7 +104,7 @@ def of_key(
         ),
     ],
 )
-def test_plain_requests_are_read_also_when_their_head_is_known(
+def test_simple_requests_parse_the_same_with_a_cached_head(
     data: bytes, expected: ParsedRequest
 ) -> None:
     requests = RequestParser()
@@ -155,7 +155,7 @@ def test_plain_requests_are_read_also_when_their_head_is_known(
         pytest.param(b"", id="nothing"),
     ],
 )
-def test_whatever_is_special_is_left_to_others(data: bytes) -> None:
+def test_unusual_requests_are_declined(data: bytes) -> None:
     requests = RequestParser()
     assert requests.parse(data) is None
     assert requests.parse(data) is None
@@ -236,7 +236,7 @@ _BREAKS = st.sampled_from([b"\r\n", b"\r\n", b"\r\n", b"\n"])
 
 
 @given(_STARTS, _ENDS, st.lists(_LINES, max_size=4), _BREAKS, _BODIES)
-def test_a_parser_agrees(
+def test_the_fast_path_parser_agrees_with_httptools(
     start: bytes, end: bytes, lines: list[bytes], line_break: bytes, body: bytes
 ) -> None:
     data = line_break.join((start + end, *lines, b"", body))
@@ -259,7 +259,7 @@ def test_a_parser_agrees(
     assert {name: seen.headers.get(name, b"") for name in variable} == variable
 
 
-def test_the_property_above_meets_plain_requests() -> None:
+def test_the_generated_requests_can_reach_the_fast_path() -> None:
     assert RequestParser().parse(
         b"PUT /key/a/b HTTP/1.1\r\nHost: k\r\nContent-Length: 3\r\n\r\nabc"
     )

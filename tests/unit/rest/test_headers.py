@@ -61,7 +61,7 @@ def test_other_preferences_are_not_taken_for_it(fields: list[bytes]) -> None:
 
 
 @given(st.binary(max_size=200))
-def test_no_preference_is_an_error(field: bytes) -> None:
+def test_any_prefer_header_parses_without_an_error(field: bytes) -> None:
     assert prefers_async(field) in (True, False)
 
 
@@ -91,7 +91,7 @@ def test_an_idempotency_key_is_quoted_or_bare(field: bytes, request_id: str) -> 
     "field",
     [b"", b'""', b'"a', b'"a"b', b'"a";p=1', b"a b", b'"a b"', b"\xc3\xa4", b"x" * 129, b"a\x00"],
 )
-def test_other_idempotency_keys_are_refused(field: bytes) -> None:
+def test_other_idempotency_keys_are_rejected(field: bytes) -> None:
     with pytest.raises(InvalidRequest, match="Idempotency-Key"):
         parse_idempotency_key(field)
 
@@ -118,7 +118,7 @@ def test_json_is_understood(content_type: bytes) -> None:
 
 
 @pytest.mark.parametrize("content_type", [b"text/plain", b"application/jsonp", b"json", b";"])
-def test_anything_else_is_not(content_type: bytes) -> None:
+def test_other_content_types_are_rejected(content_type: bytes) -> None:
     with pytest.raises(RequestFailed, match="application/json"):
         check_json_type(content_type)
 
@@ -145,7 +145,7 @@ def test_the_head_collects_repeated_fields() -> None:
 
 
 @given(st.binary(max_size=100))
-def test_no_accept_is_an_error(field: bytes) -> None:
+def test_any_accept_header_parses_without_an_error(field: bytes) -> None:
     assert prefers_raw(field) in (True, False)
 
 
@@ -178,7 +178,7 @@ pieces = st.sampled_from([b"a", b"/", b";", b" ", b"=", b'"', b"\\", b"\r", b"\n
 
 
 @given(st.binary(max_size=60) | st.lists(pieces, max_size=12).map(b"".join))
-def test_any_bytes_are_a_media_type_fit_for_a_header_or_refused(text: bytes) -> None:
+def test_any_bytes_are_a_media_type_fit_for_a_header_or_rejected(text: bytes) -> None:
     try:
         media_type = parse_media_type(text, "Content-Type")
     except InvalidRequest:

@@ -51,7 +51,7 @@ def parse_swap(body: bytes, value_bytes_max: int) -> object:
         (b"\xc2\xa01", 9),
     ],
 )
-def test_what_is_not_json_is_refused_with_its_position(value: bytes, byte: int) -> None:
+def test_what_is_not_json_is_rejected_with_its_position(value: bytes, byte: int) -> None:
     with pytest.raises(MalformedJson) as caught:
         parse_put(b'{"value":%b}' % value, LIMIT)
     position = caught.value.position
@@ -62,7 +62,7 @@ def test_what_is_not_json_is_refused_with_its_position(value: bytes, byte: int) 
 
 @pytest.mark.parametrize("parse", [parse_put, parse_swap])
 @pytest.mark.parametrize("rest", [b'":1}', b"NaN}", b'"\xff"}', b'"\\ud800"}', b"", b"1}}"])
-def test_a_wrong_field_before_it_changes_nothing(parse: Parse, rest: bytes) -> None:
+def test_malformed_json_is_reported_before_an_unknown_field(parse: Parse, rest: bytes) -> None:
     with pytest.raises(MalformedJson):
         parse(b'{"x":1,"y":' + rest, LIMIT)
 
@@ -137,7 +137,7 @@ def test_either_value_can_be_too_large() -> None:
             parse_swap(body, 100)
 
 
-def test_a_member_that_is_there_twice_is_refused_by_its_name() -> None:
+def test_a_member_that_is_there_twice_is_rejected_by_its_name() -> None:
     with pytest.raises(InvalidRequest, match="value is given twice"):
         parse_put(b'{"value":1,"value":2}', 100)
 

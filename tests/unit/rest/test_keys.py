@@ -172,7 +172,7 @@ async def test_respond_async_is_ignored_if_the_previous_value_is_requested(app: 
     assert (reply.status, reply.json["previous"]["value"]) == (200, 1)
 
 
-async def test_respond_async_says_at_once_what_is_refused_at_once(
+async def test_respond_async_returns_immediate_rejections(
     app: ASGIApp, service: FakeService
 ) -> None:
     service.failure = NoLeader("no leader is known")
@@ -248,7 +248,7 @@ async def test_an_unknown_method_gets_an_allow_header(app: ASGIApp) -> None:
     assert reply.headers[b"allow"] == b"GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS"
 
 
-async def test_a_huge_body_is_refused_unread_and_the_connection_closed(app: ASGIApp) -> None:
+async def test_a_huge_body_is_rejected_unread_and_the_connection_closed(app: ASGIApp) -> None:
     reply = await call(
         app, "PUT", b"/key/k", headers=[JSON, (b"content-length", b"99999999")], body=[b""] * 2
     )
@@ -411,7 +411,7 @@ async def test_a_repeated_request_gets_the_first_outcome(app: ASGIApp) -> None:
     assert (again.status, again.body) == (refused.status, refused.body)
 
 
-async def test_what_a_repeated_request_met_may_be_forgotten(
+async def test_a_replay_after_compaction_omits_the_previous_value(
     app: ASGIApp, service: FakeService
 ) -> None:
     await make(app)
@@ -467,7 +467,7 @@ def test_a_bare_number_is_taken_for_a_tag(field: bytes) -> None:
     "field",
     [b'"x"', b'""', b'"1', b"x", b'"0"', b'"1";"2"', b"-1", b'"9999999999999999999"', b"**", b","],
 )
-def test_what_is_no_tag_of_ours_is_refused_for_writes(field: bytes) -> None:
+def test_a_foreign_etag_is_rejected_for_writes(field: bytes) -> None:
     for head in ((field, b""), (b"", field)):
         with pytest.raises(InvalidRequest, match="modRevision"):
             preconditions(b"k", *head)
@@ -495,13 +495,13 @@ def joined(revisions: list[int]) -> Iterator[bytes]:
 
 
 @given(st.lists(st.integers(1, 99), min_size=1, max_size=5), st.integers(1, 99))
-def test_a_list_knows_what_it_names(revisions: list[int], mod_revision: int) -> None:
+def test_a_tag_list_matches_exactly_its_revisions(revisions: list[int], mod_revision: int) -> None:
     for field in joined(revisions):
         assert matches_tag(field, entity_tag(mod_revision)) == (mod_revision in revisions)
 
 
 @given(st.binary(max_size=40))
-def test_any_bytes_are_conditions_or_refused(field: bytes) -> None:
+def test_any_bytes_are_conditions_or_rejected(field: bytes) -> None:
     matches_tag(field, entity_tag(1))
     for head in ((field, b""), (b"", field)):
         try:
@@ -549,7 +549,9 @@ async def send(app: ASGIApp, method: str, target: bytes, body: bytes) -> Reply:
 
 
 @pytest.mark.parametrize("write", WRITES, ids=lambda write: f"{write[0]} {write[1].decode()}")
-async def test_only_the_repetition_says_so(app: ASGIApp, write: tuple[str, bytes, bytes]) -> None:
+async def test_only_a_replay_has_the_idempotent_replayed_header(
+    app: ASGIApp, write: tuple[str, bytes, bytes]
+) -> None:
     await call(app, "POST", b"/leases", headers=[JSON], body=b'{"ttlSeconds":60,"id":"worker-7"}')
     first, again = await send(app, *write), await send(app, *write)
     assert b"idempotent-replayed" not in first.headers
@@ -559,7 +561,9 @@ async def test_only_the_repetition_says_so(app: ASGIApp, write: tuple[str, bytes
 
 
 @pytest.mark.parametrize("write", WRITES, ids=lambda write: f"{write[0]} {write[1].decode()}")
-async def test_the_document_says_so_too(app: ASGIApp, write: tuple[str, bytes, bytes]) -> None:
+async def test_the_idempotent_replayed_header_is_documented(
+    app: ASGIApp, write: tuple[str, bytes, bytes]
+) -> None:
     method, target, _ = write
     await send(app, *write)
     status = (await send(app, *write)).status

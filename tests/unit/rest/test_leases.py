@@ -154,13 +154,15 @@ async def test_leases_are_listed_in_pages(app: ASGIApp) -> None:
         ("DELETE", b"/leases/%FF", "id"),
     ],
 )
-async def test_what_is_wrong_is_named(app: ASGIApp, method: str, target: bytes, name: str) -> None:
+async def test_an_invalid_parameter_is_named(
+    app: ASGIApp, method: str, target: bytes, name: str
+) -> None:
     reply = await call(app, method, target)
     assert reply.status == 400
     assert name in reply.json["error"]
 
 
-async def test_a_wrong_request_id_is_refused(app: ASGIApp, service: FakeService) -> None:
+async def test_a_wrong_request_id_is_rejected(app: ASGIApp, service: FakeService) -> None:
     for method, target in [
         ("POST", b"/leases/l/keepalive"),
         ("DELETE", b"/leases/l"),

@@ -83,7 +83,7 @@ async def test_holder_and_queue_are_shown(app: ASGIApp) -> None:
 
 
 @KINDS
-async def test_a_release_lets_the_next_one_in(app: ASGIApp, kind: bytes) -> None:
+async def test_a_release_passes_the_lock_to_the_next_waiter(app: ASGIApp, kind: bytes) -> None:
     for one in (b"a", b"b"):
         await post(app, b"/%b/n" % kind, b'{"lease":"%b"}' % one)
     assert (await call(app, "DELETE", b"/%b/n?lease=a" % kind)).json["released"] is True
@@ -137,7 +137,9 @@ async def test_a_waiter_keeps_its_position_after_a_timeout() -> None:
     assert [claim["lease"] for claim in lock["queue"]] == ["b"]
 
 
-async def test_a_client_that_leaves_waits_no_more(app: ASGIApp, service: FakeService) -> None:
+async def test_a_disconnect_removes_the_waiter_and_its_lease(
+    app: ASGIApp, service: FakeService
+) -> None:
     await post(app, b"/locks/n", b'{"lease":"a"}')
     client = waiting(app, b"/locks/n", b'{"ttlSeconds":10,"waitSeconds":60}')
     await service.watched()
@@ -150,7 +152,7 @@ async def test_a_client_that_leaves_waits_no_more(app: ASGIApp, service: FakeSer
     assert (await call(app, "GET", b"/locks/n")).json["queue"] == []
 
 
-async def test_a_client_that_can_ask_again_keeps_its_lease(
+async def test_a_waiter_with_an_idempotency_key_keeps_its_lease_after_a_disconnect(
     app: ASGIApp, service: FakeService
 ) -> None:
     await post(app, b"/locks/n", b'{"lease":"a"}')
@@ -200,7 +202,7 @@ async def test_a_lease_that_does_not_exist_claims_nothing(app: ASGIApp) -> None:
 
 
 @KINDS
-async def test_a_full_store_says_as_much_as_to_a_put(
+async def test_a_full_store_gives_the_same_error_as_for_a_put(
     app: ASGIApp, service: FakeService, kind: bytes
 ) -> None:
     await post(app, b"/elections/led", b'{"lease":"a"}')
@@ -215,7 +217,7 @@ async def test_a_full_store_says_as_much_as_to_a_put(
     assert (proclaimed.status, proclaimed.json["detail"]) == (507, claimed.json["detail"])
 
 
-async def test_a_lease_for_a_claim_that_finds_no_room_goes(
+async def test_a_lease_is_revoked_if_its_lock_does_not_fit_the_quota(
     app: ASGIApp, service: FakeService
 ) -> None:
     service.quota_bytes = 1
@@ -281,7 +283,7 @@ async def test_names_are_listed_in_pages(app: ASGIApp, kind: bytes) -> None:
         (("DELETE", b"n?lease=a%20b", b""), 400, "lease"),
     ],
 )
-async def test_what_is_wrong_is_named(
+async def test_an_invalid_parameter_is_named(
     app: ASGIApp, kind: bytes, sent: tuple[str, bytes, bytes], status: int, name: str
 ) -> None:
     method, path, body = sent
@@ -312,9 +314,7 @@ async def test_a_lock_key_with_a_non_json_value_does_not_break_responses(
         assert (await client.event()).data["leader"]["value"] is None
 
 
-async def test_who_puts_a_key_without_the_lease_does_not_lead(
-    app: ASGIApp, service: FakeService
-) -> None:
+async def test_a_key_without_a_lease_does_not_lead(app: ASGIApp, service: FakeService) -> None:
     async with streaming(app, b"/elections/n/observe") as client:
         assert (await client.event()).data["leader"] is None
         assert service.append(Put(service.new_request_id(), b"_elections/n/x", b"1"))[0].success
@@ -323,7 +323,7 @@ async def test_who_puts_a_key_without_the_lease_does_not_lead(
     assert (await call(app, "GET", b"/elections/n")).json["leader"]["lease"] == "a"
 
 
-async def test_keys_that_are_no_claims_have_no_names(app: ASGIApp, service: FakeService) -> None:
+async def test_stray_keys_are_not_listed_as_locks(app: ASGIApp, service: FakeService) -> None:
     for key in (b"_locks/", b"_locks/x"):
         assert service.append(Put(service.new_request_id(), key, b"1"))[0].success
     for name in (b"-", b"z"):
@@ -407,7 +407,7 @@ async def test_an_observer_is_cancelled_when_the_node_stops(
         await client.end()
 
 
-async def test_an_observer_that_leaves_is_forgotten(app: ASGIApp, service: FakeService) -> None:
+async def test_a_disconnected_observer_is_removed(app: ASGIApp, service: FakeService) -> None:
     async with streaming(app, b"/elections/n/observe") as client:
         await client.event()
         assert service.hub.watchers == 1
@@ -423,7 +423,7 @@ async def test_observers_get_heartbeats() -> None:
 
 
 @pytest.mark.parametrize("lease", [b'"lease":"l"', b'"ttlSeconds":60'])
-async def test_who_hears_nothing_of_a_claim_is_not_sent_to_the_outcome_of_its_write(
+async def test_an_unknown_acquire_advises_a_retry_and_not_an_outcome_lookup(
     app: ASGIApp, service: FakeService, lease: bytes
 ) -> None:
     """The write may have queued the client or created its lease without acquiring the lock."""
@@ -441,7 +441,7 @@ async def test_observing_needs_a_leader_of_the_cluster(app: ASGIApp, service: Fa
 
 
 @pytest.mark.parametrize("query", [b"heartbeatSeconds=0", b"heartbeat=1"])
-async def test_wrong_parameters_of_observing_are_refused(app: ASGIApp, query: bytes) -> None:
+async def test_wrong_parameters_of_observing_are_rejected(app: ASGIApp, query: bytes) -> None:
     reply = await call(app, "GET", b"/elections/n/observe?" + query)
     assert reply.status == 400
     assert query.partition(b"=")[0].decode() in reply.json["error"]

@@ -39,7 +39,7 @@ async def compact(app: ASGIApp, body: bytes, *headers: tuple[bytes, bytes]) -> R
 # Compaction ----------------------------------------------------------------------------------
 
 
-async def test_history_is_forgotten_up_to_a_revision(app: ASGIApp, service: FakeService) -> None:
+async def test_history_is_compacted_up_to_a_revision(app: ASGIApp, service: FakeService) -> None:
     write(service, 5)
     reply = await compact(app, b'{"revision":3}')
     assert reply.status == 200
@@ -56,11 +56,11 @@ async def test_some_revisions_can_be_kept(app: ASGIApp, service: FakeService) ->
     assert (await compact(app, b'{"keepRevisions":0}')).json["compactedRevision"] == 5
 
 
-async def test_an_empty_store_has_nothing_to_forget(app: ASGIApp) -> None:
+async def test_compacting_an_empty_store_succeeds(app: ASGIApp) -> None:
     assert (await compact(app, b'{"keepRevisions":0}')).json["compactedRevision"] == 0
 
 
-async def test_what_is_forgotten_cannot_be_forgotten_again(
+async def test_a_compacted_revision_cannot_be_compacted_again(
     app: ASGIApp, service: FakeService
 ) -> None:
     write(service, 5)
@@ -70,7 +70,7 @@ async def test_what_is_forgotten_cannot_be_forgotten_again(
     assert reply.json["oldestRevision"] == 4
 
 
-async def test_the_future_cannot_be_forgotten(app: ASGIApp, service: FakeService) -> None:
+async def test_a_future_revision_cannot_be_compacted(app: ASGIApp, service: FakeService) -> None:
     write(service, 5)
     reply = await compact(app, b'{"revision":6}')
     assert (reply.status, reply.json["type"]) == (400, "urn:kvorum:problem:future-revision")

@@ -345,7 +345,7 @@ BODIES = [
 
 
 @pytest.mark.parametrize(("path", "method", "body", "place"), BODIES)
-async def test_it_is_refused(app: ASGIApp, path: str, method: str, body: str, place: str) -> None:
+async def test_it_is_rejected(app: ASGIApp, path: str, method: str, body: str, place: str) -> None:
     target = path.replace("{", "").replace("}", "").encode()
     reply = await call(app, method.upper(), target, headers=[JSON], body=body.encode())
     assert (reply.status, reply.json["error"]) == (400, f"{place} is given twice; give it once")

@@ -330,7 +330,7 @@ async def test_the_whole_store_is_not_deleted_by_mistake(app: ASGIApp, query: by
     assert await names(app) == ["a"]
 
 
-async def test_all_and_some_contradict_each_other(app: ASGIApp) -> None:
+async def test_conflicting_delete_parameters_are_rejected(app: ASGIApp) -> None:
     assert (await delete(app, b"?all=true&prefix=a")).status == 400
     assert (await delete(app, b"?prefix=a&reverse=true")).status == 400
 
@@ -361,7 +361,9 @@ async def test_a_repeated_deletion_gets_the_first_outcome(app: ASGIApp) -> None:
     assert await names(app) == ["a", "b"]
 
 
-async def test_the_store_itself_hears_of_the_range(app: ASGIApp, service: FakeService) -> None:
+async def test_a_range_deletion_is_one_operation_in_the_log(
+    app: ASGIApp, service: FakeService
+) -> None:
     await delete(app, b"?start=a&limit=3")
     assert service.log[-1].commands[0].then == (DeleteOp(b"a", b"", 3),)  # type: ignore[union-attr] # a Txn
 
@@ -417,7 +419,7 @@ def test_a_cursor_is_understood_again(
 
 
 @pytest.mark.parametrize("change", [b"%b!", b"%b=", b"!%b", b"%b\n", b"%b%%"])
-def test_only_the_very_text_is_a_cursor(change: bytes) -> None:
+def test_a_cursor_with_extra_characters_is_rejected(change: bytes) -> None:
     """A lenient Base64 decoder would skip invalid characters."""
     text = new_cursor(7, KeyRange(b"a", b"z"), b"k", reverse=False).encode()
     parse_cursor(text)
@@ -439,7 +441,7 @@ def test_no_other_text_is_a_cursor(text: bytes) -> None:
 
 
 @given(st.data())
-def test_a_damaged_cursor_is_refused_or_another_one(data: st.DataObject) -> None:
+def test_a_damaged_cursor_is_rejected_or_another_one(data: st.DataObject) -> None:
     text = bytearray(new_cursor(7, KeyRange(b"a", b"z"), b"k", reverse=False).encode())
     position = data.draw(st.integers(0, len(text) - 1))
     text[position] = data.draw(st.integers(0, 255))
@@ -500,7 +502,9 @@ async def test_a_page_of_large_values_ends_early(
         assert reply["more"] is (revisions[-1] > 1)
 
 
-async def test_what_is_forgotten_leaves_its_value(app: ASGIApp, service: FakeService) -> None:
+async def test_the_oldest_retained_value_is_listed_after_compaction(
+    app: ASGIApp, service: FakeService
+) -> None:
     write(service, b"1", b"2", b"3")
     service.append(Compact("compact", 2))
     newest, oldest = (await history(app, b"&preview=9")).json["items"]
@@ -608,7 +612,7 @@ async def test_the_cursor_knows_the_level(app: ASGIApp) -> None:
         (b"preview=5&keysOnly=true", "preview cannot be combined with keysOnly"),
     ],
 )
-async def test_what_makes_no_sense_is_refused(app: ASGIApp, query: bytes, why: str) -> None:
+async def test_invalid_parameters_are_rejected(app: ASGIApp, query: bytes, why: str) -> None:
     await fill(app, "a")
     reply = await keys(app, b"?" + query)
     assert reply.status == 400
@@ -658,7 +662,7 @@ async def test_a_search_can_ignore_case(app: ASGIApp) -> None:
     assert await names(app, b"?prefix=db/&contains=DB&ignoreCase=true") == []
 
 
-async def test_a_search_looks_at_so_many_keys(
+async def test_a_search_examines_a_limited_number_of_keys_per_page(
     app: ASGIApp, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("kvorum.mvcc.store.PASSED_OVER_MAX", 3)
@@ -670,7 +674,7 @@ async def test_a_search_looks_at_so_many_keys(
 # --- previews --------------------------------------------------------------------------------
 
 
-async def test_values_are_shown_by_their_beginnings(app: ASGIApp) -> None:
+async def test_preview_truncates_values(app: ASGIApp) -> None:
     await call(app, "PUT", b"/key/a", headers=[JSON], body='{"value":"äöü€😀"}'.encode())
     for key, kind, body in (
         (b"b", b"image/png", b"\x89PNG"),
@@ -686,7 +690,7 @@ async def test_values_are_shown_by_their_beginnings(app: ASGIApp) -> None:
     assert (plain["preview"], plain["sizeBytes"], plain["contentType"]) == ("grö", 8, "text/plain")
 
 
-async def test_large_values_do_not_end_a_page_of_beginnings(
+async def test_large_values_do_not_shorten_a_page_of_previews(
     app: ASGIApp, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("kvorum.node.reads.RANGE_BYTES_MAX", 600)
@@ -698,7 +702,7 @@ async def test_large_values_do_not_end_a_page_of_beginnings(
         assert len(await names(app, query)) == 3
 
 
-async def test_a_watch_shows_beginnings(app: ASGIApp, service: FakeService) -> None:
+async def test_a_watch_can_send_previews(app: ASGIApp, service: FakeService) -> None:
     async with (
         streaming(app, b"/watch?prefix=&previous=true&preview=2") as short,
         streaming(app, b"/watch?prefix=&preview=3") as longer,

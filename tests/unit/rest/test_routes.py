@@ -218,7 +218,7 @@ async def test_the_log_is_paged_by_entries_and_by_bytes(app: ASGIApp, service: F
         (b"limit=", "limit"),
     ],
 )
-async def test_wrong_pages_are_refused_by_name(app: ASGIApp, query: bytes, name: str) -> None:
+async def test_wrong_pages_are_rejected_by_name(app: ASGIApp, query: bytes, name: str) -> None:
     reply = await call(app, "GET", b"/cluster/log?" + query)
     assert reply.status == 400
     assert reply.json["error"].startswith(f"{name}=")

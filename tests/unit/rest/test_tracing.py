@@ -47,7 +47,7 @@ async def span_of(method: str, target: bytes, status: int = 200) -> Recorded:
     return span
 
 
-async def test_it_is_called_by_method_and_route() -> None:
+async def test_a_span_is_named_by_method_and_route() -> None:
     span = await span_of("PUT", b"/key/some%20secret?previous")
     assert span.name == "PUT /key/{key}"
     assert span.attributes == {
@@ -75,7 +75,7 @@ async def test_it_is_called_by_method_and_route() -> None:
         ("BREW", b"/key/a", "HTTP /key/{key}"),
     ],
 )
-async def test_names_are_few(method: str, target: bytes, name: str) -> None:
+async def test_span_names_have_low_cardinality(method: str, target: bytes, name: str) -> None:
     assert (await span_of(method, target)).name == name
 
 
@@ -102,7 +102,7 @@ async def test_probes_and_pages_are_not_traced(path: bytes) -> None:
     assert not spans.made
 
 
-async def test_what_is_not_sampled_is_passed_on() -> None:
+async def test_an_unsampled_request_is_served_without_a_span() -> None:
     spans = RecordedSpans()
     spans.admits = False
     app = App(spans)
@@ -110,7 +110,7 @@ async def test_what_is_not_sampled_is_passed_on() -> None:
     assert (reply.status, app.calls, spans.made) == (200, 1, [])
 
 
-async def test_it_is_current_while_the_request_is_handled() -> None:
+async def test_the_span_is_current_while_the_request_is_handled() -> None:
     spans = RecordedSpans()
     app = App(spans)
     await call(traced(app, spans), "GET", b"/key/a")

@@ -240,7 +240,7 @@ async def test_a_transaction_that_read_too_much_is_carried_out_without_results(
     assert service.machine.get(b"b") is not None
 
 
-async def test_a_repeated_transaction_may_have_forgotten_what_it_read(
+async def test_a_replayed_transaction_may_lack_its_read_results(
     app: ASGIApp, service: FakeService
 ) -> None:
     ident = (b"idempotency-key", b"once")
@@ -288,7 +288,7 @@ async def test_a_full_store_takes_no_transaction_that_lets_it_grow(
     assert (await run_txn(app, swap)).status == 200
 
 
-async def test_the_stores_own_key_is_nobodys(app: ASGIApp) -> None:
+async def test_the_internal_key_is_forbidden(app: ASGIApp) -> None:
     for body in (
         {"then": [put("_executed")]},
         {"else": [{"delete": {"key": "_executed"}}]},
@@ -397,7 +397,7 @@ async def test_a_wrong_field_is_named_by_its_place(
         ({"operations": [put("a")], "then": []}, "unknown 'then'"),
     ],
 )
-async def test_a_wrong_batch_too(app: ASGIApp, body: Any, named: str) -> None:
+async def test_an_invalid_batch_field_is_named(app: ASGIApp, body: Any, named: str) -> None:
     reply = await post(app, b"/batch", body)
     assert reply.status == 400
     assert named in reply.json["detail"]
@@ -510,7 +510,7 @@ anything = st.recursive(
 
 
 @given(anything)
-def test_any_json_is_a_transaction_or_refused(value: object) -> None:
+def test_any_json_is_a_transaction_or_rejected(value: object) -> None:
     body = msgspec.json.encode(value)
     for parse in (parse_txn, parse_batch):
         try:

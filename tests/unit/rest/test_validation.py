@@ -42,7 +42,7 @@ async def test_the_document_has_every_parameter(
 
 
 @pytest.mark.parametrize(("path", "method"), [found[:2] for found in OPERATIONS])
-async def test_an_unknown_parameter_is_refused(
+async def test_an_unknown_parameter_is_rejected(
     app: ASGIApp, service: FakeService, path: str, method: str
 ) -> None:
     before = len(service.log)
@@ -135,7 +135,7 @@ async def test_double_slashes_and_encoded_letters_hide_nothing(app: ASGIApp) -> 
         (b"*", b"*"),
     ],
 )
-def test_each_has_one_form(sent: bytes, known: bytes) -> None:
+def test_paths_have_a_canonical_form(sent: bytes, known: bytes) -> None:
     assert canonical_path(sent) == known
 
 
@@ -158,7 +158,9 @@ async def test_a_base_url_may_end_in_a_slash(app: ASGIApp) -> None:
         ('{"value":1}'.encode("utf-16-le"), "UTF-16"),
     ],
 )
-async def test_what_cannot_be_seen_is_named(app: ASGIApp, body: bytes, reason: str) -> None:
+async def test_invisible_characters_are_named_in_a_json_error(
+    app: ASGIApp, body: bytes, reason: str
+) -> None:
     reply = await call(app, "PUT", b"/key/a", headers=[JSON], body=body)
     assert (reply.status, reply.json["position"]["byte"]) == (400, 0)
     assert f"not valid JSON: {reason}" in reply.json["detail"]

@@ -115,7 +115,9 @@ async def test_a_form_is_taken_for_a_mistake(app: ASGIApp) -> None:
         assert "curl" in reply.json["detail"]
 
 
-async def test_json_of_any_kind_is_an_envelope_still(app: ASGIApp, service: FakeService) -> None:
+async def test_a_json_suffix_type_is_parsed_as_an_envelope(
+    app: ASGIApp, service: FakeService
+) -> None:
     assert (await put_bytes(app, b'{"value":7}', b"application/vnd.api+json")).status == 200
     assert service.value(b"logo") == b"7"
 
@@ -255,7 +257,7 @@ async def test_a_stale_read_of_the_past_says_so(app: ASGIApp) -> None:
 
 
 @pytest.mark.parametrize("value", [b"", b"0", b"-1", b"1.5", b"x", b"9" * 19, b"9" * 30, b"%31%"])
-async def test_what_is_no_revision_is_refused(app: ASGIApp, value: bytes) -> None:
+async def test_an_invalid_revision_is_rejected(app: ASGIApp, value: bytes) -> None:
     reply = await call(app, "GET", b"/key/k?revision=" + value)
     assert reply.status == 400
     assert "revision" in reply.json["detail"]

@@ -260,7 +260,7 @@ async def test_bookmarks_carry_the_revision_reached() -> None:
         assert await client.event() == StreamEvent("bookmark", {"revision": 3}, "3")
 
 
-async def test_forgotten_history_is_a_problem_that_names_the_oldest(
+async def test_a_compacted_start_revision_is_an_error_that_names_the_oldest(
     app: ASGIApp, service: FakeService
 ) -> None:
     for _ in range(5):
@@ -315,9 +315,7 @@ async def test_a_slow_reader_is_cancelled_with_a_resume_revision() -> None:
         await client.end()
 
 
-async def test_a_client_that_leaves_is_forgotten_at_once(
-    app: ASGIApp, service: FakeService
-) -> None:
+async def test_a_disconnect_closes_the_watch_at_once(app: ASGIApp, service: FakeService) -> None:
     async with streaming(app, b"/watch?key=k&heartbeatSeconds=300") as client:
         await client.event()
         assert service.hub.watchers == 1
@@ -327,7 +325,7 @@ async def test_a_client_that_leaves_is_forgotten_at_once(
         assert not client.is_complete
 
 
-async def test_a_client_that_leaves_without_reading_is_forgotten_too(
+async def test_a_disconnect_closes_the_watch_of_a_client_that_is_not_reading(
     app: ASGIApp, service: FakeService
 ) -> None:
     async with streaming(app, b"/watch?key=k") as client:
@@ -364,7 +362,7 @@ async def test_a_path_is_found_by_the_rules_of_all_routes(
         assert (await client.event()).event == "opened"
 
 
-async def test_other_methods_are_refused(app: ASGIApp) -> None:
+async def test_other_methods_are_rejected(app: ASGIApp) -> None:
     reply = await call(app, "POST", b"/watch?key=k", body=b"{}")
     assert reply.status == 405
     assert b"GET" in reply.headers[b"allow"]
@@ -407,7 +405,7 @@ async def test_a_node_that_stopped_serving_returns_503(app: ASGIApp, service: Fa
         (b"key=a&fromRevison=3", 400, "fromRevison"),
     ],
 )
-async def test_a_wrong_parameter_is_refused_by_name(
+async def test_a_wrong_parameter_is_rejected_by_name(
     app: ASGIApp, query: bytes, status: int, names: str
 ) -> None:
     reply = await call(app, "GET", b"/watch?" + query)
@@ -418,7 +416,7 @@ async def test_a_wrong_parameter_is_refused_by_name(
 
 
 @pytest.mark.parametrize("value", [b"x", b"-1", b"1.5", b"9223372036854775807", b"1" * 30])
-async def test_a_wrong_last_id_is_refused(app: ASGIApp, value: bytes) -> None:
+async def test_a_wrong_last_id_is_rejected(app: ASGIApp, value: bytes) -> None:
     reply = await call(app, "GET", b"/watch?key=k", headers=[(b"last-event-id", value)])
     assert reply.status == 400
     assert "Last-Event-ID" in reply.json["error"]
@@ -551,7 +549,7 @@ class OneChange:
         return changes
 
 
-async def test_others_have_their_turns_while_a_long_change_is_sent() -> None:
+async def test_a_large_change_yields_to_the_event_loop() -> None:
     turns = count()
 
     async def others() -> None:

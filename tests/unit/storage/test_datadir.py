@@ -102,7 +102,7 @@ def test_directories_of_a_start_that_was_killed_are_made_durable(made: int) -> N
     assert fs.after_crash(lambda: False).exists(path / "identity.json")
 
 
-def test_above_it_may_be_what_this_process_may_not_sync() -> None:
+def test_a_parent_directory_that_cannot_be_synced_is_tolerated() -> None:
     path = Path("/data")
 
     def fault(operation: str, synced: Path) -> None:
@@ -115,7 +115,7 @@ def test_above_it_may_be_what_this_process_may_not_sync() -> None:
     assert opened(path, fs=fs).identity.node_id == "Node-1"
 
 
-def test_what_is_recorded_wins(tmp_path: Path) -> None:
+def test_the_stored_identity_overrides_the_arguments(tmp_path: Path) -> None:
     """Membership changes go through the log, so the identity keeps the first start's values."""
     opened(tmp_path).close()
     again = opened(tmp_path, cluster_id="c2", members=("localhost:8001",), uid="u2")
@@ -134,21 +134,21 @@ async def test_its_log_can_be_opened(tmp_path: Path, worker: Worker) -> None:
     again.close()
 
 
-def test_another_node_is_refused(tmp_path: Path) -> None:
+def test_another_node_is_rejected(tmp_path: Path) -> None:
     opened(tmp_path).close()
     message = refused(tmp_path, node_id="Node-2")
     for part in ("'Node-1'", "'Node-2'", "SELF_ID", str(tmp_path)):
         assert part in message
 
 
-def test_another_address_is_refused(tmp_path: Path) -> None:
+def test_another_address_is_rejected(tmp_path: Path) -> None:
     opened(tmp_path).close()
     message = refused(tmp_path, address="localhost:9001")
     for part in ("at localhost:8001", "localhost:9001", "SELF_ADDRESS", str(tmp_path), "a backup"):
         assert part in message
 
 
-def test_a_refused_directory_is_not_left_locked(tmp_path: Path) -> None:
+def test_a_rejected_directory_is_not_left_locked(tmp_path: Path) -> None:
     opened(tmp_path).close()
     refused(tmp_path, node_id="Node-2")
     opened(tmp_path).close()
@@ -215,7 +215,7 @@ def test_other_errors_of_the_disk_are_explained() -> None:
         (b"\xff", "is damaged"),
     ],
 )
-def test_unreadable_identity_is_refused(tmp_path: Path, content: bytes, part: str) -> None:
+def test_unreadable_identity_is_rejected(tmp_path: Path, content: bytes, part: str) -> None:
     opened(tmp_path).close()
     (tmp_path / "identity.json").write_bytes(content)
     message = refused(tmp_path)
@@ -223,7 +223,7 @@ def test_unreadable_identity_is_refused(tmp_path: Path, content: bytes, part: st
     assert str(tmp_path / "identity.json") in message
 
 
-def test_a_log_without_identity_is_refused(tmp_path: Path) -> None:
+def test_a_log_without_identity_is_rejected(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     append(OsFileSystem(), recover(OsFileSystem(), directory.wal_path), [batch(entry(1))])
     directory.close()
@@ -231,7 +231,7 @@ def test_a_log_without_identity_is_refused(tmp_path: Path) -> None:
     assert "identity.json is missing" in refused(tmp_path)
 
 
-def test_an_identity_without_a_log_is_refused(tmp_path: Path) -> None:
+def test_an_identity_without_a_log_is_rejected(tmp_path: Path) -> None:
     directory = opened(tmp_path)
     for segment in directory.wal_path.iterdir():
         segment.unlink()
@@ -274,7 +274,7 @@ def test_an_identity_of_format_1_is_upgraded(tmp_path: Path) -> None:
     again.close()
 
 
-def test_format_1_with_another_address_is_refused(tmp_path: Path) -> None:
+def test_format_1_with_another_address_is_rejected(tmp_path: Path) -> None:
     opened(tmp_path).close()
     (tmp_path / "identity.json").write_bytes(FORMER)
     assert "SELF_ADDRESS is localhost:8002" in refused(tmp_path, address="localhost:8002")
@@ -338,7 +338,7 @@ def test_a_crash_while_adopting_leaves_the_old_or_the_new(keep: bool) -> None:
     raise AssertionError("adopting has fewer steps")
 
 
-def test_a_directory_of_a_higher_level_is_refused_by_older_releases(tmp_path: Path) -> None:
+def test_a_directory_of_a_higher_level_is_rejected_by_older_releases(tmp_path: Path) -> None:
     """Older releases accept only formats up to 2."""
     directory = opened(tmp_path)
     for level, recorded in (

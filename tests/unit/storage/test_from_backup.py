@@ -56,7 +56,7 @@ async def test_a_node_starts_from_a_restored_directory_and_appends(present: Sequ
     assert [one.index for one in again.recovered.entries] == [71]
 
 
-async def test_the_log_does_not_do_without_the_snapshot() -> None:
+async def test_a_restored_log_without_its_snapshot_is_rejected() -> None:
     """Otherwise a node that lost the snapshot before its first start would start empty."""
     fs = MemoryFileSystem()
     restored(fs)
@@ -95,14 +95,14 @@ async def test_a_crash_leaves_nothing_that_starts_and_it_can_be_repeated(keep: b
     raise AssertionError("a restore has fewer steps")
 
 
-async def test_data_are_never_written_over() -> None:
+async def test_data_is_never_written_over() -> None:
     fs = await with_entries(until=3)
     with pytest.raises(DataDirectoryError, match=r"/data is not empty: it contains identity\.json"):
         restored(fs)
     assert [one.index for one in (await opened(fs)).recovered.entries] == [1, 2, 3]
 
 
-def test_nor_is_anything_else() -> None:
+def test_a_directory_with_foreign_files_is_rejected() -> None:
     fs = MemoryFileSystem()
     fs.make_directory(DATA)
     fs.create(DATA / "thesis.tex").close()
@@ -111,7 +111,7 @@ def test_nor_is_anything_else() -> None:
     assert fs.names(DATA) == ["thesis.tex"]
 
 
-def test_a_former_format_is_an_occupant_too() -> None:
+def test_a_directory_of_an_older_format_is_not_overwritten() -> None:
     fs = MemoryFileSystem()
     fs.make_directory(DATA)
     fs.create(DATA / "identity.json").close()
@@ -121,7 +121,7 @@ def test_a_former_format_is_an_occupant_too() -> None:
         restored(fs)
 
 
-async def test_an_interrupted_one_is_not_rescued() -> None:
+async def test_an_interrupted_restore_cannot_be_recovered() -> None:
     fs = MemoryFileSystem()
 
     def fault(operation: str, path: Path) -> None:
@@ -138,7 +138,7 @@ async def test_an_interrupted_one_is_not_rescued() -> None:
     await check_restored(fs)
 
 
-async def test_two_at_a_time_do_not_get_along() -> None:
+async def test_a_concurrent_restore_is_rejected() -> None:
     fs = MemoryFileSystem()
     fs.fault = cut_after(8)
     with pytest.raises(PowerCut):
@@ -152,7 +152,7 @@ async def test_two_at_a_time_do_not_get_along() -> None:
     restored(after)
 
 
-async def test_it_belongs_to_its_member_alone() -> None:
+async def test_a_restored_directory_belongs_to_one_node() -> None:
     fs = MemoryFileSystem()
     restored(fs)
     with pytest.raises(DataDirectoryError, match="belongs to node 'Node-1'"):

@@ -127,7 +127,7 @@ def test_many_who_read_one_file_read_little_more_than_they_get(
     assert sum(read) <= 1.5 * readers * distance + (8 << 20)
 
 
-def test_what_cannot_be_read_does_not_look_like_the_end(
+def test_a_short_read_raises_instead_of_ending_the_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(os, "preadv", lambda _fd, _buffers, _offset: 100)
@@ -158,7 +158,7 @@ def test_backups_can_be_read_on_macos(tmp_path: Path, monkeypatch: pytest.Monkey
     check_reads(tmp_path / "f")
 
 
-def test_so_are_those_that_refuse_them_late(
+def test_direct_reads_that_fail_with_einval_fall_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     real = os.preadv
@@ -185,7 +185,9 @@ def test_files_on_a_read_only_file_system_need_no_sync(
     assert OsFileSystem().read(tmp_path / "f") == CONTENT
 
 
-def test_what_cannot_be_synced_is_not_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_file_that_cannot_be_synced_is_not_read(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     def fail(_fd: int) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
@@ -196,7 +198,7 @@ def test_what_cannot_be_synced_is_not_read(tmp_path: Path, monkeypatch: pytest.M
     assert caught.value.filename == str(tmp_path / "f")
 
 
-def test_the_cache_shows_what_it_has(tmp_path: Path) -> None:
+def test_shows_compares_with_the_page_cache(tmp_path: Path) -> None:
     (tmp_path / "f").write_bytes(CONTENT)
     file = OsFileSystem().open(tmp_path / "f")
     assert file.shows(CONTENT)
@@ -207,7 +209,7 @@ def test_the_cache_shows_what_it_has(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("missing", ["in the kernel", "in Python"])
-def test_without_the_combined_call_data_are_synced_separately(
+def test_without_the_combined_call_data_is_synced_separately(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, missing: str
 ) -> None:
     monkeypatch.setattr(file_system, "file_system_type", lambda _fd: "ext4")
@@ -429,7 +431,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Root:
     return Root(tmp_path, monkeypatch)
 
 
-def test_what_is_new_belongs_to_the_owner(tmp_path: Path, root: Root) -> None:
+def test_new_files_are_given_to_the_directory_owner(tmp_path: Path, root: Root) -> None:
     fs = ChownFileSystem()
     fs.create(tmp_path / "file").close()
     lock = fs.lock(tmp_path / "lock")
@@ -441,7 +443,7 @@ def test_what_is_new_belongs_to_the_owner(tmp_path: Path, root: Root) -> None:
     assert (tmp_path / "file").stat().st_mode & 0o777 == 0o600
 
 
-def test_what_a_link_leads_to_does_not(tmp_path: Path, root: Root) -> None:
+def test_symlink_targets_keep_their_owner(tmp_path: Path, root: Root) -> None:
     for target in ("there", "missing"):
         (tmp_path / f"to-{target}").symlink_to(tmp_path / target)
     (tmp_path / "there").touch()

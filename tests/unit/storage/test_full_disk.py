@@ -77,7 +77,7 @@ async def workers() -> AsyncIterator[tuple[ThreadWorker, ThreadWorker]]:
         await worker.close()
 
 
-async def test_an_unfinished_snapshot_gives_its_room_to_the_log(
+async def test_an_unfinished_snapshot_is_deleted_when_the_log_needs_space(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
     disk, files = SmallDisk(tmp_path), SpaceReclaimer()
@@ -101,7 +101,7 @@ async def test_an_unfinished_snapshot_gives_its_room_to_the_log(
     await snapshots.close()
 
 
-async def test_a_snapshot_received_in_part_gives_its_room_to_the_log(
+async def test_a_partly_received_snapshot_is_deleted_when_the_log_needs_space(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
     """The log has caught up without the snapshot, so the rest will never be sent."""
@@ -114,7 +114,7 @@ async def test_a_snapshot_received_in_part_gives_its_room_to_the_log(
     await snapshots.close()
 
 
-async def test_a_snapshot_that_is_loaded_gives_its_room_to_the_log(
+async def test_a_snapshot_being_loaded_is_deleted_when_the_log_needs_space(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot_store, "AHEAD_BYTES", 1)
@@ -151,7 +151,7 @@ async def test_resetting_the_log_reclaims_the_space_of_a_partial_snapshot(
     await snapshots.close()
 
 
-async def test_a_download_gives_its_room_to_the_log(
+async def test_a_download_is_deleted_when_the_log_needs_space(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
     """The file is already unlinked, and a client may take hours to read it."""
@@ -168,7 +168,7 @@ async def test_a_download_gives_its_room_to_the_log(
     await snapshots.close()
 
 
-async def test_a_snapshot_received_in_part_gives_its_room_to_a_new_format_level(
+async def test_a_partly_received_snapshot_is_deleted_to_record_a_format_level(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
     """The format version is recorded in the data directory before the log uses it."""

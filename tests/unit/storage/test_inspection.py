@@ -82,7 +82,7 @@ def test_records_lie_where_they_are_said_to_be() -> None:
             assert int.from_bytes(header[:4], "little") + 32 == one.size_bytes
 
 
-def test_an_empty_log_is_sound() -> None:
+def test_an_empty_log_is_intact() -> None:
     fs = a_log(until=0)
     assert (indexes(fs), damage(fs)) == ([], [])
     assert verdict(fs).recovered is not None
@@ -114,7 +114,7 @@ def test_every_damaged_place_is_found() -> None:
     assert len(damage(fs)) == 2
 
 
-def test_the_head_of_a_segment() -> None:
+def test_a_damaged_segment_header_is_reported() -> None:
     fs = a_log(until=20)
     path = damaged(fs, 1, 25)
     assert [(one.path, one.reason) for one in damage(fs)] == [
@@ -156,7 +156,7 @@ def test_a_file_cut_short() -> None:
     assert "bytes long instead of" in damage(fs)[0].reason
 
 
-def test_something_else_altogether() -> None:
+def test_a_foreign_file_is_reported() -> None:
     fs = a_log()
     path = WAL_PATH / segments(fs)[0]
     fs.replace(path, bytes(range(256)) * 20)
@@ -188,7 +188,7 @@ class TestSnapshots:
         assert judged.base == at(10)
         assert judged.recovered is not None
 
-    def test_so_is_a_file_that_cannot_be_opened(self) -> None:
+    def test_a_file_that_cannot_be_opened_is_damage(self) -> None:
         fs = a_log(until=40, snapshots=(10, 20))
         newest = SNAPSHOTS / snaps(fs)[-1]
         fs.fault = fails_with(errno.EIO, "open", newest.name)
@@ -196,7 +196,7 @@ class TestSnapshots:
         assert verdict(fs).base == at(10)
 
     @pytest.mark.parametrize(("offset", "has_head"), [(-30, True), (20, False)])
-    def test_a_damaged_one_is_named_and_not_counted_on(self, offset: int, has_head: bool) -> None:
+    def test_a_damaged_snapshot_is_reported_and_skipped(self, offset: int, has_head: bool) -> None:
         fs = a_log(until=40, snapshots=(10, 20))
         newest = SNAPSHOTS / snaps(fs)[-1]
         fs.replace(newest, flipped(fs.read(newest), offset))
@@ -207,7 +207,7 @@ class TestSnapshots:
         assert judged.base == at(10)
         assert judged.recovered is not None
 
-    def test_one_under_the_name_of_another(self) -> None:
+    def test_a_snapshot_with_the_wrong_name_is_damage(self) -> None:
         fs = a_log(until=40, snapshots=(10, 20))
         old, new = (SNAPSHOTS / name for name in snaps(fs))
         fs.replace(new, fs.read(old))
@@ -225,7 +225,7 @@ class TestSnapshots:
 
 
 class TestOfARunningNode:
-    def test_it_writes_whenever_something_was_read(self) -> None:
+    def test_concurrent_appends_are_not_mistaken_for_damage(self) -> None:
         fs = asyncio.run(with_entries(until=20))
         before = len(segments(fs))
         writer = continue_log(fs, recover(fs, WAL_PATH), segment_bytes=2048)
@@ -241,7 +241,7 @@ class TestOfARunningNode:
         assert (len(recovered.entries), recovered.warnings) == (20, [])
         assert len(segments(fs)) > before, "it went on in a new segment"
 
-    def test_it_releases_what_was_about_to_be_read(self) -> None:
+    def test_released_segments_are_not_mistaken_for_damage(self) -> None:
         for look in (damage, lambda fs: verdict(fs).refusal):
             fs = asyncio.run(with_entries(until=40, snapshots=(20,)))
             before = len(segments(fs))
@@ -250,7 +250,7 @@ class TestOfARunningNode:
             assert not look(fs)
             assert len(segments(fs)) < before - 1
 
-    async def test_its_new_snapshots_count(self) -> None:
+    async def test_new_snapshots_are_used_in_the_verdict(self) -> None:
         fs = await with_entries(until=40, snapshots=(10, 20))
         found = list(read_snapshots(fs, SNAPSHOTS))
         storage = await opened(fs)
@@ -262,7 +262,7 @@ class TestOfARunningNode:
         assert judged.recovered is not None
         await storage.close()
 
-    def test_it_removes_a_snapshot_that_was_about_to_be_read(self) -> None:
+    def test_a_removed_snapshot_is_not_mistaken_for_damage(self) -> None:
         fs = asyncio.run(with_entries(until=40, snapshots=(10, 20)))
         found = read_snapshots(fs, SNAPSHOTS)
         assert not next(found).damage

@@ -40,7 +40,7 @@ def test_plain_writes_last_only_when_synced() -> None:
     assert fs.after_crash(lambda: False).read(A) == b"a" * 512 + b"x" * 512 + b"y" * 512
 
 
-def test_what_is_read_is_durable_first() -> None:
+def test_reading_a_file_makes_it_durable() -> None:
     fs = with_files(A)
     fs.open(A).write([b"x" * 512], 512)
     assert fs.open_to_read(A).read(500, 20) == b"a" * 12 + b"x" * 8
@@ -70,7 +70,7 @@ def written_durably(file: File, content: bytes) -> None:
 
 
 @pytest.mark.parametrize("write", [written_and_synced, written_durably])
-def test_what_a_sync_could_not_write_is_readable_and_never_written(
+def test_data_of_a_failed_sync_is_readable_but_never_written(
     write: Callable[[File, bytes], None],
 ) -> None:
     """Rebello et al., "Can Applications Recover from fsync Failures?", USENIX ATC 2020."""

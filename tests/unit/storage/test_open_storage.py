@@ -126,7 +126,7 @@ async def test_entries_go_only_when_the_older_snapshot_covers_them() -> None:
     assert 1 < first <= 11
 
 
-async def test_a_damaged_newest_snapshot_is_passed_over() -> None:
+async def test_a_damaged_newest_snapshot_is_skipped() -> None:
     fs = await with_entries(until=40, snapshots=(10, 30))
     storage = await opened(fs)
     assert storage.snapshot is not None
@@ -141,7 +141,7 @@ async def test_a_damaged_newest_snapshot_is_passed_over() -> None:
     await storage.close()
 
 
-async def test_a_damaged_only_snapshot_is_passed_over_if_the_log_is_whole() -> None:
+async def test_a_damaged_only_snapshot_is_skipped_if_the_log_is_whole() -> None:
     fs = await with_entries(until=20, snapshots=(10,))
     [name] = fs.names(SNAPSHOTS)
     fs.replace(SNAPSHOTS / name, b"")
@@ -151,7 +151,7 @@ async def test_a_damaged_only_snapshot_is_passed_over_if_the_log_is_whole() -> N
     await storage.close()
 
 
-async def test_without_a_sound_snapshot_a_released_log_is_refused() -> None:
+async def test_without_a_valid_snapshot_a_released_log_is_rejected() -> None:
     fs = await with_entries(until=40, snapshots=(10, 30))
     names = fs.names(SNAPSHOTS)
     for name in names:
@@ -161,7 +161,7 @@ async def test_without_a_sound_snapshot_a_released_log_is_refused() -> None:
     assert all(str(SNAPSHOTS / name) in str(caught.value) for name in names)
 
 
-async def test_lost_snapshots_are_noticed() -> None:
+async def test_lost_snapshots_are_detected() -> None:
     fs = await with_entries(until=40, snapshots=(10, 20, 30))
     storage = await opened(fs)
     newest, oldest = storage.snapshots.newest, storage.snapshots.oldest
@@ -179,7 +179,7 @@ async def test_lost_snapshots_are_noticed() -> None:
         await opened(fs)
 
 
-async def test_content_that_cannot_be_read_is_passed_over_like_damage() -> None:
+async def test_content_that_cannot_be_read_is_skipped_like_damage() -> None:
     fs = await with_entries(until=40, snapshots=(10, 30))
 
     async def picky(snapshot: Snapshot, blocks: AsyncIterator[bytes]) -> list[bytes]:
@@ -196,7 +196,7 @@ async def test_content_that_cannot_be_read_is_passed_over_like_damage() -> None:
     await storage.close()
 
 
-async def test_another_clusters_snapshot_is_refused() -> None:
+async def test_another_clusters_snapshot_is_rejected() -> None:
     fs = await with_entries(until=5)
     snapshot, content = FOREIGN
     fs.replace(path_of(snapshot), content)
@@ -229,7 +229,7 @@ async def test_an_installed_snapshot_resets_the_log() -> None:
     await storage.close()
 
 
-async def test_a_crash_before_the_log_knows_of_it_leaves_the_snapshot() -> None:
+async def test_a_snapshot_installed_just_before_a_crash_is_used() -> None:
     fs = await with_entries(until=9)
     await installed(fs, await opened(fs))
     storage = await opened(fs)
@@ -245,7 +245,7 @@ async def test_a_crash_before_the_log_knows_of_it_leaves_the_snapshot() -> None:
     await storage.close()
 
 
-async def test_entries_of_another_history_behind_the_snapshot_are_void() -> None:
+async def test_conflicting_entries_after_the_snapshot_are_discarded() -> None:
     fs = await with_entries(until=5)
     storage = await opened(fs)
     await storage.log.append(None, [entry(i, term=2) for i in range(6, 70)])
@@ -268,7 +268,7 @@ async def test_entries_of_the_same_history_behind_the_snapshot_are_kept() -> Non
     await storage.close()
 
 
-async def test_a_snapshot_that_contradicts_what_was_committed_is_refused() -> None:
+async def test_a_snapshot_that_contradicts_what_was_committed_is_rejected() -> None:
     fs = await with_entries(until=60)
     await installed(fs, await opened(fs))
     with pytest.raises(CorruptLog, match="different histories"):

@@ -107,7 +107,7 @@ async def test_without_a_snapshot() -> None:
     assert [one.index for one in storage.recovered.entries] == list(range(1, 42))
 
 
-async def test_an_empty_log_can_be_rescued() -> None:
+async def test_an_empty_log_can_be_recovered() -> None:
     fs = await with_entries(until=0)
     assert rescued(fs).last == at(0, term=0)
     _, storage = await reopened(fs)
@@ -122,7 +122,7 @@ async def test_repeating_it_changes_nothing() -> None:
     check_new_cluster(await reopened(fs))
 
 
-async def test_another_rescue_makes_another_cluster() -> None:
+async def test_a_second_recovery_creates_another_cluster() -> None:
     fs = await survivor()
     rescued(fs)
     report = rescued(fs, cluster_id="c3", uid="u3")
@@ -135,7 +135,7 @@ async def test_another_rescue_makes_another_cluster() -> None:
 
 
 @pytest.mark.parametrize("keep", [True, False])
-async def test_a_crash_at_any_step_leaves_the_old_or_the_new(keep: bool) -> None:
+async def test_a_crash_at_any_step_leaves_the_old_or_the_new_cluster(keep: bool) -> None:
     for step in range(200):
         fs = await survivor()
         fs.fault = cut_after(step)
@@ -159,7 +159,7 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new(keep: bool) -> None
 
 
 @pytest.mark.parametrize("seed", range(40))
-async def test_an_interrupted_one_is_finished_under_its_first_name(seed: int) -> None:
+async def test_an_interrupted_recovery_finishes_with_its_first_cluster_id(seed: int) -> None:
     fs = await survivor()
     fs.fault = cut_after(12 + seed)
     with pytest.raises(PowerCut):
@@ -175,7 +175,7 @@ async def test_an_interrupted_one_is_finished_under_its_first_name(seed: int) ->
     check_new_cluster(await reopened(after))
 
 
-async def test_a_damaged_snapshot_is_passed_over() -> None:
+async def test_a_damaged_snapshot_is_skipped() -> None:
     fs = await survivor()
     newest = SNAPSHOTS / snaps(fs)[-1]
     fs.replace(newest, flipped(fs.read(newest), -30))
@@ -197,7 +197,7 @@ async def test_a_bad_sector_in_the_older_snapshot_stops_nothing() -> None:
     check_new_cluster(await reopened(fs))
 
 
-async def test_with_one_in_the_newest_the_older_is_taken() -> None:
+async def test_a_bad_sector_in_the_newest_snapshot_falls_back_to_the_older() -> None:
     fs = await survivor()
     newest = snaps(fs)[-1]
     fs.fault = bad_sector(newest)
@@ -209,7 +209,7 @@ async def test_with_one_in_the_newest_the_older_is_taken() -> None:
     assert [one.index for one in storage.recovered.entries] == list(range(11, 42))
 
 
-async def test_with_one_in_the_only_snapshot_that_is_named() -> None:
+async def test_a_bad_sector_in_the_only_snapshot_is_reported() -> None:
     fs = restored()
     (only,) = snaps(fs)
     before = fs.read(DATA / "identity.json")
@@ -222,7 +222,7 @@ async def test_with_one_in_the_only_snapshot_that_is_named() -> None:
 
 
 @pytest.mark.parametrize("fault", [SnapshotDamaged("block 1 is damaged"), OSError(5, "I/O error")])
-async def test_the_snapshot_that_counts_stays_until_it_is_copied(
+async def test_a_snapshot_is_kept_until_it_is_copied(
     monkeypatch: pytest.MonkeyPatch, fault: Exception
 ) -> None:
     """The snapshot was intact a moment ago, but a second read fails."""
@@ -270,7 +270,7 @@ async def test_a_damaged_log_is_not_touched() -> None:
     assert fs.read(DATA / "identity.json") == before
 
 
-async def test_a_running_node_is_not_rescued() -> None:
+async def test_a_running_node_cannot_be_recovered() -> None:
     fs = await survivor()
     data = directory(fs)
     with pytest.raises(DataDirectoryError, match="in use by process"):
@@ -279,7 +279,7 @@ async def test_a_running_node_is_not_rescued() -> None:
     rescued(fs)
 
 
-async def test_what_is_no_data_directory_is_refused() -> None:
+async def test_a_foreign_directory_is_rejected() -> None:
     with pytest.raises(DataDirectoryError, match=r"identity\.json is missing"):
         rescued(MemoryFileSystem())
 

@@ -63,20 +63,20 @@ def test_later_entries_replace_earlier_ones() -> None:
 # Names and headers of segments
 
 
-def test_no_segment_is_refused() -> None:
+def test_no_segment_is_rejected() -> None:
     fs = new_log()
     fs.remove(FIRST)
     assert "first segment of the log is missing" in str(refused(fs))
 
 
 @pytest.mark.parametrize("position", [0, 1, -1])
-def test_missing_segment_is_refused(position: int) -> None:
+def test_missing_segment_is_rejected(position: int) -> None:
     fs = new_log(many())
     fs.remove(segments(fs)[position])
     assert "missing" in refused(fs).reason
 
 
-def test_every_flip_in_a_segment_header_is_refused() -> None:
+def test_every_flip_in_a_segment_header_is_rejected() -> None:
     fs = new_log(many())
     path = segments(fs)[1]
     good = fs.read(path)
@@ -91,13 +91,13 @@ def test_newer_format_is_named() -> None:
     assert "format version 2" in refused(fs).reason
 
 
-def test_renamed_segment_is_refused() -> None:
+def test_renamed_segment_is_rejected() -> None:
     fs = new_log(many())
     fs.replace(segments(fs)[2], fs.read(segments(fs)[1]))
     assert "renamed from" in refused(fs).reason
 
 
-def test_segment_of_another_log_is_refused() -> None:
+def test_segment_of_another_log_is_rejected() -> None:
     fs, other = new_log(many()), new_log([batch(entry(1, term=2)), *many()[1:]])
     path = segments(fs)[1]
     assert path in segments(other)
@@ -121,7 +121,7 @@ def test_empty_newest_segment_is_continued() -> None:
     assert goes_on(fs, contents(many()[:lost])[-1]) == []
 
 
-def test_missing_seal_is_made_up_for() -> None:
+def test_a_missing_seal_is_rewritten() -> None:
     """The crash came between creating the new segment and sealing the old one."""
     fs = new_log(many())
     last, newest = segments(fs)[-2:]
@@ -132,7 +132,7 @@ def test_missing_seal_is_made_up_for() -> None:
     assert "that followed it is missing" in refused(fs).reason
 
 
-def test_damaged_seal_of_the_newest_is_refused() -> None:
+def test_damaged_seal_of_the_newest_is_rejected() -> None:
     fs = new_log(THREE)
     fs.replace(FIRST, flipped(fs.read(FIRST), SECTOR_BYTES + 9))
     assert "seal" in refused(fs).reason
@@ -153,7 +153,7 @@ def test_damaged_seal_of_the_newest_is_refused() -> None:
 # What was read is durable before it is used
 
 
-def test_what_is_returned_was_synced_first() -> None:
+def test_recovered_data_is_synced_first() -> None:
     """The process, not the machine, died between a write and its sync."""
     fs = new_log(THREE)
     recovered = recover(fs, WAL)
@@ -191,7 +191,7 @@ def test_after_a_failed_sync_nothing_is_built_on_the_page_cache() -> None:
     assert said(recover(fs.after_crash(lambda: True), WAL)) == expected
 
 
-def test_pages_that_stay_in_memory_are_not_built_on_either() -> None:
+def test_recovery_fails_if_unwritten_pages_cannot_be_dropped() -> None:
     """Dropping pages is only advisory, and the next record would flush them to disk."""
     fs = after_a_failed_sync()
     fs.in_use.add(FIRST)
@@ -204,7 +204,7 @@ def test_pages_that_stay_in_memory_are_not_built_on_either() -> None:
     assert said(recover(fs, WAL)) == contents(THREE)[-1]
 
 
-def test_what_cannot_be_made_durable_is_not_read() -> None:
+def test_recovery_fails_if_the_log_cannot_be_synced() -> None:
     fs = new_log(THREE)
     fs.open(FIRST).write([b"from a process that was killed"], offsets(THREE)[-1])
     fs.fault = failing_sync
@@ -218,7 +218,7 @@ def test_what_cannot_be_made_durable_is_not_read() -> None:
 # Torn, corrupt or misplaced records, and whether they are truncated or prevent a start.
 
 
-def test_every_flip_in_an_older_segment_is_refused() -> None:
+def test_every_flip_in_an_older_segment_is_rejected() -> None:
     fs = new_log(many())
     path = segments(fs)[1]
     good = fs.read(path)
@@ -229,7 +229,7 @@ def test_every_flip_in_an_older_segment_is_refused() -> None:
 
 
 @pytest.mark.parametrize("size", [0, 40, 600, RECORDS_OFFSET, RECORDS_OFFSET + 200])
-def test_shortened_older_segment_is_refused(size: int) -> None:
+def test_shortened_older_segment_is_rejected(size: int) -> None:
     fs = new_log(many())
     path = segments(fs)[1]
     fs.replace(path, fs.read(path)[:size])
@@ -243,7 +243,7 @@ def test_garbage_behind_the_records_of_an_older_segment_is_ignored() -> None:
     assert goes_on(fs, contents(many())[-1]) == []
 
 
-def test_zeroed_record_before_the_last_is_refused() -> None:
+def test_zeroed_record_before_the_last_is_rejected() -> None:
     batches = [*THREE, LONG, batch(entry(5))]
     begin, end = offsets(batches)[3:5]
     fs = new_log(batches, segment_bytes=8192)
@@ -251,7 +251,7 @@ def test_zeroed_record_before_the_last_is_refused() -> None:
     assert refused(fs).offset == begin
 
 
-def test_zeroed_records_of_the_smallest_size_are_missed() -> None:
+def test_zeroed_records_of_the_smallest_size_are_detected() -> None:
     """The zeroed gap holds the maximum number of records that can precede the later one."""
     batches = [*THREE, *[batch(state=state(2, "n"))] * 30, batch(entry(4, term=2))]
     begin, end = offsets(batches)[3], offsets(batches)[-2]
@@ -261,7 +261,7 @@ def test_zeroed_records_of_the_smallest_size_are_missed() -> None:
     assert "record 4 is missing, but a later one exists" in refused(fs).reason
 
 
-def test_unwritten_sector_before_the_last_record_is_refused() -> None:
+def test_unwritten_sector_before_the_last_record_is_rejected() -> None:
     batches = [*THREE, LONG, batch(entry(5))]
     begin = offsets(batches)[3]
     sector = begin - begin % SECTOR_BYTES + SECTOR_BYTES
@@ -271,7 +271,7 @@ def test_unwritten_sector_before_the_last_record_is_refused() -> None:
     assert (caught.offset, "not the last" in caught.reason) == (begin, True)
 
 
-def test_stale_record_is_refused() -> None:
+def test_stale_record_is_rejected() -> None:
     """An intact older record lies where the next one should be."""
     fs = new_log(THREE)
     begin, second, *_, end = offsets(THREE)
@@ -280,7 +280,7 @@ def test_stale_record_is_refused() -> None:
     assert "expected record 4, found 1" in refused(fs).reason
 
 
-def test_record_of_another_history_is_refused() -> None:
+def test_record_of_another_history_is_rejected() -> None:
     fs = new_log(THREE)
     foreign = frames([batch(entry(4))], sequence=4, checksum=12345)[0]
     end = offsets(THREE)[-1]
@@ -288,7 +288,7 @@ def test_record_of_another_history_is_refused() -> None:
     assert "does not continue" in refused(fs).reason
 
 
-def test_absurd_length_is_refused() -> None:
+def test_absurd_length_is_rejected() -> None:
     fs = new_log(THREE)
     chain = frames(THREE)[-1].checksum
     head = header(0xFFFFFFE0, chain=chain, sequence=4)
@@ -337,7 +337,7 @@ ALIGNED = b"-" * 11
     [FOREIGN.header + FOREIGN.payload, header(64, chain=0, sequence=5)],
     ids=["a whole record of another log", "a header alone"],
 )
-def test_data_that_look_like_records_do_not_make_a_torn_one_damage(copied: bytes) -> None:
+def test_record_like_values_do_not_turn_a_torn_tail_into_damage(copied: bytes) -> None:
     """Clients may store copies of log files."""
     fs, begin = torn(slice(1, None), last=batch(entry(4, data=ALIGNED + copied * 20)))
     [warning] = goes_on(fs, contents(THREE)[-1])
@@ -367,12 +367,12 @@ def test_data_that_look_like_many_large_records_are_read_a_few_times() -> None:
     assert content.read_bytes < 20 * len(content)
 
 
-def test_torn_record_with_something_behind_it_is_refused() -> None:
+def test_torn_record_with_something_behind_it_is_rejected() -> None:
     fs, begin = torn(slice(0, 1), tail=b"!")
     assert refused(fs).offset == begin
 
 
-def test_every_flip_in_the_last_record_is_refused() -> None:
+def test_every_flip_in_the_last_record_is_rejected() -> None:
     """The record was written completely, so it may have been acknowledged."""
     batches = [*THREE, LONG]
     begin, end = offsets(batches)[-2:]
@@ -383,21 +383,21 @@ def test_every_flip_in_the_last_record_is_refused() -> None:
         assert refused(fs).offset == begin
 
 
-def test_something_in_the_sector_of_a_missing_header_is_refused() -> None:
+def test_something_in_the_sector_of_a_missing_header_is_rejected() -> None:
     fs = new_log(THREE)
     begin = offsets(THREE)[-1]
     fs.replace(FIRST, overwritten(fs.read(FIRST), begin + 40, b"!"))
     assert refused(fs).offset == begin
 
 
-def test_shortened_newest_segment_is_refused() -> None:
+def test_shortened_newest_segment_is_rejected() -> None:
     """The missing end may have held acknowledged records, and without them it must not vote."""
     fs = new_log(THREE)
     fs.replace(FIRST, fs.read(FIRST)[: offsets(THREE)[-1]])
     assert "the file was truncated" in refused(fs).reason
 
 
-def test_of_a_last_copy_what_is_left_is_used() -> None:
+def test_a_truncated_last_copy_is_used_up_to_its_end() -> None:
     fs = new_log(THREE)
     fs.replace(FIRST, fs.read(FIRST)[: offsets(THREE)[-1]])
     found = recover(fs, FIRST.parent, is_last_copy=True)
@@ -420,7 +420,7 @@ def test_of_a_last_copy_what_is_left_is_used() -> None:
         (batch(state=state(1, "n", 4)), "entry 4 was committed, but the log ends with entry 3"),
     ],
 )
-def test_impossible_content_is_refused(bad: Batch, reason: str) -> None:
+def test_impossible_content_is_rejected(bad: Batch, reason: str) -> None:
     caught = refused(new_log([*THREE, bad]))
     assert caught.reason == reason
     assert caught.file == str(FIRST)
@@ -465,7 +465,7 @@ def test_a_released_log_rejects_an_older_snapshot() -> None:
         recover(fs, WAL, at(first - 2))
 
 
-def test_a_released_log_without_a_snapshot_is_refused() -> None:
+def test_a_released_log_without_a_snapshot_is_rejected() -> None:
     fs = released(committed(30, commit=20), 20)
     with pytest.raises(CorruptLog, match="there is no snapshot in its place"):
         recover(fs, WAL)
@@ -486,7 +486,7 @@ def test_stale_entries_in_a_released_log_do_no_harm() -> None:
     assert said(found) == said(whole) == Content(state(2, "n", 1), [entry(2, term=2)])
 
 
-def test_a_released_log_without_hard_state_is_refused() -> None:
+def test_a_released_log_without_hard_state_is_rejected() -> None:
     fs = new_log([*committed(8, commit=8), *many(60)[8:]])
     while any(one.hard_state for one in _batches_of(fs)):
         fs.remove(segments(fs)[0])
@@ -499,7 +499,7 @@ def _batches_of(fs: MemoryFileSystem) -> list[segment.Batch]:
     return [found for _, found in SegmentScan(path, fs.read(path), None).batches(None)]
 
 
-def test_a_base_makes_void_what_was_before() -> None:
+def test_a_base_discards_earlier_entries() -> None:
     batches = [*THREE, Batch(state(3, None, 9), (entry(10, term=3),), at(9, term=2))]
     fs = new_log([*batches, batch(entry(11, term=3))])
     found = recover(fs, WAL, at(9, term=2))
@@ -507,7 +507,7 @@ def test_a_base_makes_void_what_was_before() -> None:
     assert recover(fs, WAL, at(10, term=3)).entries == [entry(11, term=3)]
 
 
-def test_a_base_without_its_snapshot_is_refused() -> None:
+def test_a_base_without_its_snapshot_is_rejected() -> None:
     fs = new_log([*THREE, Batch(state(3, None, 9), (), at(9, term=2))])
     for base in (ORIGIN, at(2)):
         with pytest.raises(CorruptLog, match="a snapshot that ends with entry 9 of term 2"):
@@ -520,7 +520,7 @@ def test_a_base_without_its_snapshot_is_refused() -> None:
     ("base", "void"),
     [(at(3), False), (at(4), True), (at(9, term=5), True), (at(3, term=2), True)],
 )
-def test_a_log_that_does_not_hold_the_snapshots_last_entry_is_void(
+def test_a_log_without_the_last_entry_of_the_snapshot_is_discarded(
     base: EntryId, void: bool
 ) -> None:
     fs = new_log(THREE)
@@ -540,14 +540,14 @@ def test_a_hard_state_is_never_older_than_the_snapshot() -> None:
 
 
 @pytest.mark.parametrize("base", [at(1, term=2), at(2, term=2)])
-def test_a_snapshot_of_another_history_is_refused(base: EntryId) -> None:
+def test_a_snapshot_of_another_history_is_rejected(base: EntryId) -> None:
     with pytest.raises(
         CorruptLog, match=f"committed entry {base.index} does not have the snapshot's term 2"
     ):
         recover(new_log(THREE), WAL, base)
 
 
-def test_an_unknown_flag_is_refused() -> None:
+def test_an_unknown_flag_is_rejected() -> None:
     fs = new_log()
     frame = frames([batch(entry(1))])[0]
     fields = list(struct.unpack("<IIQIII", frame.header[:28]))

@@ -63,7 +63,7 @@ async def test_the_directory_is_reset_and_the_old_data_archived() -> None:
     await check_all_there(fs, DATA / f"former-{OLD}")
 
 
-async def test_only_one_former_life_is_kept() -> None:
+async def test_only_one_archive_is_kept() -> None:
     fs = await former_member()
     reinitialize(fs)
     storage = await opened(fs)
@@ -140,7 +140,7 @@ async def test_a_second_crash_during_crash_recovery_loses_nothing(seed: int) -> 
 
 
 @pytest.mark.parametrize("seed", range(4))
-async def test_an_earlier_life_goes_only_when_the_new_one_is_durable(seed: int) -> None:
+async def test_an_older_archive_is_deleted_only_when_the_new_one_is_durable(seed: int) -> None:
     for step in range(200):
         fs = await former_member()
         reinitialize(fs)
@@ -177,7 +177,7 @@ async def test_a_full_disk_is_reported_and_the_reset_can_be_retried() -> None:
     await check_new(fs)
 
 
-async def test_former_data_are_not_mixed_with_those_of_another_copy() -> None:
+async def test_former_data_is_not_mixed_with_those_of_another_copy() -> None:
     """An operator has restored the old identity after the directory was reinitialized."""
     fs = await former_member()
     reinitialize(fs)

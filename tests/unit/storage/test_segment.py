@@ -72,12 +72,12 @@ def test_no_sector_of_a_record_is_nearly_zero(size: int, byte: bytes) -> None:
             assert len(sector) - sector.count(0) >= 2
 
 
-def test_index_gap_is_refused() -> None:
+def test_index_gap_is_rejected() -> None:
     with pytest.raises(ValueError, match="expected entry 2, found entry 3"):
         encode(1, 0, None, [entry(1), entry(3)])
 
 
-def test_batch_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_batch_over_the_limit_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     assert segment.PAYLOAD_BYTES_MAX == 1 << 28, "as the format says"
     monkeypatch.setattr(segment, "PAYLOAD_BYTES_MAX", 4096)
     chunk = b"x" * 1024
@@ -85,7 +85,7 @@ def test_batch_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> Non
         encode(1, 0, None, [entry(i, data=chunk) for i in range(1, 5)])
 
 
-def test_every_flip_in_a_header_is_noticed() -> None:
+def test_every_flip_in_a_header_is_detected() -> None:
     header = encode(1, 0, None, [entry(1)]).header
     for offset in range(len(header)):
         with pytest.raises(BadRecord):
@@ -97,7 +97,7 @@ def test_zeros_are_no_header() -> None:
     assert decode_header(b"", 0) is None
 
 
-def test_absurd_entry_count_is_refused_before_allocation() -> None:
+def test_absurd_entry_count_is_rejected_before_allocation() -> None:
     frame = encode(1, 0, None, [entry(1)])
     header = decode_header(frame.header, 0)
     assert header is not None
@@ -113,7 +113,7 @@ def test_absurd_entry_count_is_refused_before_allocation() -> None:
         struct.pack("<QQBI", 1, 1, 77, 1) + b"x",  # no such kind of entry
     ],
 )
-def test_nonsense_under_a_right_crc_is_refused(body: bytes) -> None:
+def test_nonsense_under_a_right_crc_is_rejected(body: bytes) -> None:
     frame = encode(1, 0, None, [entry(1)])
     header = decode_header(frame.header, 0)
     assert header is not None

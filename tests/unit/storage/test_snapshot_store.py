@@ -45,7 +45,7 @@ from tests.unit.storage.snaps import (
 # --- copied --------------------------------------------------------------------------------
 
 
-async def test_a_copy_is_there_for_its_reader_alone(tmp_path: Path, worker: Worker) -> None:
+async def test_a_temporary_copy_lasts_until_it_is_released(tmp_path: Path, worker: Worker) -> None:
     fs, directory = OsFileSystem(), tmp_path / "snapshots"
     store = open_snapshots(fs, directory, worker, "c1")
     kept = await taken(store, at(5))
@@ -114,7 +114,7 @@ async def test_nothing_is_seen_before_it_is_finished() -> None:
     assert snaps(fs) == []
 
 
-async def test_a_snapshot_without_blocks_is_one() -> None:
+async def test_a_snapshot_may_have_no_blocks() -> None:
     store = opened(new_fs())
     assert await blocks_of(store, await taken(store, at(1), [])) == []
 
@@ -137,14 +137,14 @@ async def test_the_last_two_are_kept() -> None:
     assert list(opened(fs).kept) == made[1:]
 
 
-async def test_one_alone_is_not_the_older_one() -> None:
+async def test_a_single_snapshot_does_not_release_the_log() -> None:
     """Until a second snapshot exists, the whole log is needed in case the first is corrupt."""
     store = opened(new_fs())
     await taken(store, at(1))
     assert store.oldest is None
 
 
-async def test_one_that_was_overtaken_does_not_become_the_newest() -> None:
+async def test_an_overtaken_snapshot_does_not_become_the_newest() -> None:
     store = opened(new_fs())
     sink = store.create(at(5), MEMBERSHIP)
     newer = await taken(store, at(9))
@@ -188,7 +188,7 @@ async def test_a_failure_fails_that_snapshot_only(number: int, operation: str) -
     assert len(snaps(fs)) == 2
 
 
-async def test_one_that_cannot_be_removed_holds_up_no_later_one() -> None:
+async def test_a_failed_removal_does_not_block_later_snapshots() -> None:
     unfinished = SpaceReclaimer()
     store = open_snapshots(fs := new_fs(), SNAPSHOTS, InlineWorker(), CLUSTER, reclaimer=unfinished)
     sink = store.create(at(1), MEMBERSHIP)
@@ -203,7 +203,7 @@ async def test_one_that_cannot_be_removed_holds_up_no_later_one() -> None:
     assert store.newest == snapshot
 
 
-async def test_what_is_finished_cannot_be_aborted() -> None:
+async def test_abort_after_finish_has_no_effect() -> None:
     store = opened(new_fs())
     sink = store.create(at(2), MEMBERSHIP)
     snapshot = await sink.finish()
@@ -214,7 +214,7 @@ async def test_what_is_finished_cannot_be_aborted() -> None:
 # --- read ------------------------------------------------------------------------------------
 
 
-async def test_what_is_being_sent_can_be_read_although_it_was_dropped() -> None:
+async def test_a_snapshot_in_transfer_stays_readable_after_it_is_dropped() -> None:
     store = opened(fs := new_fs())
     first = await taken(store, at(1))
     content = await store.read(first, 0, 50)
@@ -228,7 +228,7 @@ async def test_what_is_being_sent_can_be_read_although_it_was_dropped() -> None:
         await store.read(first, 0, 50)
 
 
-async def test_several_who_read_one_do_not_disturb_each_other() -> None:
+async def test_readers_of_one_snapshot_are_counted_separately() -> None:
     store = opened(new_fs())
     first = await taken(store, at(1))
     for _ in range(2):
@@ -243,7 +243,7 @@ async def test_several_who_read_one_do_not_disturb_each_other() -> None:
         await store.read(first, 0, 50)
 
 
-async def test_damage_found_while_loading_makes_it_unknown() -> None:
+async def test_a_snapshot_found_damaged_while_loading_is_dropped() -> None:
     """The store forgets the snapshot so that it can be received again."""
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
@@ -258,7 +258,7 @@ async def test_damage_found_while_loading_makes_it_unknown() -> None:
     assert len(await blocks_of(store, snapshot)) == 20
 
 
-async def test_damage_found_while_loading_what_was_received_makes_it_unknown() -> None:
+async def test_a_received_snapshot_found_damaged_while_loading_is_dropped() -> None:
     """The damage occurs between verification and loading."""
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
@@ -270,7 +270,7 @@ async def test_damage_found_while_loading_what_was_received_makes_it_unknown() -
     assert (await store.received(snapshot), snaps(fs)) == (0, [])
 
 
-async def test_what_has_rotted_is_found_before_it_is_sent() -> None:
+async def test_damage_is_detected_before_a_snapshot_is_sent() -> None:
     store = opened(fs := new_fs())
     snapshot = await taken(store, at(1))
     await store.check(snapshot)
@@ -285,7 +285,7 @@ async def test_what_has_rotted_is_found_before_it_is_sent() -> None:
     assert await file_of(store, snapshot) == content, "the same state makes the same file"
 
 
-async def test_what_was_checked_can_be_read_although_it_was_dropped() -> None:
+async def test_a_checked_snapshot_stays_readable_after_it_is_dropped() -> None:
     store = opened(new_fs())
     first = await taken(store, at(1))
     await store.check(first)
@@ -296,7 +296,7 @@ async def test_what_was_checked_can_be_read_although_it_was_dropped() -> None:
         await store.check(first)
 
 
-async def test_loading_can_be_given_up(worker: Worker, tmp_path: Path) -> None:
+async def test_loading_can_be_abandoned(worker: Worker, tmp_path: Path) -> None:
     store = open_snapshots(OsFileSystem(), tmp_path / "snapshots", worker, "c1")
     snapshot = await taken(store, at(1))
     blocks = store.load(snapshot)
@@ -307,7 +307,7 @@ async def test_loading_can_be_given_up(worker: Worker, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("operation", ["open", "read"])
-async def test_a_disk_that_cannot_be_read_is_not_a_damaged_snapshot(operation: str) -> None:
+async def test_an_io_error_does_not_mark_a_snapshot_as_damaged(operation: str) -> None:
     store = opened(fs := new_fs())
     snapshot = await taken(store, at(1))
     fs.fault = fails_with(errno.EIO, operation)
@@ -320,7 +320,7 @@ async def test_a_disk_that_cannot_be_read_is_not_a_damaged_snapshot(operation: s
 # Which snapshots on disk are used, removed or rejected.
 
 
-async def test_leftovers_go_when_it_is_tidied() -> None:
+async def test_leftover_files_are_removed_as_stale() -> None:
     snapshot, content = THEIRS
     fs = new_fs()
     store = opened(fs)
@@ -337,7 +337,7 @@ async def test_leftovers_go_when_it_is_tidied() -> None:
     assert list(store.kept) == kept
 
 
-async def test_a_third_one_goes_when_it_is_tidied() -> None:
+async def test_a_third_snapshot_is_removed_as_stale() -> None:
     """The node crashed before the removal of the oldest snapshot was durable."""
     fs = new_fs()
     store = opened(fs)
@@ -352,7 +352,7 @@ async def test_a_third_one_goes_when_it_is_tidied() -> None:
 
 
 @pytest.mark.parametrize("bad", [0, 1])
-async def test_one_on_a_bad_sector_is_not_used(bad: int) -> None:
+async def test_a_snapshot_on_a_bad_sector_is_not_used(bad: int) -> None:
     fs = new_fs()
     store = opened(fs)
     kept = [await taken(store, at(index)) for index in (1, 2)]
@@ -366,7 +366,7 @@ async def test_one_on_a_bad_sector_is_not_used(bad: int) -> None:
         opened(fs)
 
 
-async def test_another_clusters_file_is_refused() -> None:
+async def test_another_clusters_file_is_rejected() -> None:
     snapshot, content = FOREIGN
     opened(fs := new_fs())
     path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
@@ -375,7 +375,7 @@ async def test_another_clusters_file_is_refused() -> None:
         opened(fs)
 
 
-async def test_another_format_is_refused() -> None:
+async def test_another_format_is_rejected() -> None:
     fs = new_fs()
     store = opened(fs)
     snapshot = await taken(store, at(1))
@@ -386,7 +386,7 @@ async def test_another_format_is_refused() -> None:
 
 
 @pytest.mark.parametrize("offset", [0, 20, 35])
-async def test_a_damaged_head_is_warned_of(offset: int) -> None:
+async def test_a_damaged_head_causes_a_warning(offset: int) -> None:
     fs = new_fs()
     store = opened(fs)
     older = await taken(store, at(1))
@@ -398,7 +398,7 @@ async def test_a_damaged_head_is_warned_of(offset: int) -> None:
     assert f"{path}: damaged" in store.warnings[0]
 
 
-async def test_a_renamed_file_is_warned_of() -> None:
+async def test_a_renamed_file_causes_a_warning() -> None:
     fs = new_fs()
     store = opened(fs)
     snapshot = await taken(store, at(1))
@@ -423,7 +423,7 @@ async def test_files_with_other_names_are_left_alone() -> None:
     assert len(snaps(fs)) == 4
 
 
-async def test_tidying_after_the_next_snapshot_finds_nothing_to_do() -> None:
+async def test_a_new_snapshot_also_removes_a_surplus_one() -> None:
     fs = new_fs()
     store = opened(fs)
     first = await taken(store, at(1))
@@ -441,7 +441,7 @@ async def test_tidying_after_the_next_snapshot_finds_nothing_to_do() -> None:
 # Snapshots that arrive from another node in chunks.
 
 
-async def test_bytes_of_another_node_become_the_newest() -> None:
+async def test_a_received_snapshot_becomes_the_newest() -> None:
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     assert await received(store, snapshot, content) == snapshot.size_bytes
@@ -453,7 +453,7 @@ async def test_bytes_of_another_node_become_the_newest() -> None:
     assert opened(fs).newest == snapshot
 
 
-async def test_only_what_continues_is_stored() -> None:
+async def test_only_contiguous_chunks_are_stored() -> None:
     snapshot, content = THEIRS
     store = opened(new_fs())
     assert await store.receive(snapshot, 10, content[10:20]) == 0
@@ -481,7 +481,7 @@ async def test_a_transfer_resumes_at_the_last_complete_block_after_a_restart() -
     assert await file_of(store, snapshot) == content
 
 
-async def test_bytes_that_a_crash_lost_are_fetched_again() -> None:
+async def test_bytes_lost_in_a_crash_are_fetched_again() -> None:
     snapshot, content = THEIRS
     fs = new_fs()
     await received(opened(fs), snapshot, content)
@@ -496,7 +496,7 @@ async def test_bytes_that_a_crash_lost_are_fetched_again() -> None:
     assert store.newest == snapshot
 
 
-async def test_the_first_bytes_of_another_one_end_a_transfer() -> None:
+async def test_a_chunk_of_another_snapshot_ends_a_transfer() -> None:
     snapshot, content = THEIRS
     other, others_content = OTHER
     store = opened(fs := new_fs())
@@ -510,7 +510,7 @@ async def test_the_first_bytes_of_another_one_end_a_transfer() -> None:
     assert store.newest == other
 
 
-async def test_a_transfer_that_became_needless_leaves_nothing() -> None:
+async def test_an_overtaken_transfer_leaves_no_file() -> None:
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     await store.receive(snapshot, 0, content[:50])
@@ -521,7 +521,7 @@ async def test_a_transfer_that_became_needless_leaves_nothing() -> None:
     assert await store.received(snapshot) == 0
 
 
-async def test_so_does_one_that_a_restart_finds() -> None:
+async def test_an_overtaken_transfer_is_removed_after_a_restart() -> None:
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     newer = await taken(store, at(51, term=3))
@@ -531,7 +531,7 @@ async def test_so_does_one_that_a_restart_finds() -> None:
     assert snaps(fs) == [snapshot_name(newer) + ".snap"]
 
 
-async def test_one_that_is_here_already_needs_no_bytes() -> None:
+async def test_a_complete_snapshot_needs_no_more_bytes() -> None:
     snapshot, content = THEIRS
     store = opened(new_fs())
     await received(store, snapshot, content)
@@ -545,7 +545,7 @@ async def test_one_that_is_here_already_needs_no_bytes() -> None:
 
 
 @pytest.mark.parametrize("offset", [0, 9, 40, 200, 1500, -1])
-async def test_damaged_bytes_are_refused_and_forgotten(offset: int) -> None:
+async def test_damaged_bytes_are_rejected_and_deleted(offset: int) -> None:
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     await received(store, snapshot, flipped(content, offset % len(content)))
@@ -569,7 +569,7 @@ async def test_what_is_not_all_here_is_not_complete() -> None:
         await store.complete(snapshot)
 
 
-async def test_more_bytes_than_announced_are_refused() -> None:
+async def test_more_bytes_than_announced_are_rejected() -> None:
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     with pytest.raises(SnapshotDamaged, match="more bytes"):
@@ -577,7 +577,7 @@ async def test_more_bytes_than_announced_are_refused() -> None:
     assert snaps(fs) == []
 
 
-async def test_sound_bytes_under_a_wrong_name_are_refused() -> None:
+async def test_an_intact_but_unexpected_snapshot_is_rejected() -> None:
     """The file is intact, but is not the snapshot that the leader announced."""
     snapshot, content = THEIRS
     claims = [
@@ -600,7 +600,7 @@ async def test_a_snapshot_of_another_cluster_is_not_taken_over() -> None:
         await store.complete(snapshot)
 
 
-async def test_a_full_disk_gets_its_space_back() -> None:
+async def test_a_transfer_that_fills_the_disk_is_deleted() -> None:
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     await store.receive(snapshot, 0, content[:100])
@@ -615,7 +615,7 @@ async def test_a_full_disk_gets_its_space_back() -> None:
     assert store.newest == snapshot
 
 
-async def test_what_was_received_goes_when_its_sync_fails() -> None:
+async def test_received_data_is_dropped_when_its_sync_fails() -> None:
     """The data is still readable, and another sync would succeed without writing it."""
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
@@ -651,7 +651,7 @@ async def test_a_transfer_after_a_failed_sync_trusts_only_durable_data() -> None
     assert len(await blocks_of(survivor, snapshot)) == 20
 
 
-async def test_a_snapshot_that_is_used_has_its_name_durably() -> None:
+async def test_the_name_of_a_snapshot_is_durable_before_it_is_used() -> None:
     """A node may die between renaming the file and syncing the directory."""
     store = opened(fs := new_fs())
     fs.fault = fails_with(errno.EIO, "sync_directory")
@@ -663,7 +663,7 @@ async def test_a_snapshot_that_is_used_has_its_name_durably() -> None:
     assert opened(fs.after_crash(lambda: False)).newest == found
 
 
-async def test_naming_can_be_tried_again() -> None:
+async def test_a_failed_rename_can_be_retried() -> None:
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     await received(store, snapshot, content)
@@ -681,7 +681,7 @@ async def completed(store: Snapshots, snapshot: Snapshot) -> None:
     await store.adopt(snapshot)
 
 
-async def test_one_that_is_complete_can_be_loaded_and_takes_no_place_before_it_is_adopted() -> None:
+async def test_a_complete_snapshot_is_loadable_but_replaces_none_until_adopted() -> None:
     """It is not yet known whether this release can read the state in it."""
     store = opened(fs := new_fs())
     own = [await taken(store, at(index)) for index in (1, 2)]
@@ -695,7 +695,7 @@ async def test_one_that_is_complete_can_be_loaded_and_takes_no_place_before_it_i
     assert list(store.kept) == [own[1], snapshot]
 
 
-async def test_only_what_was_verified_is_adopted() -> None:
+async def test_only_a_verified_snapshot_is_adopted() -> None:
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     await received(store, snapshot, content)
@@ -705,7 +705,7 @@ async def test_only_what_was_verified_is_adopted() -> None:
     assert snaps(fs) == [snapshot_name(snapshot) + ".part"]
 
 
-async def test_what_is_not_needed_is_discarded() -> None:
+async def test_discard_removes_only_an_unadopted_snapshot() -> None:
     snapshot, content = THEIRS
     store = opened(fs := new_fs())
     kept = await taken(store, at(1))

@@ -19,7 +19,7 @@ def mark(fs: MemoryFileSystem, member_id: str = "localhost:8001") -> StateMark:
     return StateMark(fs, DATA, member_id, InlineWorker())
 
 
-async def test_it_is_durable_until_the_state_is_right_again() -> None:
+async def test_the_mark_is_durable_until_it_is_cleared() -> None:
     fs = await with_entries(until=3)
     assert mark(fs).wrong_at is None
     for wrong_at in (Index(3), None, None):
@@ -30,13 +30,13 @@ async def test_it_is_durable_until_the_state_is_right_again() -> None:
         await storage.close()
 
 
-async def test_it_says_nothing_of_another_member() -> None:
+async def test_the_mark_of_another_member_is_ignored() -> None:
     fs = await with_entries(until=3)
     await mark(fs).keep(Index(3))
     assert mark(fs, "localhost:8001#1f").wrong_at is None
 
 
-async def test_one_that_cannot_be_read_counts() -> None:
+async def test_an_unreadable_mark_counts_as_set() -> None:
     fs = await with_entries(until=3)
     await mark(fs).keep(Index(3))
     fs.create(FILE).write([b"\xff"], 0)

@@ -302,7 +302,7 @@ async def test_segment_removals_are_synced_one_at_a_time(worker: Worker) -> None
     assert [path.name for path in segments(fs)] == names[-1:], "the one in use stays"
 
 
-async def test_what_is_behind_the_index_stays(worker: Worker) -> None:
+async def test_entries_after_the_released_index_are_kept(worker: Worker) -> None:
     fs = new_log()
     wal = await filled(fs, worker, 12)
     await wal.release(Index(7))
@@ -334,7 +334,7 @@ async def test_a_segment_with_the_only_hard_state_stays(worker: Worker) -> None:
     assert recover(fs, WAL, at(8)).hard_state == state(3, "n", 8)
 
 
-async def test_what_a_base_makes_void_can_be_released(worker: Worker) -> None:
+async def test_entries_discarded_by_a_base_can_be_released(worker: Worker) -> None:
     fs = new_log()
     wal = await filled(fs, worker, 12)
     await wal.append(state(5, None, 9), [entry(10, term=5)], at(9, term=4))

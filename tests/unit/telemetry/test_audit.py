@@ -42,7 +42,7 @@ def test_a_line_records_the_user_operation_and_keys(tmp_path: Path) -> None:
     assert file.stat().st_mode & 0o077 == 0
 
 
-def test_of_a_long_text_it_has_the_beginning(tmp_path: Path) -> None:
+def test_long_texts_are_truncated(tmp_path: Path) -> None:
     file, long = tmp_path / "audit.jsonl", "\x01" * 1_000_000
     log = AuditLog(str(file), "n", AuditMetrics(CollectorRegistry()))
     refusal = Event(
@@ -95,7 +95,7 @@ def test_dropped_lines_are_logged_periodically(caplog: pytest.LogCaptureFixture)
 
 
 @pytest.mark.parametrize("is_shared", [True, False])
-def test_one_pipe_for_it_and_the_nodes_own_log_is_warned_of(
+def test_one_pipe_for_it_and_the_nodes_own_log_causes_a_warning(
     is_shared: bool, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     pipes = [os.pipe(), os.pipe()]
@@ -137,7 +137,7 @@ def test_lines_that_wait_at_the_end_are_counted(caplog: pytest.LogCaptureFixture
     assert "lines lost: 3" in caplog.text
 
 
-def test_nothing_is_said_to_be_lost_if_all_is_written(
+def test_no_loss_is_logged_if_everything_is_written(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     log = AuditLog(str(tmp_path / "audit.jsonl"), "n", AuditMetrics(CollectorRegistry()))
@@ -158,7 +158,7 @@ def test_a_line_that_a_former_node_left_unfinished_spoils_no_other(tmp_path: Pat
     assert [json.loads(line)["keys"] for line in others] == [["a"], ["b"]]
 
 
-def test_it_is_ended_as_soon_as_the_disk_has_room(
+def test_an_unfinished_line_is_terminated_once_the_disk_has_space(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     file = tmp_path / "audit.jsonl"

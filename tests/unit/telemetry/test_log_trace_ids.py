@@ -46,7 +46,7 @@ def test_json_has_both_ids() -> None:
     assert "trace_id" not in before
 
 
-def test_people_get_the_trace() -> None:
+def test_the_human_format_has_the_trace_id() -> None:
     before, within = lines_of("human")
     assert within.endswith(f"a=1 trace_id={TRACE}")
     assert before.endswith("a=1")

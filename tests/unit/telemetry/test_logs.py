@@ -109,7 +109,7 @@ def test_level_is_respected() -> None:
 
 
 @pytest.mark.parametrize("name", ["uvicorn.access", "grpc", "litestar"])
-def test_libraries_speak_through_us_from_warning_on(name: str) -> None:
+def test_library_logs_are_forwarded_from_warning_level(name: str) -> None:
     stream = io.StringIO()
     library = logging.getLogger(name)
     library.addHandler(logging.StreamHandler(io.StringIO()))

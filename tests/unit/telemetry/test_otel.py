@@ -146,7 +146,7 @@ def test_other_flags_and_later_versions(version: str, rest: str, is_sampled: boo
         f"{SAMPLED},{SAMPLED}",
     ],
 )
-def test_a_context_that_is_none_is_ignored(traceparent: str) -> None:
+def test_an_invalid_traceparent_is_ignored(traceparent: str) -> None:
     made = Traced()
     admission = made.tracing.admit(traceparent, "a=1")
     assert admission is not None
@@ -296,7 +296,9 @@ def test_the_limits_of_opentelemetry_apply(monkeypatch: pytest.MonkeyPatch) -> N
     assert (dict(converted.attributes), len(converted.links)) == ({"name": "abc"}, 1)
 
 
-def test_a_collector_that_is_away(span: SpanRecord, caplog: pytest.LogCaptureFixture) -> None:
+def test_an_unreachable_collector_is_reported(
+    span: SpanRecord, caplog: pytest.LogCaptureFixture
+) -> None:
     with dead_endpoint() as endpoint:
         for _ in range(2):
             why = reason(endpoint, span)
@@ -305,7 +307,7 @@ def test_a_collector_that_is_away(span: SpanRecord, caplog: pytest.LogCaptureFix
     assert not caplog.records
 
 
-def test_the_end_of_the_time_hides_no_reason() -> None:
+def test_a_deadline_error_does_not_hide_the_connection_error() -> None:
     log = logging.getLogger("opentelemetry.exporter.otlp.proto.grpc.exporter")
     exporter = exporter_to("http://127.0.0.1:1")
     try:
@@ -408,7 +410,7 @@ def test_a_batch_waits_while_spans_keep_ending_but_not_forever() -> None:
         assert waits == [60] * DELAYS_MAX
 
 
-def test_what_does_not_fit_is_dropped() -> None:
+def test_spans_beyond_the_queue_limit_are_dropped() -> None:
     with queue_bench(queue_max=5) as bench:
         bench.collector.hangs = True
         bench.end()

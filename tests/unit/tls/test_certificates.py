@@ -30,7 +30,7 @@ def refusal(found: Files) -> str:
     return str(caught.value)
 
 
-def test_what_is_wrong_is_said_with_the_variable_and_the_file(tmp_path: Path) -> None:
+def test_errors_name_the_variable_and_the_file(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     one, other = authority.node("one"), authority.node("other")
     strangers = PairFiles(one.certificate, other.key)
@@ -46,7 +46,7 @@ def test_what_is_wrong_is_said_with_the_variable_and_the_file(tmp_path: Path) ->
     assert f"TLS_CLIENT_CA_FILE {one.key} holds no certificate" in refusal(files(one, one.key))
 
 
-def test_a_key_with_a_password_is_refused_without_asking_for_it(tmp_path: Path) -> None:
+def test_a_key_with_a_password_is_rejected_without_asking_for_it(tmp_path: Path) -> None:
     from cryptography.hazmat.primitives.serialization import (  # noqa: PLC0415
         BestAvailableEncryption,
         Encoding,
@@ -149,7 +149,7 @@ async def test_any_error_during_a_reload_keeps_the_old_certificate(
     assert f"cannot be used: {error}" in refusal(files(pair))
 
 
-async def test_a_certificate_that_has_ended_only_warns(
+async def test_an_expired_certificate_only_warns(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     authority = Authority(tmp_path)
@@ -183,7 +183,7 @@ async def test_a_certificate_for_another_use_warns_and_replaces_none(
     assert found.failures == 1
 
 
-async def test_a_valid_certificate_is_not_replaced_by_one_that_is_not(
+async def test_a_valid_certificate_is_not_replaced_by_an_invalid_one(
     tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     authority = Authority(tmp_path)
@@ -214,7 +214,7 @@ async def test_an_expired_certificate_in_the_chain_does_not_block_a_reload(tmp_p
     assert found.context(0) is not context
 
 
-async def test_the_least_bad_of_ended_certificates_is_the_new_one(tmp_path: Path) -> None:
+async def test_an_expired_certificate_may_replace_an_expired_one(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     found = certificates(authority.node(days=0))
     context = found.context(0)

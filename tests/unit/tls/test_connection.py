@@ -120,7 +120,7 @@ def authority(tmp_path: Path) -> Authority:
     return Authority(tmp_path)
 
 
-async def test_both_are_served_on_one_port(authority: Authority) -> None:
+async def test_tls_and_plain_text_share_one_port(authority: Authority) -> None:
     async with listening(authority) as port, asyncio.timeout(10):
         for context in (None, trusting(authority)):
             async with port.open(context) as (reader, writer):
@@ -142,7 +142,7 @@ async def test_plain_text_gets_an_error_when_tls_is_required(authority: Authorit
         assert not port.made
 
 
-async def test_much_goes_both_ways_though_the_server_pauses(authority: Authority) -> None:
+async def test_large_transfers_survive_flow_control_pauses(authority: Authority) -> None:
     sent = bytes(range(65, 91)) * 40_000
     async with listening(authority) as port, asyncio.timeout(30):
         async with port.open(trusting(authority)) as (reader, writer):
@@ -199,7 +199,7 @@ async def test_a_broken_handshake_ends_the_connection(authority: Authority) -> N
         assert not port.made
 
 
-async def test_those_who_say_nothing_make_room(authority: Authority) -> None:
+async def test_silent_connections_are_closed_to_admit_new_ones(authority: Authority) -> None:
     async with (
         listening(authority, free=lambda: 0) as port,
         AsyncExitStack() as clients,

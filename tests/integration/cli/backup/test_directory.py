@@ -18,7 +18,9 @@ def old(place: Path, *names: str) -> list[Path]:
     return paths
 
 
-def test_it_is_named_private_and_sound(kvorum: CommandLine, place: Path) -> None:
+def test_a_backup_is_a_private_valid_file_with_the_standard_name(
+    kvorum: CommandLine, place: Path
+) -> None:
     told = kvorum("backup", str(place), "-o", "json").json
     (file,) = place.iterdir()
     assert SHAPE.fullmatch(file.name)
@@ -31,7 +33,7 @@ def test_it_is_named_private_and_sound(kvorum: CommandLine, place: Path) -> None
     assert (looked["revision"], looked["keys"]) == (told["revision"], told["keys"])
 
 
-def test_words_for_people_and_the_place_for_scripts(kvorum: CommandLine, place: Path) -> None:
+def test_text_output_is_a_summary_and_raw_output_the_path(kvorum: CommandLine, place: Path) -> None:
     ran = kvorum("backup", str(place), "--prefix", "night")
     (file,) = place.iterdir()
     assert ran.out.startswith(f"{file}: ")
@@ -42,7 +44,7 @@ def test_words_for_people_and_the_place_for_scripts(kvorum: CommandLine, place: 
     assert Path(again.out.strip()).name.startswith("again-")
 
 
-def test_the_record_that_metrics_read(kvorum: CommandLine, place: Path) -> None:
+def test_a_backup_is_recorded_for_metrics(kvorum: CommandLine, place: Path) -> None:
     before_s = int(time.time())
     told = kvorum("backup", str(place), "-o", "json").json
     record = json.loads(kvorum("get", "_backups/last").out)
@@ -86,7 +88,7 @@ def test_all_backups_are_kept_without_the_keep_option(kvorum: CommandLine, place
     assert told["kept"] is None
 
 
-def test_one_that_cannot_be_removed_is_a_warning(kvorum: CommandLine, place: Path) -> None:
+def test_a_failure_to_remove_an_old_backup_is_a_warning(kvorum: CommandLine, place: Path) -> None:
     stuck = place / "kvorum-20200101T000000Z-r1.snapshot"
     stuck.mkdir()  # not even root unlinks a directory
     old(place, "kvorum-20200102T000000Z-r1.snapshot")

@@ -19,7 +19,7 @@ from tests.unit.storage.logs import flipped
 TOKEN = "a-token-of-kubernetes"
 
 
-def test_it_is_there_and_loads(kvorum: CommandLine, bucket: TestBucket) -> None:
+def test_a_backup_is_uploaded_and_loads(kvorum: CommandLine, bucket: TestBucket) -> None:
     told = kvorum("backup", f"{bucket.url}/nightly/", "-o", "json").json
     (name,) = bucket.names()
     assert name == f"nightly/{told['name']}"
@@ -72,7 +72,9 @@ def test_retention(kvorum: CommandLine, bucket: TestBucket) -> None:
     )
 
 
-def test_one_that_may_not_be_removed_is_a_warning(kvorum: CommandLine, bucket: TestBucket) -> None:
+def test_a_denied_removal_of_an_old_backup_is_a_warning(
+    kvorum: CommandLine, bucket: TestBucket
+) -> None:
     name = "kvorum-20200101T000000Z-r1.snapshot"
     bucket.put(name)
     bucket.server.faults = [Fault("DELETE", name, 403, "AccessDenied")]
@@ -128,7 +130,7 @@ def test_an_object_store_fault_is_reported_and_leaves_no_object(
     assert SECRET_KEY not in ran.err + caplog.text
 
 
-def test_a_hiccup_is_nothing(kvorum: CommandLine, bucket: TestBucket) -> None:
+def test_a_transient_error_is_retried(kvorum: CommandLine, bucket: TestBucket) -> None:
     hiccup = Fault("PUT", "", 503, "SlowDown", times=2)
     bucket.server.faults = [hiccup]
     kvorum("backup", bucket.url)
@@ -144,7 +146,7 @@ def test_a_bucket_that_is_missing(kvorum: CommandLine, server: S3Server) -> None
     )
 
 
-def test_who_may_only_add_objects_can_back_up(kvorum: CommandLine, bucket: TestBucket) -> None:
+def test_write_only_credentials_can_back_up(kvorum: CommandLine, bucket: TestBucket) -> None:
     bucket.server.faults = [
         Fault(method, "", 403, "AccessDenied") for method in ("GET", "HEAD", "DELETE")
     ]
@@ -156,7 +158,7 @@ def test_who_may_only_add_objects_can_back_up(kvorum: CommandLine, bucket: TestB
 
 
 @pytest.mark.usefixtures("small_parts")
-def test_a_part_that_fails_takes_the_upload_back(large: CommandLine, bucket: TestBucket) -> None:
+def test_a_failed_part_aborts_the_upload(large: CommandLine, bucket: TestBucket) -> None:
     bucket.server.faults = [Fault("PUT", "partNumber=2", 403, "AccessDenied")]
     large("backup", bucket.url, code=1)
     assert any("partNumber=1" in request for request in bucket.server.seen)
@@ -166,7 +168,7 @@ def test_a_part_that_fails_takes_the_upload_back(large: CommandLine, bucket: Tes
 
 @pytest.mark.usefixtures("small_parts")
 @pytest.mark.parametrize("damage", ["cut", "flipped"])
-def test_a_node_that_fails_in_the_middle_takes_the_upload_back(
+def test_a_node_failure_aborts_the_upload(
     large_node: NodeProcess, bucket: TestBucket, damage: str
 ) -> None:
     content = large_node.request("GET", "/snapshot").content
@@ -188,7 +190,7 @@ def test_a_node_that_fails_in_the_middle_takes_the_upload_back(
 @pytest.mark.parametrize(
     ("number", "code"), [(signal.SIGTERM, 143), (signal.SIGINT, 130), (signal.SIGHUP, 129)]
 )
-def test_a_signal_takes_the_upload_back(
+def test_a_signal_aborts_the_upload(
     large: CommandLine, bucket: TestBucket, number: signal.Signals, code: int
 ) -> None:
     def interrupt(request: Request) -> None:
@@ -322,7 +324,7 @@ def test_a_node_is_restored_from_the_store(
     assert f"kvorum snapshot restore {told['location']} --restore-id" in shown
 
 
-def test_what_is_not_in_the_store(kvorum: CommandLine, bucket: TestBucket) -> None:
+def test_a_missing_or_empty_object_is_reported(kvorum: CommandLine, bucket: TestBucket) -> None:
     ran = kvorum("snapshot", "status", f"{bucket.url}/none", code=1)
     assert ran.err == f"kvorum: object not found: {bucket.url}/none\n"
     bucket.put("empty")
@@ -330,7 +332,9 @@ def test_what_is_not_in_the_store(kvorum: CommandLine, bucket: TestBucket) -> No
     assert "it ends inside its header" in ran.err
 
 
-def test_what_is_damaged_in_the_store(kvorum: CommandLine, bucket: TestBucket) -> None:
+def test_a_damaged_object_fails_without_a_traceback(
+    kvorum: CommandLine, bucket: TestBucket
+) -> None:
     told = kvorum("backup", bucket.url, "-o", "json").json
     bucket.server.faults = [Fault("GET", told["name"], change=lambda body: body[:-20])]
     for command in (("status",), ("restore", "--data-dir", "/nowhere/at/all")):

@@ -82,7 +82,7 @@ class TestLock:
             assert line_of(lock) == f"got {int(number)}"
             assert ended(lock)[0] == 9
 
-    def test_what_the_command_left_behind_ends_before_the_lock(
+    def test_child_processes_end_before_the_lock_is_released(
         self, kvorum: CommandLine, name: str
     ) -> None:
         orphan = f"{shlex.join(python(STUBBORN)[1:])} & wait"
@@ -108,7 +108,7 @@ class TestLock:
             assert ended(lock) == (code, "", "")
         assert holder_of(kvorum, "locks", name) is None
 
-    def test_who_holds_it(self, kvorum: CommandLine, name: str) -> None:
+    def test_show_prints_the_holder(self, kvorum: CommandLine, name: str) -> None:
         assert f"lock {name} is not held" in kvorum("lock", name, "--show", code=3).err
         with kvorum.started("lock", name, "-o", "json") as process:
             held = json.loads(line_of(process))
@@ -149,7 +149,7 @@ class TestLock:
                 assert ended(second)[0] == 0
         assert log.read_text() == "x\n"
 
-    def test_who_waits_and_is_ended_leaves_the_queue(self, kvorum: CommandLine, name: str) -> None:
+    def test_a_terminated_waiter_leaves_the_queue(self, kvorum: CommandLine, name: str) -> None:
         queue = f"_locks/{name.replace('/', '%2F')}/"
         with kvorum.started("lock", name) as first:
             assert line_of(first)
@@ -175,7 +175,7 @@ class TestLostLock:
         assert code == 1
         assert err.startswith(f"kvorum: lost the lock {name}")
 
-    def test_or_warns(self, kvorum: CommandLine, name: str) -> None:
+    def test_only_warns_if_configured(self, kvorum: CommandLine, name: str) -> None:
         with kvorum.started(
             "lock", name, "--ttl", "1s", "--lost", "warn", *python(STUBBORN)
         ) as lock:
@@ -230,7 +230,7 @@ class TestElection:
             observer.send_signal(signal.SIGINT)
             assert ended(observer) == (130, "", "")
 
-    def test_says_that_it_leads_no_more(self, kvorum: CommandLine, name: str) -> None:
+    def test_reports_lost_leadership(self, kvorum: CommandLine, name: str) -> None:
         with kvorum.started("elect", name, "--ttl", "1s") as leader:
             assert f"leads {name} with token " in line_of(leader)
             lease = holder_of(kvorum, "elections", name)

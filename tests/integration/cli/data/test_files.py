@@ -112,12 +112,12 @@ class TestImport:
         assert keys(kvorum, own) == {"a": 1}
         assert list(tmp_path.iterdir()) == [pipe]
 
-    def test_lines_of_the_old_macintosh(self, kvorum: CommandLine, own: str) -> None:
+    def test_carriage_returns_end_lines(self, kvorum: CommandLine, own: str) -> None:
         lines = b'{"key": "a", "value": 1}\r{"key": "b", "value": 2}\r'
         kvorum("import", "-", "--prefix", own, stdin=lines)
         assert keys(kvorum, own) == {"a": 1, "b": 2}
 
-    def test_one_entry_under_the_name_of_an_object(
+    def test_an_ambiguous_json_file_is_read_as_one_entry_with_a_hint(
         self, kvorum: CommandLine, own: str, tmp_path: Path
     ) -> None:
         path = tmp_path / "a.json"
@@ -171,7 +171,7 @@ class TestImport:
             ),
         ],
     )
-    def test_a_packed_file(
+    def test_a_compressed_file_is_rejected_with_advice(
         self,
         nobody: CommandLine,
         tmp_path: Path,
@@ -187,7 +187,7 @@ class TestImport:
         from_input = nobody("import", "-", stdin=path.read_bytes(), code=1).err
         assert f"Put {advice.split(maxsplit=1)[0]} FILE |` before" in from_input
 
-    def test_what_fails_does_not_keep_the_others(self, kvorum: CommandLine, own: str) -> None:
+    def test_a_failed_entry_does_not_stop_the_others(self, kvorum: CommandLine, own: str) -> None:
         lines = [
             {"key": "a", "value": 1},
             "nope",
@@ -210,7 +210,7 @@ class TestImport:
     @pytest.mark.parametrize(
         "key", ["_locks/a/b", "_elections/a/b", ""], ids=["lock", "election", "empty"]
     )
-    def test_keys_that_make_no_sense(self, kvorum: CommandLine, key: str) -> None:
+    def test_invalid_keys_are_reported_with_their_line(self, kvorum: CommandLine, key: str) -> None:
         line = json.dumps({"key": key, "value": 1}).encode()
         assert "line 1: " in kvorum("import", "-", stdin=line, code=1).err
 
@@ -265,7 +265,7 @@ class TestImport:
     def test_wrong_usage(self, kvorum: CommandLine, words: list[str], code: int) -> None:
         kvorum("import", *words, code=code)
 
-    def test_the_last_of_a_key_stays(self, kvorum: CommandLine, own: str) -> None:
+    def test_the_last_value_of_a_repeated_key_wins(self, kvorum: CommandLine, own: str) -> None:
         lines = [json.dumps({"key": f"{at % 7}", "value": at}) for at in range(400)]
         text = "\n".join(lines).encode()
         kvorum("import", "-", "--prefix", own, "--batch", "3", "--parallel", "8", stdin=text)
@@ -334,7 +334,7 @@ class TestInterruptedImport:
         expected = {left: 0, "c": 1} if left else {"a": 1, "b": 1, "c": 1, "leased": 0}
         assert keys(kvorum, own) == expected
 
-    def test_another_file_is_not_taken_for_it(
+    def test_a_saved_position_of_another_import_is_rejected(
         self, kvorum: CommandLine, own: str, path: Path
     ) -> None:
         self.interrupted(kvorum, own, path)
@@ -360,9 +360,7 @@ class TestExport:
         return own
 
     @pytest.mark.parametrize("file", ["a.json", "a.jsonl", "a.env"])
-    def test_there_and_back(
-        self, kvorum: CommandLine, filled: str, tmp_path: Path, file: str
-    ) -> None:
+    def test_round_trip(self, kvorum: CommandLine, filled: str, tmp_path: Path, file: str) -> None:
         path = tmp_path / file
         ran = kvorum("export", str(path), "--prefix", filled, "--strip")
         revision = ran.out.split()[5]
@@ -375,7 +373,7 @@ class TestExport:
         assert keys(kvorum, again) == {"A": number, "B": "two\nlines 'quoted' \\"}
 
     @pytest.mark.parametrize("words", ["export --prefix {}", "get {}A -o json", "ls {} -o json"])
-    def test_what_was_printed_comes_back(
+    def test_printed_json_can_be_imported(
         self, kvorum: CommandLine, filled: str, tmp_path: Path, words: str
     ) -> None:
         """The import works whatever the file is named."""
@@ -400,7 +398,7 @@ class TestExport:
         assert keys(kvorum, f"again/{filled}").keys() == {"A", "B"}
 
     @pytest.mark.parametrize("ending", ["yaml", "csv", "json.gz"])
-    def test_a_name_that_promises_something_else(
+    def test_a_misleading_extension_causes_a_warning(
         self, kvorum: CommandLine, filled: str, tmp_path: Path, ending: str
     ) -> None:
         path = tmp_path / f"a.{ending}"
@@ -435,13 +433,13 @@ class TestExport:
         assert "its value is binary (image/png). Use --format jsonl" in refused.err
         assert list(tmp_path.iterdir()) == []
 
-    def test_the_past(self, kvorum: CommandLine, filled: str) -> None:
+    def test_a_past_revision(self, kvorum: CommandLine, filled: str) -> None:
         revision = kvorum("del", filled + "A", "-o", "raw").out.strip()
         kvorum("del", filled + "B")
         ran = kvorum("export", "--prefix", filled, "--revision", revision)
         assert [item["key"] for item in ran.json_lines] == [filled + "B"]
 
-    def test_so_are_those_of_etcds_clients(self, kvorum: CommandLine, own: str) -> None:
+    def test_lock_keys_of_etcd_clients_are_skipped(self, kvorum: CommandLine, own: str) -> None:
         """Nothing would release these locks in the cluster that imports them."""
         lease = "0694d8f1c2a3b4e5"
         kvorum("lease", "grant", "1h", "--id", lease)
@@ -451,7 +449,7 @@ class TestExport:
         assert [item["key"] for item in ran.json_lines] == [f"{own}other"]
         kvorum("lease", "revoke", lease)
 
-    def test_claims_are_left_out(self, kvorum: CommandLine, own: str) -> None:
+    def test_lock_keys_are_skipped(self, kvorum: CommandLine, own: str) -> None:
         name = own.rstrip("/")
         kvorum("lease", "grant", "1h", "--id", name)
         kvorum("put", f"_locks/{name}/{name}", "1", "--lease", name)
@@ -462,9 +460,7 @@ class TestExport:
             "revision": 0,
         }
 
-    def test_records_of_the_store_stay_in_its_cluster(
-        self, kvorum: CommandLine, tmp_path: Path
-    ) -> None:
+    def test_internal_keys_are_skipped(self, kvorum: CommandLine, tmp_path: Path) -> None:
         """Otherwise the importing cluster would report a backup that it never had."""
         for key in ("_backups/last", "_moves/a/"):
             kvorum("put", key, "1")
@@ -482,7 +478,9 @@ class TestExport:
         assert ran.out == "imported 1 key from -\n"
         assert kvorum("get", "_backups/last").out == "2\n"
 
-    def test_nothing(self, kvorum: CommandLine, own: str, tmp_path: Path) -> None:
+    def test_no_keys_give_an_empty_object(
+        self, kvorum: CommandLine, own: str, tmp_path: Path
+    ) -> None:
         path = tmp_path / "a.json"
         kvorum("export", str(path), "--prefix", own)
         assert json.loads(path.read_text()) == {}
@@ -510,7 +508,9 @@ class TestExport:
         assert link.is_symlink()
         assert target.read_text().startswith("{")
 
-    def test_what_is_no_file_is_written_to(self, kvorum: CommandLine, filled: str) -> None:
+    def test_a_device_is_written_to_and_not_replaced(
+        self, kvorum: CommandLine, filled: str
+    ) -> None:
         kvorum("export", "/dev/null", "--prefix", filled)
         assert Path("/dev/null").is_char_device()
         assert "No space left on device" in kvorum("export", "/dev/full", code=1).err

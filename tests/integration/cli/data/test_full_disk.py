@@ -71,7 +71,7 @@ def place(tmp_path: Path) -> Path:
     ["kvorum export former --prefix {large}", "kvorum snapshot save former --force"],
     ids=["export", "snapshot"],
 )
-def test_the_former_file_stays(kvorum: CommandLine, place: Path, large: str, line: str) -> None:
+def test_the_old_file_is_kept(kvorum: CommandLine, place: Path, large: str, line: str) -> None:
     left = on_small_disk(kvorum, place, f"echo 1 >former; {line.format(large=large)}")
     assert (left.code, left.out) == (1, "")
     assert left.err.endswith(
@@ -82,14 +82,16 @@ def test_the_former_file_stays(kvorum: CommandLine, place: Path, large: str, lin
     assert left.files == {"former": 2}
 
 
-def test_no_backup_is_left_that_is_none(kvorum: CommandLine, place: Path, large: str) -> None:
+def test_no_partial_backup_is_left(kvorum: CommandLine, place: Path, large: str) -> None:
     assert large
     left = on_small_disk(kvorum, place, "kvorum backup .")
     assert (left.code, left.out, left.files) == (1, "", {})
     assert ("cannot be written: No space left on device\n  The disk is full") in left.err
 
 
-def test_an_import_needs_no_room(kvorum: CommandLine, place: Path, own: str) -> None:
+def test_an_import_continues_without_its_state_file(
+    kvorum: CommandLine, place: Path, own: str
+) -> None:
     """The import only loses its ability to resume, and reports that."""
     lines = (json.dumps({"key": f"{at:05}", "value": at}) for at in range(50_000))
     place.with_name("many").write_text("\n".join(lines))

@@ -37,14 +37,16 @@ class TestPutAndGet:
             ("zwölf", '"zwölf"'.encode(), "zwölf\n"),
         ],
     )
-    def test_json_or_else_a_text(
+    def test_a_value_is_json_if_valid_and_otherwise_a_string(
         self, kvorum: CommandLine, own: str, word: str, kept: bytes, shown: str
     ) -> None:
         kvorum("put", own, word)
         assert kvorum("get", own, "-o", "raw").raw == kept
         assert kvorum("get", own).out == shown
 
-    def test_a_text_whatever_it_looks_like(self, kvorum: CommandLine, own: str) -> None:
+    def test_the_string_option_overrides_json_detection(
+        self, kvorum: CommandLine, own: str
+    ) -> None:
         kvorum("put", own, "5", "--string")
         assert kvorum("get", own, "-o", "raw").raw == b'"5"'
 
@@ -67,7 +69,7 @@ class TestPutAndGet:
         assert ran.err.startswith("kvorum: the time to live must be 1 to ")
         assert "reserved" in kvorum("put", "_executed", "1", code=1).err
 
-    def test_json_and_nothing_else(self, kvorum: CommandLine, own: str) -> None:
+    def test_the_json_option_rejects_invalid_json(self, kvorum: CommandLine, own: str) -> None:
         ran = kvorum("put", own, "hello", "--json", code=2)
         assert "the value is not JSON" in ran.err
 
@@ -101,7 +103,9 @@ class TestPutAndGet:
         assert kvorum("get", own, "-o", "raw").raw == kept
         assert kvorum("get", own, "-o", "json").json.get("contentType") == content_type
 
-    def test_a_word_as_bytes(self, kvorum: CommandLine, own: str) -> None:
+    def test_the_raw_option_stores_an_argument_as_bytes(
+        self, kvorum: CommandLine, own: str
+    ) -> None:
         kvorum("put", own, "--raw", "\udcff5")
         assert kvorum("get", own, "-o", "raw").raw == b"\xff5"
 
@@ -132,11 +136,11 @@ class TestPutAndGet:
             "version": 2,
         }
 
-    def test_what_was_before(self, kvorum: CommandLine, own: str) -> None:
+    def test_previous_prints_the_old_value(self, kvorum: CommandLine, own: str) -> None:
         assert kvorum("put", own, "1", "--previous").lines[1] == "before: no such key"
         assert kvorum("put", own, "2", "--previous").lines[1] == "before: 1"
 
-    def test_the_past(self, kvorum: CommandLine, own: str) -> None:
+    def test_a_past_revision(self, kvorum: CommandLine, own: str) -> None:
         first = kvorum("put", own, "1", "-o", "raw").out.strip()
         kvorum("put", own, "2")
         assert kvorum("get", own, "--revision", first, "--stale").out == "1\n"
@@ -172,7 +176,7 @@ class TestPutAndGet:
 
 
 class TestCas:
-    def test_only_what_is_expected(self, kvorum: CommandLine, own: str) -> None:
+    def test_swaps_only_the_expected_value(self, kvorum: CommandLine, own: str) -> None:
         assert kvorum("cas", own, "1", "2", code=3).err == f"kvorum: key not found: {own}\n"
         kvorum("put", own, "1")
         kvorum("cas", own, "1", "2")
@@ -302,7 +306,9 @@ class TestDelete:
             ["--prefix", "b", "--previous"],
         ],
     )
-    def test_what_to_delete_is_said_clearly(self, kvorum: CommandLine, words: list[str]) -> None:
+    def test_an_ambiguous_selection_is_a_usage_error(
+        self, kvorum: CommandLine, words: list[str]
+    ) -> None:
         kvorum("del", *words, code=2)
 
     def test_an_empty_prefix_does_not_mean_everything(self, kvorum: CommandLine, own: str) -> None:
@@ -351,7 +357,7 @@ class TestList:
         for option in ("--keys-only", "--folders"):
             assert kvorum("ls", own, option).out == f"{own}two\\nlines\n{joined}\n"
 
-    def test_a_prefix_as_of_other_commands(self, kvorum: CommandLine, five: str) -> None:
+    def test_the_prefix_may_be_given_as_an_option(self, kvorum: CommandLine, five: str) -> None:
         named = kvorum("ls", "--prefix", five, "--keys-only")
         assert named.lines == kvorum("ls", five, "--keys-only").lines
         assert (
@@ -367,13 +373,13 @@ class TestList:
         assert kvorum("ls", five, "--count").out == "5\n"
         assert kvorum("ls", five, "--count", "-o", "json").json == {"count": 5}
 
-    def test_the_past(self, kvorum: CommandLine, five: str) -> None:
+    def test_a_past_revision(self, kvorum: CommandLine, five: str) -> None:
         revision = kvorum("del", five + "a", "-o", "raw").out.strip()
         kvorum("del", "--prefix", five)
         assert kvorum("ls", five, "--revision", revision, "--count").out == "4\n"
         assert len(kvorum("ls", five, "--revision", revision, "--keys-only").lines) == 4
 
-    def test_nothing(self, kvorum: CommandLine, own: str) -> None:
+    def test_no_keys_print_nothing(self, kvorum: CommandLine, own: str) -> None:
         assert kvorum("ls", own).out == ""
 
     def test_more_than_a_page_stays_in_columns(self, kvorum: CommandLine, own: str) -> None:
@@ -411,7 +417,7 @@ class TestPastRevisions:
         kept = kvorum("compact", "--keep", "1", "-o", "json").json["compactedRevision"]
         assert kept >= int(second)
 
-    def test_the_future(self, kvorum: CommandLine, own: str) -> None:
+    def test_a_future_revision_is_rejected(self, kvorum: CommandLine, own: str) -> None:
         kvorum("put", own, "1")
         assert "is in the future" in kvorum("get", own, "--revision", "999999999", code=1).err
 
@@ -430,7 +436,7 @@ class TestNobodyThere:
             ["export"],
         ],
     )
-    def test_is_said_in_two_lines(self, nobody: CommandLine, words: list[str]) -> None:
+    def test_prints_an_error_and_a_hint(self, nobody: CommandLine, words: list[str]) -> None:
         ran = nobody(*words, "--timeout", "200ms", code=5)
         first, second = ran.err.splitlines()
         assert "cannot be reached" in first
@@ -438,7 +444,7 @@ class TestNobodyThere:
             second == "  Check that a node is running there, or set --endpoint or KVORUM_ENDPOINT."
         )
 
-    def test_is_said_soon(self, nobody: CommandLine) -> None:
+    def test_fails_before_the_default_timeout(self, nobody: CommandLine) -> None:
         begun_s = time.monotonic()
         ran = nobody("get", "a", code=5)
         assert ran.err.startswith("kvorum: gave up after ")

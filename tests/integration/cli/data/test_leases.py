@@ -14,7 +14,7 @@ def lease(own: str) -> str:
     return own.rstrip("/")
 
 
-def test_from_its_beginning_to_its_end(kvorum: CommandLine, own: str, lease: str) -> None:
+def test_grant_show_renew_and_revoke(kvorum: CommandLine, own: str, lease: str) -> None:
     assert kvorum("lease", "grant", "5m", "--id", lease).out == (
         f"lease {lease} expires in 300 s\n"
     )
@@ -56,7 +56,7 @@ def test_wrong_times(kvorum: CommandLine, capsys: pytest.CaptureFixture[str]) ->
 
 
 class TestForever:
-    def test_renews_until_it_is_asked_to_end(self, kvorum: CommandLine, lease: str) -> None:
+    def test_renews_until_terminated(self, kvorum: CommandLine, lease: str) -> None:
         kvorum("lease", "grant", "6s", "--id", lease)
         words = ("lease", "keepalive", lease, "--forever", "--revoke", "-o", "json")
         with kvorum.started(*words) as keeping:
@@ -67,7 +67,7 @@ class TestForever:
             assert ended(keeping)[0] == 143
         kvorum("lease", "show", lease, code=3)
 
-    def test_says_that_the_lease_has_ended(self, kvorum: CommandLine, lease: str) -> None:
+    def test_reports_a_revoked_lease(self, kvorum: CommandLine, lease: str) -> None:
         kvorum("lease", "grant", "6s", "--id", lease)
         with kvorum.started("lease", "keepalive", lease, "--forever") as keeping:
             assert line_of(keeping)

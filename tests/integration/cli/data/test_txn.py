@@ -70,7 +70,7 @@ def test_in_the_form_of_the_route(kvorum: CommandLine, own: str) -> None:
     kvorum("get", own, code=3)
 
 
-def test_repeated_when_its_results_are_forgotten(kvorum: CommandLine, own: str) -> None:
+def test_a_replay_after_compaction_has_no_results(kvorum: CommandLine, own: str) -> None:
     kvorum("put", own + "a", "1")
     once = ("txn", "--request-id", own.rstrip("/"), "-o", "json")
     text = f"get {own}a\nput {own}b 1\n".encode()
@@ -97,7 +97,7 @@ def test_repeated_when_its_results_are_forgotten(kvorum: CommandLine, own: str) 
         ("\xff", 2, "is not UTF-8"),
     ],
 )
-def test_what_is_wrong_with_it(kvorum: CommandLine, text: str, code: int, words: str) -> None:
+def test_invalid_input_is_reported(kvorum: CommandLine, text: str, code: int, words: str) -> None:
     ran = kvorum("txn", stdin=text.encode("latin-1"), code=code)
     assert ran.err.startswith("kvorum: ")
     assert words in ran.err

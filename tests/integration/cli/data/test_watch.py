@@ -100,11 +100,11 @@ def test_live_until_a_signal(
 
 
 @pytest.mark.parametrize("words", [[], ["a", "--prefix", "b"], ["--prefix", "b", "--start", "c"]])
-def test_what_to_watch_is_said_clearly(kvorum: CommandLine, words: list[str]) -> None:
+def test_an_ambiguous_selection_is_a_usage_error(kvorum: CommandLine, words: list[str]) -> None:
     kvorum("watch", *words, code=2)
 
 
-def test_a_forgotten_past(kvorum: CommandLine, own: str) -> None:
+def test_a_compacted_revision_is_an_error(kvorum: CommandLine, own: str) -> None:
     first = revision_of(kvorum, "put", own, "1")
     kvorum("put", own, "2")
     kvorum("compact", "--keep", "1")
@@ -112,7 +112,7 @@ def test_a_forgotten_past(kvorum: CommandLine, own: str) -> None:
     assert "compacted" in ran.err
 
 
-def test_a_reader_that_goes(kvorum: CommandLine, own: str) -> None:
+def test_a_closed_pipe_ends_the_watch_quietly(kvorum: CommandLine, own: str) -> None:
     """This is the case of `kvorum watch … | head -1`."""
     first = revision_of(kvorum, "put", own, "1")
     with kvorum.started("watch", own, "--from-revision", str(first)) as watch:

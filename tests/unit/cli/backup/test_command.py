@@ -23,7 +23,7 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("kvorum.backup.single._REST_S", 0.01)
 
 
-def test_it_is_kept_and_recorded(node: FakeNode, tmp_path: Path) -> None:
+def test_a_backup_is_stored_and_recorded(node: FakeNode, tmp_path: Path) -> None:
     told = CommandLine(node.url)("backup", str(tmp_path), "-o", "json").json
     assert [path.name for path in tmp_path.iterdir()] == [told["name"]]
     assert [{**record, "time": 0} for record in node.records] == [
@@ -32,7 +32,7 @@ def test_it_is_kept_and_recorded(node: FakeNode, tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("quick")
-def test_a_node_that_lags_is_not_taken(node: FakeNode, tmp_path: Path) -> None:
+def test_a_lagging_node_is_rejected(node: FakeNode, tmp_path: Path) -> None:
     node.offered = (3,)
     ran = CommandLine(node.url)("backup", str(tmp_path), code=5)
     assert ran.err == (
@@ -45,14 +45,16 @@ def test_a_node_that_lags_is_not_taken(node: FakeNode, tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("quick")
-def test_a_node_that_catches_up_is(node: FakeNode, tmp_path: Path) -> None:
+def test_a_lagging_node_is_retried_until_it_catches_up(node: FakeNode, tmp_path: Path) -> None:
     node.offered = (3, 4, 5)
     CommandLine(node.url)("backup", str(tmp_path))
     assert node.downloads == 3
 
 
 @pytest.mark.usefixtures("quick")
-def test_or_another_node(node: FakeNode, backup: bytes, tmp_path: Path) -> None:
+def test_a_lagging_node_is_skipped_for_another_endpoint(
+    node: FakeNode, backup: bytes, tmp_path: Path
+) -> None:
     with serving(FakeNode(backup, offered=(1,), records=[])) as behind:
         CommandLine(f"{behind.url},{node.url}")("backup", str(tmp_path))
         assert (behind.downloads, node.downloads) == (1, 1)
@@ -74,7 +76,7 @@ def test_a_connection_that_breaks(node: FakeNode, tmp_path: Path, sends: int) ->
 
 
 @pytest.mark.parametrize("offset", [2, 60, -60, -5])
-def test_what_is_damaged_on_its_way(node: FakeNode, tmp_path: Path, offset: int) -> None:
+def test_a_damaged_download_leaves_no_file(node: FakeNode, tmp_path: Path, offset: int) -> None:
     node.backup = flipped(node.backup, offset)
     ran = CommandLine(node.url)("backup", str(tmp_path), "--keep", "1", code=1)
     assert f"the backup from {node.url} is damaged: " in ran.err
@@ -93,7 +95,7 @@ class Busy(FakeNode):
 
 
 @pytest.mark.parametrize("year", [2001, 2999])
-def test_of_two_at_a_time_neither_removes_the_other(
+def test_concurrent_backups_do_not_delete_each_other(
     backup: bytes, tmp_path: Path, year: int
 ) -> None:
     """Otherwise two backups with `--keep 1` would delete each other."""

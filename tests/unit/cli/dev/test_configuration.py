@@ -35,7 +35,9 @@ def test_an_empty_directory_is_as_good_as_none(tmp_path: Path) -> None:
     assert [file.parent for file in files] == [tmp_path] * 2
 
 
-def test_one_may_stand_in_the_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_current_directory_can_be_the_cluster_directory(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     (tmp_path / ".unfinished").mkdir()  # left by a killed run
     files, is_new = generated_files(Path(), 2, lambda _: False, has_users=True)
@@ -92,7 +94,7 @@ def test_a_cluster_keeps_its_size(tmp_path: Path) -> None:
         generated_files(tmp_path / "dev", 5, lambda _: False)
 
 
-def test_what_an_interrupted_run_left_does_no_harm(tmp_path: Path) -> None:
+def test_leftovers_of_an_interrupted_run_are_ignored(tmp_path: Path) -> None:
     leftover = tmp_path / "dev.tmp"
     leftover.mkdir()
     (leftover / "4.env").touch()
@@ -116,7 +118,7 @@ def test_with_tls_there_are_certificates_beside_them(tmp_path: Path) -> None:
     assert generated_files(tmp_path / "dev", 2, lambda _: True, by_tls=True) == (files, False)
 
 
-def test_a_cluster_without_certificates_does_not_get_any(tmp_path: Path) -> None:
+def test_tls_cannot_be_added_to_an_existing_cluster(tmp_path: Path) -> None:
     generated_files(tmp_path / "dev", 2, lambda _: False)
     with pytest.raises(ConfigurationError, match="without certificates"):
         generated_files(tmp_path / "dev", 2, lambda _: False, by_tls=True)
@@ -131,7 +133,7 @@ def test_a_cluster_without_certificates_does_not_get_any(tmp_path: Path) -> None
         ("--users", "--users requires a number of nodes: kvorum dev 3 --users"),
     ],
 )
-def test_what_makes_no_sense_together(line: str, told: str) -> None:
+def test_conflicting_options_are_a_usage_error(line: str, told: str) -> None:
     assert told in CommandLine("")("dev", *line.split(), code=2).err
 
 

@@ -61,7 +61,7 @@ async def test_leader_is_announced_and_a_signal_stops_everything(
     assert "Traceback" not in dev.seen
 
 
-async def test_it_outlives_its_terminal_if_it_is_to(fakes: Directory, start_dev: StartDev) -> None:
+async def test_dev_under_nohup_outlives_its_terminal(fakes: Directory, start_dev: StartDev) -> None:
     """The command inherits an ignored SIGHUP, as under ``nohup``."""
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     try:
@@ -94,7 +94,7 @@ async def test_next_steps_use_the_real_addresses(
     assert f"tail -f {fakes.path}/data/*.log" in dev.seen
 
 
-async def test_logs_are_for_people_and_the_previous_one_is_kept(
+async def test_logs_use_the_human_format_and_the_previous_one_is_kept(
     fakes: Directory, start_dev: StartDev
 ) -> None:
     old = fakes.path / "data" / "Node-1.log"
@@ -127,7 +127,7 @@ async def test_nodes_with_users_are_asked_by_their_sockets(
     await dev.until("Node-2 is the leader in term 4")
 
 
-async def test_nodes_that_cannot_start_end_it_with_their_last_words(
+async def test_failed_nodes_stop_dev_and_show_their_last_log_lines(
     fakes: Directory, start_dev: StartDev
 ) -> None:
     third_is_up = "until grep -sq pid data/Node-3.log; do sleep 0.02; done"
@@ -167,7 +167,7 @@ def test_wrong_setting_is_explained(directory: Directory, refused: Callable[[int
     assert "BROADCAST_TIME_MS 'soon' is not a whole number" in told
 
 
-def test_two_nodes_with_one_id_are_refused(
+def test_two_nodes_with_one_id_are_rejected(
     directory: Directory, refused: Callable[[int], str]
 ) -> None:
     directory.write_env(2, SELF_ID="Node-1")

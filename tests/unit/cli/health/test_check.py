@@ -98,7 +98,7 @@ class TestMetrics:
         assert after.since(after).quantile(0.99) is None
         assert Histogram(()).quantile(0.5) is None
 
-    def test_another_clock_is_no_trouble(self) -> None:
+    def test_a_start_time_in_the_future_gives_zero_uptime(self) -> None:
         found = parse_metrics(Response(200, {}, b"process_start_time_seconds 9e+15\n"))
         assert found.uptime_s == 0.0
 
@@ -119,7 +119,7 @@ class TestVerdicts:
         assert finding.level is level
         assert words in finding.text
 
-    def test_the_worst_decides(self) -> None:
+    def test_the_worst_rating_decides(self) -> None:
         fit, slow, unfit = (Rating(level, "", "") for level in Level)
         assert overall([]) is Level.FIT
         assert overall([fit, slow, fit]) is Level.SLOW
@@ -158,7 +158,7 @@ class TestDisk:
             (0.001, "overlay", Level.SLOW, "use a volume"),
         ],
     )
-    def test_what_is_wrong_with_it(
+    def test_problems_are_rated_and_described(
         self, step_s: float, file_system: str, level: Level, words: str
     ) -> None:
         found = self.report(step_s, file_system, seconds=0.5)
@@ -228,7 +228,7 @@ def report(
 
 
 class TestCluster:
-    def test_all_well(self) -> None:
+    def test_a_healthy_cluster_passes(self) -> None:
         found = ratings_of(report())
         assert [(each.subject, each.level) for each in found] == [
             ("disk of Node-1", Level.FIT),
@@ -272,7 +272,9 @@ class TestCluster:
             ),
         ],
     )
-    def test_what_is_not(self, measured: ClusterReport, level: Level, words: str) -> None:
+    def test_problems_are_rated_and_described(
+        self, measured: ClusterReport, level: Level, words: str
+    ) -> None:
         found = ratings_of(measured)
         assert overall(found) is level
         assert words in cluster_text(measured, found)
@@ -280,15 +282,15 @@ class TestCluster:
     def test_a_node_alone_has_no_network(self) -> None:
         assert "network" not in cluster_text(report(voters=1), ratings_of(report(voters=1)))
 
-    def test_metrics_that_say_nothing_are_not_judged(self) -> None:
+    def test_missing_metrics_are_not_rated(self) -> None:
         silent = report(sync_s=None, loop_s=None)
         assert [each.subject for each in ratings_of(silent)] == ["network between nodes"]
 
-    def test_a_client_that_is_busy_itself_says_so(self) -> None:
+    def test_a_cpu_bound_client_is_reported(self) -> None:
         assert "This client's CPU was the bottleneck" in cluster_text(report(busy=0.9), [])
         assert "CPU was the bottleneck" not in cluster_text(report(busy=0.5), [])
 
-    def test_for_programs(self) -> None:
+    def test_json_output(self) -> None:
         slow = report(sync_s=INFINITE)
         told = json.loads(json_block(cluster_fields(slow, ratings_of(slow))))
         assert told["level"] == "unfit"
@@ -319,7 +321,7 @@ class TestCommand:
             ("--value-bytes 0", 2, "--value-bytes must be 1 to 1048576"),
         ],
     )
-    def test_what_cannot_be_measured(self, options: str, code: int, words: str) -> None:
+    def test_errors_prevent_a_report(self, options: str, code: int, words: str) -> None:
         ran = self.kvorum("check", *options.split(), code=code)
         assert ran.out == ""
         assert words in ran.err

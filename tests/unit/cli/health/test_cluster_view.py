@@ -70,7 +70,7 @@ def told_later(entries: int, **changes: object) -> ClusterStatus:
     return msgspec.structs.replace(later, members=tuple(moved))
 
 
-def test_who_was_asked_earlier_is_not_behind() -> None:
+def test_a_node_sampled_earlier_is_not_reported_as_lagging() -> None:
     first = samples_of(status(), "http://h:8081")
     second = samples_of(told_later(81), "http://h:8082")
     picture = Overview.of(ClusterSample(tuple(unique_samples([*first, *second]))))
@@ -94,7 +94,7 @@ def test_a_voter_with_a_stalled_disk_is_not_healthy() -> None:
     assert "1 of 3 voters healthy, 0 may fail" in plain(picture)
 
 
-def test_a_node_that_was_removed_is_there_and_says_why_it_does_not_serve() -> None:
+def test_a_removed_node_is_listed_with_its_reason() -> None:
     removed = samples_of(status(nodeId="Node-9", isLeader=False), "http://h:8089")
     for others in ([], samples_of(status(), "http://h:8081")):
         picture = Overview.of(ClusterSample(tuple(unique_samples([*others, *removed]))))
@@ -105,7 +105,7 @@ def test_a_node_that_was_removed_is_there_and_says_why_it_does_not_serve() -> No
 
 
 @pytest.mark.parametrize("code", [404, 400])
-def test_releases_without_the_route_are_asked_otherwise(code: int) -> None:
+def test_a_404_falls_back_to_older_status_routes(code: int) -> None:
     call = status_call()
     body = b'{"type": "urn:kvorum:problem:unknown-route", "detail": "nothing here"}'
     error = error_for(Response(code, {}, body), call)

@@ -35,7 +35,7 @@ def members(**of_three: object) -> list[Member]:
 
 
 class TestWell:
-    def test_nothing_is_to_be_done(self) -> None:
+    def test_a_healthy_cluster_has_no_alarms(self) -> None:
         picture = Overview.of(three())
         assert picture.alarms == []
         assert exit_of(picture) is Exit.DONE
@@ -54,7 +54,7 @@ class TestWell:
         ]
         assert len(lines) == 7
 
-    def test_for_programs(self) -> None:
+    def test_json_output(self) -> None:
         told = fields(Overview.of(three()))
         assert (told["leaderId"], told["voters"], told["votersWell"]) == ("Node-1", 3, 3)
         assert told["alarms"] == []
@@ -70,7 +70,7 @@ class TestWell:
         assert margin(rows_of(sample)) == (2, 2)
         assert "learner" in shown(sample)
 
-    def test_a_terminal_sees_the_same(self) -> None:
+    def test_terminal_output_has_the_same_content_in_colour(self) -> None:
         out = io.StringIO()
         sample = ClusterSample((*three().nodes[:2], dead(3)))
         console = RichConsole(file=out, width=200, force_terminal=True)
@@ -80,7 +80,7 @@ class TestWell:
         assert "\x1b[" in out.getvalue()
 
     @pytest.mark.parametrize("width", [50, 80, 120])
-    def test_a_narrow_terminal_sees_who_is_how_and_where(self, width: int) -> None:
+    def test_a_narrow_terminal_keeps_name_state_and_endpoint(self, width: int) -> None:
         out = io.StringIO()
         console = RichConsole(file=out, width=width)
         sample = ClusterSample((*three().nodes[:2], dead(3)))
@@ -115,7 +115,7 @@ class TestAlarms:
         assert "one more failure would stop the cluster" in shown(sample)
         assert exit_of(Overview.of(sample)) is Exit.CONFLICT
 
-    def test_five_can_spare_one_more(self) -> None:
+    def test_five_voters_keep_a_margin_with_one_silent(self) -> None:
         found = [member(n, active=n != 5) for n in range(1, 6)]
         sample = ClusterSample((node(1, found),))
         assert kinds(sample) == [Kind.SILENT]
@@ -130,13 +130,13 @@ class TestAlarms:
         assert states(known)["Node-3"] is Health.UNREACHABLE
         assert len(rows_of(known)) == 3
 
-    def test_one_silent_endpoint_is_that_of_the_one_lost_member(self) -> None:
+    def test_the_only_unreachable_endpoint_is_matched_to_the_only_silent_member(self) -> None:
         found = members(active=False)
         sample = ClusterSample((node(1, found), node(2, found), dead(3)))
         assert states(sample)["Node-3"] is Health.UNREACHABLE
         assert "ALARM Node-3 (h:8083) is unreachable: refused" in shown(sample)
 
-    def test_a_silent_endpoint_is_not_that_of_a_member_that_is_heard(self) -> None:
+    def test_an_unreachable_endpoint_is_not_matched_to_an_active_member(self) -> None:
         sample = ClusterSample((node(1, members()), node(2, members()), dead(4)))
         assert [row.name for row in rows_of(sample)] == ["Node-1", "Node-2", "Node-3", "?"]
 
@@ -204,7 +204,7 @@ class TestNotes:
         assert "a membership change is in progress" in shown(three(is_joint=True))
 
 
-def test_a_terminal_is_not_at_the_mercy_of_what_an_endpoint_says() -> None:
+def test_escape_sequences_from_an_endpoint_are_not_printed() -> None:
     evil = dead(3)
     sample = ClusterSample((*three().nodes[:2], type(evil)(evil.endpoint, error="\x1b[2J")))
     assert "\x1b" not in shown(sample)

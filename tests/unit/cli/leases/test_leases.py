@@ -66,7 +66,7 @@ def test_a_renewal_that_failed_is_repeated_soon(
     assert ran.err.count("renewal failed, retrying") == 2
 
 
-def test_a_token_that_stays_refused_ends_it_with_the_lease(
+def test_a_rejected_token_ends_keepalive_when_the_lease_expires(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
     answering(cluster, RENEWED, REFUSED)
@@ -74,7 +74,7 @@ def test_a_token_that_stays_refused_ends_it_with_the_lease(
     assert sum(waiting.pauses) == pytest.approx(9.0)
 
 
-def test_an_outage_is_sat_out_for_longer_than_the_lease_lasts(
+def test_keepalive_retries_through_an_outage_longer_than_the_ttl(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
     away = refusal(503, "no-leader")
@@ -85,7 +85,7 @@ def test_an_outage_is_sat_out_for_longer_than_the_lease_lasts(
     assert waiting.pauses[-2:] == pytest.approx([1.0, 3.0])
 
 
-def test_a_lease_that_cannot_be_revoked_does_not_hide_why_it_ends(
+def test_a_failed_revocation_keeps_the_original_exit_code(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
     def answer(request: httpx.Request) -> httpx.Response | None:

@@ -61,7 +61,7 @@ def identity(fs: MemoryFileSystem) -> Identity:
 @pytest.mark.parametrize(
     ("stdin", "confirmed"), [(Terminal("Node-1\n"), False), (io.StringIO(), True)]
 )
-def test_it_makes_a_new_cluster_and_says_what_is_next(
+def test_recover_creates_a_new_cluster_and_prints_the_next_steps(
     fs: MemoryFileSystem, stdin: io.StringIO, confirmed: bool
 ) -> None:
     run = Recovery(fs, stdin=stdin, confirmed=confirmed)
@@ -73,7 +73,7 @@ def test_it_makes_a_new_cluster_and_says_what_is_next(
     assert "kvorum member add HOST:PORT" in run.out
 
 
-def test_it_is_loud_about_what_may_be_lost(fs: MemoryFileSystem) -> None:
+def test_recover_warns_of_data_loss(fs: MemoryFileSystem) -> None:
     run = Recovery(fs, confirmed=True)
     assert run.err.startswith("kvorum: UNSAFE. This creates a new single-node cluster")
     assert "cluster 5f0c2a9e3b7d1846 is permanently lost" in run.err
@@ -122,7 +122,7 @@ def test_a_running_node_is_left_alone(fs: MemoryFileSystem) -> None:
     assert identity(fs).uid == "first"
 
 
-def test_another_directory_is_called_that() -> None:
+def test_a_foreign_directory_is_rejected() -> None:
     run = Recovery(MemoryFileSystem(), confirmed=True)
     assert run.code == 1
     assert f"kvorum: {DIRECTORY} is not a kvorum data directory: identity.json: " in run.err

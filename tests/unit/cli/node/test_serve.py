@@ -83,7 +83,7 @@ def test_without_any_settings_a_single_node_starts_under_its_hosts_name(
     assert "kvorum put greeting hello\n" in stderr.getvalue()
 
 
-def test_a_host_that_is_called_otherwise_keeps_its_data(
+def test_a_changed_host_name_keeps_the_stored_node_name(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -123,7 +123,7 @@ def test_the_banner_shows_a_custom_address_and_data_directory() -> None:
     assert "data         /srv/kv" in stderr.getvalue()
 
 
-def test_programs_and_members_of_clusters_are_not_welcomed() -> None:
+def test_the_banner_is_shown_only_for_a_single_node_on_a_terminal() -> None:
     stderr = io.StringIO()
     started({}, stderr)
     assert stderr.getvalue() == ""
@@ -132,7 +132,7 @@ def test_programs_and_members_of_clusters_are_not_welcomed() -> None:
     assert "greeting" not in stderr.getvalue()
 
 
-def test_half_a_cluster_is_refused() -> None:
+def test_half_a_cluster_is_rejected() -> None:
     stderr = io.StringIO()
     assert serve(None, {"OTHER_NODES": "a:1,b:1"}, run=unreachable, stderr=stderr) == 2
     assert "SELF_ADDRESS is missing, but OTHER_NODES is set" in stderr.getvalue()
@@ -178,21 +178,21 @@ def test_logs_are_set_up_before_the_node_runs() -> None:
     assert '"message":"running","node":"Node-1"' in stderr.getvalue()
 
 
-def test_even_cluster_is_warned_of() -> None:
+def test_even_cluster_causes_a_warning() -> None:
     stderr = io.StringIO()
     environ = {"OTHER_NODES": "localhost:8002", "LOG_FORMAT": "human"}
     assert serve(ENV_FILE, environ, run=lambda _: 0, stderr=stderr) == 0
     assert "even" in stderr.getvalue()
 
 
-def test_slow_checksums_are_warned_of(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_checksums_cause_a_warning(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("google_crc32c.implementation", "python")
     stderr = io.StringIO()
     assert serve(ENV_FILE, {}, run=lambda _: 0, stderr=stderr) == 0
     assert "google-crc32c was installed without its C extension" in stderr.getvalue()
 
 
-def test_elsewhere_than_on_linux_a_sentence_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_systems_than_linux_are_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.platform", "darwin")
     stderr = io.StringIO()
     assert serve(None, {}, run=lambda _: 0, stderr=stderr) == 1

@@ -108,7 +108,7 @@ def test_identity_entries_and_verdict_are_printed_in_order() -> None:
     assert lines[-2] == "a node would start from 3 entries, up to entry 3 of term 1"
 
 
-def test_for_programs_it_is_one_object_a_line() -> None:
+def test_json_output_is_one_object_per_line() -> None:
     run = dumped(a_directory(), as_json=True)
     assert [line["found"] for line in run.lines] == [
         *("directory", "segment", "record", "entry", "record", "entry", "record", "entry"),
@@ -214,7 +214,7 @@ def test_an_interrupted_restore_is_named() -> None:
     assert "unfinished a restore was started but not completed" in run.out
 
 
-def test_another_directory_is_called_that() -> None:
+def test_a_foreign_directory_is_rejected() -> None:
     run = dumped(MemoryFileSystem())
     assert (run.code, run.out) == (1, "")
     assert run.err == "kvorum: /data is not a kvorum data directory: it has no wal/\n"
@@ -238,7 +238,7 @@ class TestCommands:
         assert len(line) < 100
         assert "…" in line
 
-    def test_a_terminal_is_not_at_the_mercy_of_a_key(self) -> None:
+    def test_escape_sequences_in_keys_are_not_printed(self) -> None:
         assert "\x1b" not in command_line(Put("r\x1b", b"k\x1b[2J", b'"\\u001b"'))
 
     def test_a_transaction_with_everything(self) -> None:
@@ -254,7 +254,7 @@ class TestCommands:
         ]
         assert "then=" in command_line(txn)
 
-    def test_others(self) -> None:
+    def test_other_commands_are_formatted(self) -> None:
         assert command_line(CompareAndSet("r", b"k", b"1", b"2")) == (
             "compare_and_set k expected=1 value=2  (r)"
         )

@@ -91,16 +91,18 @@ def brief(step: Step) -> str:
         ("two are all that is wanted", 2, voters(0, 1), "Finished"),
     ],
 )
-def test_before(what: str, replicas: int, members: list[Member], expected: str) -> None:
+def test_next_step_before_a_rollout(
+    what: str, replicas: int, members: list[Member], expected: str
+) -> None:
     assert brief(before(a_view(replicas, *members))) == expected, what
 
 
-def test_leadership_stays_if_that_is_asked_for() -> None:
+def test_leadership_transfer_can_be_disabled() -> None:
     view = a_view(3, *voters(0, 1, 2, leader=2))
     assert brief(before(view, may_move_lead=False)) == "Finished"
 
 
-def test_but_not_with_a_leader_that_has_to_go() -> None:
+def test_a_leader_that_is_being_removed_always_transfers() -> None:
     view = a_view(2, *voters(0, 1, 2, leader=2))
     assert brief(before(view, may_move_lead=False)) == "TransferLeadership kv-0"
 
@@ -128,7 +130,7 @@ def test_remaining_voters_must_be_healthy(what: str, member: Member, problem: st
     assert f"once all are healthy; {problem}" in forced.message
 
 
-def test_a_voter_that_is_in_trouble_is_not_well() -> None:
+def test_a_voter_with_a_reported_problem_is_unhealthy() -> None:
     view = replace(
         a_view(3, *voters(0, 1, 2, leader=1)), problems={ORDINALS.address(0): "rejects requests"}
     )
@@ -137,7 +139,7 @@ def test_a_voter_that_is_in_trouble_is_not_well() -> None:
     assert brief(next_after(view)) == "Wait: kv-0 rejects requests"
 
 
-def test_no_force_makes_up_for_a_majority() -> None:
+def test_force_does_not_override_a_missing_majority() -> None:
     step = before(a_view(2, *voters(0), silent(1), *voters(2)), force=True)
     assert isinstance(step, Wait)
     assert "only 1 of the 2 remaining voters are healthy, which is not a majority" in step.why
@@ -214,11 +216,13 @@ def test_a_pattern_that_matches_no_member_aborts() -> None:
         ("one is to go", 2, [*voters(0, 1), silent(2)], "Finished"),
     ],
 )
-def test_after(what: str, replicas: int, members: list[Member], expected: str) -> None:
+def test_next_step_after_a_rollout(
+    what: str, replicas: int, members: list[Member], expected: str
+) -> None:
     assert brief(next_after(a_view(replicas, *members))) == expected, what
 
 
-def test_after_says_who_is_waited_for() -> None:
+def test_after_names_the_members_that_it_waits_for() -> None:
     step = next_after(a_view(5, *voters(0, 1, 2), silent(3, "learner"), a_learner(4, lag=1204)))
     assert brief(step) == "Wait: kv-3 is not responding; kv-4 is 1,204 entries behind"
 
@@ -310,7 +314,7 @@ def test_read_replicas_are_not_reported_as_foreign_members() -> None:
 
 @pytest.mark.parametrize("number", [0, 1, 9, 10, 99])
 @pytest.mark.parametrize("pattern", [PATTERN, "localhost:91{}", "[fd00::1]:8{}", "n{}.x{}:8001"])
-def test_there_and_back(pattern: str, number: int) -> None:
+def test_ordinals_round_trip_through_addresses(pattern: str, number: int) -> None:
     ordinals = Ordinals.of(pattern)
     assert ordinals.number(ordinals.address(number)) == number
 
@@ -356,7 +360,7 @@ def test_both_places_have_the_same_number() -> None:
         ("[fd00::{}]:8001", "has a placeholder in an IPv6 address"),
     ],
 )
-def test_what_is_no_pattern_is_refused(pattern: str, why: str) -> None:
+def test_an_invalid_pattern_is_rejected(pattern: str, why: str) -> None:
     with pytest.raises(ValueError, match=why):
         Ordinals.of(pattern)
 

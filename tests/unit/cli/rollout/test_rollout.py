@@ -170,7 +170,7 @@ def test_each_step_is_logged_with_its_time() -> None:
     assert re.fullmatch(r"\d\d:04:05\.678", time), "local time"
 
 
-def test_nodes_that_go_serve_until_clients_have_heard_of_it() -> None:
+def test_leaving_nodes_are_drained_before_removal() -> None:
     states = [an_answer(*voters(*range(count))) for count in (5, 4, 3)]
     run = Run(*states)
     run.cluster.undrainable = {ORDINALS.address(3)}  # an older release
@@ -188,7 +188,7 @@ def test_unreachable_nodes_and_those_without_drain_support_are_not_awaited() -> 
     assert run.clock_s == pytest.approx(100 + LIMITS.steady_s, abs=1)
 
 
-def test_nothing_is_done_before_all_have_been_well_for_a_while() -> None:
+def test_no_change_is_made_until_all_voters_have_been_healthy_for_a_while() -> None:
     """A leader briefly reports a member that has just died as active."""
     run = Run(an_answer(*voters(0, 1), silent(2)), replicas=4)
     run.cluster.at_first = [THREE] * 5
@@ -239,7 +239,7 @@ def test_a_cluster_that_cannot_be_asked_is_given_up() -> None:
     assert run.clock_s == pytest.approx(115, abs=0.5)
 
 
-def test_what_no_retry_helps_ends_it_at_once() -> None:
+def test_a_permanent_error_fails_at_once() -> None:
     run = Run(THREE)
     run.cluster.at_first = [CommandFailed(Exit.FAILED, "this is no answer of a kvorum node")]
     assert run.fails(run.before).code == Exit.FAILED
@@ -275,7 +275,7 @@ def test_a_change_that_is_always_rejected_fails_with_its_reason() -> None:
     assert str(failed).startswith("no majority could decide this now")
 
 
-def test_after_waits_as_long_as_it_may_and_says_who_is_missing() -> None:
+def test_after_times_out_and_names_the_missing_member() -> None:
     run = Run(an_answer(*voters(0, 1, 2), silent(3, "learner")), replicas=4)
     failed = run.fails(run.after)
     assert run.clock_s == pytest.approx(160, abs=1)
@@ -299,7 +299,7 @@ def test_after_lets_learners_vote_one_by_one() -> None:
     ]
 
 
-def test_members_that_stay_as_they_are_are_named() -> None:
+def test_unchanged_members_are_listed() -> None:
     elsewhere = replace(silent(9), id="vm:8001", address="vm:8001")
     run = Run(an_answer(*voters(0, 1, 2, 3), elsewhere)).after()
     assert run.told[1:3] == [
@@ -374,7 +374,7 @@ def test_by_the_socket_only_the_leader_can_be_asked(
 
 
 @pytest.mark.parametrize("knows_status", [True, False])
-def test_members_say_themselves_what_is_wrong(
+def test_problems_come_from_the_status_of_each_member(
     monkeypatch: pytest.MonkeyPatch, *, knows_status: bool
 ) -> None:
     status = documented()

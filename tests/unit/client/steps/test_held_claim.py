@@ -112,7 +112,7 @@ async def test_a_waiter_who_is_cancelled_leaves_nothing_behind(cluster: FakeClus
         assert len(cluster.queues["locks/l"]) == 1
 
 
-async def test_so_does_one_whose_first_call_it_is(cluster: FakeCluster) -> None:
+async def test_a_waiter_cancelled_in_its_first_call_leaves_the_queue(cluster: FakeCluster) -> None:
     """The lease belongs to another client and stays alive."""
     async with make_client("async", cluster) as client, client.lock("l"), client.lease(60) as lent:
         other = make_client("async", cluster)
@@ -240,7 +240,9 @@ async def test_a_block_within_another_one_does_not_get_the_same_lock(
         assert len(cluster.queues["locks/l"]) == 1
 
 
-async def test_a_lease_that_was_revoked_keeps_no_place(kind: str, cluster: FakeCluster) -> None:
+async def test_a_revoked_lease_does_not_block_a_new_one_with_its_id(
+    kind: str, cluster: FakeCluster
+) -> None:
     async with entered(make_client(kind, cluster)) as client:
         kept = []
         for _ in range(2):
@@ -288,7 +290,7 @@ async def test_closing_ends_the_wait_for_another_holder(kind: str, cluster: Fake
             await asyncio.wait_for(waiting, 10)
 
 
-async def test_a_lock_knows_by_its_clock_that_it_may_have_ended(
+async def test_a_lock_is_not_held_once_its_ttl_has_passed_locally(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async with entered(make_client(kind, cluster)) as client, entered(client.lock("l")) as lock:
@@ -334,7 +336,7 @@ def unanswered(cluster: FakeCluster, is_out: threading.Event) -> Handler:
     return node
 
 
-async def test_a_release_that_failed_is_made_up_for_while_the_lease_lives(
+async def test_a_failed_release_is_retried_while_the_lease_lives(
     kind: str, cluster: FakeCluster
 ) -> None:
     is_out = threading.Event()
@@ -353,7 +355,7 @@ async def test_a_release_that_failed_is_made_up_for_while_the_lease_lives(
         assert not lease.lost.is_set()
 
 
-async def test_so_is_a_claim_that_could_not_be_withdrawn(kind: str, cluster: FakeCluster) -> None:
+async def test_a_failed_withdrawal_is_retried(kind: str, cluster: FakeCluster) -> None:
     is_failing = threading.Event()
 
     def node(request: httpx.Request) -> httpx.Response:
@@ -377,7 +379,7 @@ async def test_so_is_a_claim_that_could_not_be_withdrawn(kind: str, cluster: Fak
         assert held.is_held
 
 
-async def test_what_a_signal_interrupts_is_made_up_for_too(kind: str, cluster: FakeCluster) -> None:
+async def test_an_interrupted_release_is_retried(kind: str, cluster: FakeCluster) -> None:
     class Interrupt(BaseException):
         """A stand-in for KeyboardInterrupt."""
 
@@ -462,7 +464,7 @@ async def test_a_lock_cannot_be_acquired_twice(kind: str, cluster: FakeCluster) 
         assert lock.is_held
 
 
-def test_impossible_locks_are_refused_at_once(kind: str, cluster: FakeCluster) -> None:
+def test_impossible_locks_are_rejected_at_once(kind: str, cluster: FakeCluster) -> None:
     client = make_client(kind, cluster)
     with pytest.raises(InvalidRequest):
         client.lock("")

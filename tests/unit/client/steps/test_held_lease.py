@@ -235,7 +235,7 @@ def whole(**fields: object) -> bytes:
 
 @pytest.mark.parametrize("failure", ["outage", "token", "fault"])
 @pytest.mark.parametrize("block", ["lease", "lock", "lock under a lease"])
-async def test_what_cannot_be_given_back_is_no_error_of_the_block(
+async def test_a_failed_cleanup_does_not_mask_the_exception_of_the_block(
     kind: str, cluster: FakeCluster, caplog: pytest.LogCaptureFixture, block: str, failure: str
 ) -> None:
     def answer(request: httpx.Request) -> httpx.Response:
@@ -261,7 +261,7 @@ async def test_what_cannot_be_given_back_is_no_error_of_the_block(
         assert any("could not be re" in message for message in caplog.messages)
 
 
-async def test_a_lock_under_a_lease_that_lives_on_says_that_it_was_not_released(
+async def test_a_failed_release_under_a_shared_lease_raises(
     kind: str, cluster: FakeCluster
 ) -> None:
     log = Log(cluster)
@@ -276,14 +276,14 @@ async def test_a_lock_under_a_lease_that_lives_on_says_that_it_was_not_released(
             await hold()
 
 
-async def test_what_was_given_back_is_not_lost(kind: str, cluster: FakeCluster) -> None:
+async def test_a_revoked_lease_is_not_reported_as_lost(kind: str, cluster: FakeCluster) -> None:
     async with entered(make_client(kind, cluster)) as client:
         async with entered(client.lease(0.3)) as lease:
             pass
         assert not await is_set(lease.lost, 0.6)
 
 
-async def test_a_lock_that_was_taken_again_is_lost_with_its_client(
+async def test_a_reacquired_lock_is_lost_when_its_client_closes(
     kind: str, cluster: FakeCluster
 ) -> None:
     client = make_client(kind, cluster)

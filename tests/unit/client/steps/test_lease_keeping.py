@@ -238,7 +238,7 @@ def test_a_lease_of_the_callers_that_ended_is_an_error() -> None:
         cluster.run(plan(cluster, "mine"), None)
 
 
-def test_an_endless_wait_sits_out_an_outage_and_a_limited_one_does_not() -> None:
+def test_only_an_unbounded_wait_outlasts_an_outage() -> None:
     cluster = ScriptedCluster(WAITS, Unavailable("nobody"), HELD)
     assert cluster.run(plan(cluster, "mine"), None) == HELD
     cluster = ScriptedCluster(Unavailable("nobody"))
@@ -248,7 +248,7 @@ def test_an_endless_wait_sits_out_an_outage_and_a_limited_one_does_not() -> None
 
 @pytest.mark.parametrize("lease", ["", "mine"])
 @pytest.mark.parametrize("error", [NotSignedIn("old token"), OutcomeUnknown("a fault")])
-def test_a_refused_token_or_a_fault_costs_no_place_in_the_queue(
+def test_a_rejected_token_or_a_fault_costs_no_place_in_the_queue(
     lease: str, error: ClientError
 ) -> None:
     cluster = ScriptedCluster(WAITS, error, error, HELD)
@@ -276,7 +276,7 @@ def test_a_token_that_is_not_renewed_ends_the_wait(lease: str, wait_s: float | N
         ((WAITS,), ClientClosed("over")),
     ],
 )
-def test_what_cannot_pass_ends_the_wait_at_once(
+def test_a_permanent_error_ends_the_wait_at_once(
     before: tuple[Claim, ...], error: ClientError
 ) -> None:
     cluster = ScriptedCluster(*before, error)
@@ -313,7 +313,7 @@ def asked_by(step: CallStep | Pause) -> Call[Any]:
 @pytest.mark.parametrize("wait_s", [0.0, 1.0, 20.0])
 @pytest.mark.parametrize("answers", [0, 1])
 @pytest.mark.parametrize("lease", ["", "mine"])
-def test_an_outage_costs_five_seconds_more_than_it_may_wait(
+def test_an_outage_extends_the_wait_by_at_most_five_seconds(
     wait_s: float, answers: int, lease: str
 ) -> None:
     """After ``answers`` responses, the nodes hang for the whole timeout of each call."""
@@ -344,7 +344,7 @@ def time_of(step: CallStep | Pause) -> float:
     return min(timeout_s, step.timeout_cap_s) + step.call.long_poll_s
 
 
-def test_a_node_that_does_not_wait_is_not_asked_all_the_time() -> None:
+def test_a_node_that_does_not_long_poll_is_polled_with_pauses() -> None:
     cluster = ScriptedCluster(WAITS)
     cluster.may_wait = False
     with pytest.raises(Taken):

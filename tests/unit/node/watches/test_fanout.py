@@ -93,7 +93,7 @@ class TestLargeRevision:
         await take(watch, kit.put(b"a"))
         assert measured == [key_of(0), key_of(1), key_of(2), b"a"]
 
-    async def test_watches_that_come_and_go_meanwhile(
+    async def test_watches_may_open_and_close_during_the_delivery(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(fanout, "WORK_MAX", 100)
@@ -193,7 +193,9 @@ class TestEntriesThatCompact:
 
 
 class TestRanges:
-    async def test_only_so_many_at_once(self, kit: HubKit, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def test_the_number_of_ranges_is_limited(
+        self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
         monkeypatch.setattr(fanout, "RANGES_MAX", 3)
         watches = [kit.hub.open(pair(number)) for number in range(3)]
         kit.hub.open(pair(0))  # An existing range does not count against the limit.
@@ -236,7 +238,7 @@ class TestRanges:
         long.close()
         kit.hub.open(prefix_range(b"abc"))
 
-    async def test_a_prefix_stays_where_it_was_put(
+    async def test_a_prefix_is_not_moved_between_indexes(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         """It is not moved when a slot in the cheaper index becomes free."""
@@ -263,7 +265,7 @@ class TestRanges:
         assert index.work - before < 50 * 1000
 
     @pytest.mark.parametrize("known_max", [3, 100_000])
-    def test_finds_what_asking_each_would_find(
+    def test_the_index_agrees_with_a_linear_scan(
         self, known_max: int, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(fanout, "CACHED_FEEDS_MAX", known_max)

@@ -68,7 +68,7 @@ def test_any_order_of_readers() -> None:
         assert [event for change in changes for event in change.events] == expected
 
 
-def test_what_is_kept_is_bounded() -> None:
+def test_cached_history_slices_are_bounded() -> None:
     history = history_of(SLICES_MAX + 20)
     past = HistoryReader(history)
     for after in range(history.revision - 1, -1, -1):

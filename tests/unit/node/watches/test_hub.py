@@ -104,14 +104,14 @@ class TestEnds:
         assert kit.hub.watchers == 1
         assert revisions(await take(kit.hub.open(ALL, from_revision=2), 23)) == [*range(2, 24)]
 
-    async def test_not_for_one_large_change(self) -> None:
+    async def test_one_large_change_does_not_end_a_watch(self) -> None:
         kit = HubKit(buffer_events_max=20)
         watch = kit.hub.open(ALL)
         kit.write(*((b"%d" % number, b"1") for number in range(100)))
         kit.put(b"a")
         assert [len(change.events) for change in await watch.next(LONG_S)] == [100, 1]
 
-    async def test_too_much_for_all_together(self) -> None:
+    async def test_the_total_buffer_limit_ends_the_largest_watch(self) -> None:
         kit = HubKit(buffer_bytes_max=100_000)
         small, large = kit.hub.open(single_key(b"s")), kit.hub.open(single_key(b"l"))
         kit.put(b"s", b"x" * 1000)
@@ -122,7 +122,7 @@ class TestEnds:
         assert (end.reason, end.resume_revision) == ("lagging", 2)
         assert revisions(await small.next(LONG_S)) == [1]
 
-    async def test_not_for_one_change_that_is_larger_than_the_room(self) -> None:
+    async def test_a_change_larger_than_the_buffer_does_not_end_a_watch(self) -> None:
         kit = HubKit(buffer_bytes_max=100_000)
         sets = (ALL, prefix_range(b"k"), KeyRange(b"k", None))
         watches = [kit.hub.open(keys) for keys in sets for _ in range(3)]
@@ -168,7 +168,7 @@ class TestEnds:
         with pytest.raises(WatchEnded, match="too slowly"):
             watch.take()
 
-    async def test_what_was_taken_does_not_count(self) -> None:
+    async def test_delivered_events_do_not_count_toward_the_buffer(self) -> None:
         kit = HubKit(buffer_bytes_max=20_000, buffer_events_max=20)
         watch = kit.hub.open(ALL)
         for _ in range(100):
@@ -207,12 +207,12 @@ class TestLimits:
         first.close()
         kit.hub.open(ALL)
 
-    async def test_neither_puts_nor_deletes(self, kit: HubKit) -> None:
+    async def test_filtering_out_all_event_types_is_rejected(self, kit: HubKit) -> None:
         with pytest.raises(InvalidRequest, match="puts, deletes"):
             kit.hub.open(ALL, puts=False, deletes=False)
 
 
-async def test_is_counted(kit: HubKit) -> None:
+async def test_watches_are_counted_in_metrics(kit: HubKit) -> None:
     watch, other = kit.hub.open(ALL), kit.hub.open(single_key(b"b"))
     kit.write((b"a", b"1"), (b"b", b"1"))
     await watch.next(LONG_S)

@@ -20,7 +20,7 @@ async def kit() -> HubKit:
 
 
 class TestDelivery:
-    async def test_only_what_comes_after_the_present(self, kit: HubKit) -> None:
+    async def test_a_new_watch_starts_after_the_current_revision(self, kit: HubKit) -> None:
         kit.put(b"a")
         watch = kit.hub.open(ALL)
         assert watch.revision == 1
@@ -66,7 +66,7 @@ class TestDelivery:
             (KeyRange(b"b", b"a"), []),
         ],
     )
-    async def test_of_its_keys_alone(
+    async def test_only_changes_of_the_watched_keys(
         self, kit: HubKit, keys: KeyRange, told: list[int], from_revision: int | None
     ) -> None:
         watch = kit.hub.open(keys) if from_revision is None else None
@@ -108,7 +108,7 @@ class TestDelivery:
         assert second.events[0].record is None
         assert second.events[1].previous == first.events[0].record
 
-    async def test_much_comes_in_pieces(self, kit: HubKit) -> None:
+    async def test_a_backlog_is_delivered_in_batches(self, kit: HubKit) -> None:
         watch = kit.hub.open(ALL)
         late = 700
         for _ in range(late):
@@ -157,7 +157,7 @@ class TestDelivery:
         assert len(await far_behind.next(LONG_S)) == TAKE_CHANGES_MAX, "a portion, not all"
         assert revisions(await far_behind.next(LONG_S)) == [65, 66]
 
-    async def test_what_was_taken_is_not_kept(self, kit: HubKit) -> None:
+    async def test_a_delivered_batch_is_released(self, kit: HubKit) -> None:
         """A batch that is shared between readers must not keep all later changes alive."""
         watch = kit.hub.open(ALL)
         kit.put(b"a")
@@ -228,7 +228,7 @@ class TestWaiting:
         watch.close()
         assert timers[0].cancelled()
 
-    async def test_woken_by_what_concerns_it(self, kit: HubKit) -> None:
+    async def test_wakes_for_a_change_of_a_watched_key(self, kit: HubKit) -> None:
         watch = kit.hub.open(single_key(b"a"))
         reader = asyncio.create_task(watch.next(LONG_S))
         await asyncio.sleep(0)
@@ -264,7 +264,7 @@ class TestProgress:
         await watch.next(SOON_S)
         assert watch.progress == 10
 
-    async def test_stops_before_what_was_not_taken(self, kit: HubKit) -> None:
+    async def test_stops_before_undelivered_changes(self, kit: HubKit) -> None:
         watch = kit.hub.open(single_key(b"a"))
         kit.put(b"b")
         kit.put(b"b")
@@ -275,7 +275,7 @@ class TestProgress:
         await watch.next(LONG_S)
         assert watch.progress == 4
 
-    async def test_of_a_watch_that_waits_for_the_future(self, kit: HubKit) -> None:
+    async def test_is_just_before_a_future_start_revision(self, kit: HubKit) -> None:
         watch = kit.hub.open(ALL, from_revision=7)
         kit.put(b"a")
         await watch.next(SOON_S)
@@ -291,7 +291,7 @@ class TestProgress:
 
 
 class TestReaderOfMany:
-    async def test_each_watch_says_when_it_has_something(self, kit: HubKit) -> None:
+    async def test_each_watch_signals_when_it_is_ready(self, kit: HubKit) -> None:
         kit.put(b"a")
         past, first, second = (
             kit.hub.open(ALL, from_revision=1),
@@ -306,7 +306,7 @@ class TestReaderOfMany:
         assert not waiting[1].done()
         assert [revisions(watch.take()) for watch in (past, second)] == [[2], [2]]
 
-    async def test_what_came_before_the_question_is_there(self, kit: HubKit) -> None:
+    async def test_ready_returns_at_once_if_changes_are_buffered(self, kit: HubKit) -> None:
         watch = kit.hub.open(ALL)
         for _ in range(TAKE_CHANGES_MAX + 1):
             kit.put(b"a")
