@@ -192,7 +192,21 @@ class PresentedPassword(Struct, frozen=True):
     password: str
 
 
-def parse_authorization(value: bytes) -> PresentedPassword | PresentedToken | None:
+class PresentedJwt(Struct, frozen=True):
+    """A signed JSON Web Token (RFC 7519) from a request, not yet verified."""
+
+    text: bytes
+
+
+_JWT: Final = re.compile(rb"eyJ[\w-]+\.[\w-]+\.[\w-]+")
+"""Three parts in Base64url, of which the first begins a JSON object."""
+
+
+def parse_jwt(text: bytes) -> PresentedJwt | None:
+    return PresentedJwt(text) if _JWT.fullmatch(text) else None
+
+
+def parse_authorization(value: bytes) -> PresentedPassword | PresentedToken | PresentedJwt | None:
     """Parse Basic (RFC 7617) or Bearer (RFC 6750) credentials, or return None.
 
     A bare token is accepted too, because etcd clients send one.
@@ -202,8 +216,8 @@ def parse_authorization(value: bytes) -> PresentedPassword | PresentedToken | No
         case b"basic":
             return _password(rest.strip())
         case b"bearer":
-            return parse_token(rest.strip())
-    return parse_token(value)
+            value = rest.strip()
+    return parse_token(value) or parse_jwt(value)
 
 
 def _password(encoded: bytes) -> PresentedPassword | None:

@@ -577,7 +577,8 @@ class TestPathExpansion:
     def test_applies_to_every_path(self, write_env: WriteEnv, start: str) -> None:
         names = [name for name in FIELDS if name.endswith(("_FILE", "_DIR", "AUDIT_LOG"))]
         path = write_env("".join(f"{name}={start}/x\n" for name in names))
-        settings = load_settings(path, CONTRACT | {"HOME": "/home/ann"})
+        oidc = {"OIDC_ISSUER": "https://issuer.invalid", "OIDC_AUDIENCE": "kvorum"}
+        settings = load_settings(path, CONTRACT | oidc | {"HOME": "/home/ann"})
         assert {str(getattr(settings, name.lower())) for name in names} == {"/home/ann/x"}
 
     @pytest.mark.parametrize("start", ["$UNSET", "${UNSET}", "${A:-b}", "~no-such-user"])

@@ -70,6 +70,7 @@ from kvorum.telemetry.metrics.store import DiskMetrics, DiskSample
 from kvorum.telemetry.stalls import StallWatchdog
 
 if TYPE_CHECKING:
+    from kvorum.app.oidc import OidcVerifier
     from kvorum.telemetry.otel import Tracing
 
 
@@ -230,6 +231,7 @@ class _Process:
         self._metrics = ServiceMetrics(self._registry, version=_RELEASE)
         self._metrics.process.set_placement(machine_name(settings), settings.self_zone)
         self._tls = NodeTls(settings, self._metrics.tls)
+        self._oidc = _open_oidc(settings)
         self._terminal = Terminal()
         self._tracing: Tracing | None = None
         self._audit: AuditLog | None = None
@@ -362,6 +364,8 @@ class _Process:
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
             loop.add_signal_handler(number, self._on_signal)
+        if self._oidc is not None:
+            node.member.auth.accept_oidc(self._oidc.verify)
         web = self._web(node)
         etcd = EtcdServer(
             node,
@@ -449,6 +453,9 @@ class _Process:
         yield "admin socket", admin
         if settings.auth_setup_dir is not None:
             yield "auth set-up", set_up_users(auth, partial(read_users, settings.auth_setup_dir))
+        if self._oidc is not None:
+            yield "OIDC keys", self._oidc.keys.run()
+            yield "OIDC expiry", auth.expire_oidc_tokens()
         if auth.has_open_peers:
             yield "auth set-up", warn_of_open_peers(auth, requires_certificate=requires_certificate)
         if settings.tls_client_ca_file is not None and not requires_certificate:
@@ -472,6 +479,14 @@ def _sighup_handler(handler: Callable[[], None]) -> Iterator[None]:
         yield
     finally:
         signal.signal(signal.SIGHUP, before)
+
+
+def _open_oidc(settings: Settings) -> "OidcVerifier | None":
+    if not settings.oidc_audience:
+        return None
+    from kvorum.app.oidc import open_verifier  # noqa: PLC0415 - slow to import
+
+    return open_verifier(settings)
 
 
 def _open_audit(settings: Settings, metrics: ServiceMetrics) -> AuditLog | None:

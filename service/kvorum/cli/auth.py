@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from math import inf
 from typing import Any
-from urllib.parse import quote
 
+from kvorum.cli.applications import lock_prefixes
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import (
     Logins,
@@ -30,7 +30,7 @@ _MODES = {
     "here",
     "on": "authentication is enabled",
 }
-_UNENFORCED = {"off": _MODES["off"], "optional": "authentication is optional: nothing is denied"}
+UNENFORCED = {"off": _MODES["off"], "optional": "authentication is optional: nothing is denied"}
 _DAY_S = 86_400
 
 
@@ -69,15 +69,18 @@ def _permissions(role: Role) -> list[str]:
 
 
 def _permission_lines(permissions: Sequence[Permission]) -> list[str]:
-    lines = [printable(f"{_VERBS[one.access]} {_describe_keys(one)}") for one in permissions]
-    return lines or ["no permissions"]
+    return [*map(permission_text, permissions)] or ["no permissions"]
+
+
+def permission_text(permission: Permission) -> str:
+    return printable(f"{_VERBS[permission.access]} {_describe_keys(permission)}")
 
 
 def caller_text(me: Me) -> str:
     rows = [("user", me.user or "anonymous"), ("roles", ", ".join(me.roles) or "none")]
     lines = _permission_lines(me.permissions)
     rows += [("" if at else "permissions", line) for at, line in enumerate(lines)]
-    return "\n".join([*columns(rows), *([] if me.mode == "on" else [_UNENFORCED[me.mode]])])
+    return "\n".join([*columns(rows), *([] if me.mode == "on" else [UNENFORCED[me.mode]])])
 
 
 _VERBS = {"read": "read", "write": "write", "both": "read and write"}
@@ -247,9 +250,9 @@ def run_show_role(client: Client, arguments: Namespace, console: Console) -> int
 
 @with_client
 def run_grant_permission(client: Client, arguments: Namespace, console: Console) -> int:
-    lock_prefixes = _lock_prefixes(arguments)
+    prefixes = _lock_prefixes(arguments)
     role = client.users.roles.grant(arguments.name, arguments.access, **_keys(arguments))
-    for prefix in lock_prefixes:
+    for prefix in prefixes:
         role = client.users.roles.grant(arguments.name, arguments.access, prefix=prefix)
     return _done(role, arguments, console, role_text(role))
 
@@ -270,7 +273,7 @@ def _lock_prefixes(arguments: Namespace) -> list[str]:
         return []
     if arguments.prefix is None:
         raise usage_error("--with-locks requires --prefix")
-    return [kind + quote(arguments.prefix, safe="") for kind in ("_locks/", "_elections/")]
+    return lock_prefixes(arguments.prefix)
 
 
 def _keys(arguments: Namespace) -> dict[str, Any]:

@@ -14,16 +14,19 @@ import socket
 import ssl
 import struct
 import sys
-from base64 import b64encode
+import time
+from base64 import b64encode, urlsafe_b64decode
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import lru_cache, partial
+from math import inf
 from pathlib import Path
 from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 from urllib.parse import urlsplit
 
 import certifi
+import msgspec
 from httptools import (
     HttpParserCallbackError,
     HttpParserError,
@@ -514,22 +517,58 @@ def authorization(user: str = "", password: str = "", token: str = "") -> Query:
     return (("authorization", f"Basic {b64encode(pair).decode()}"),)
 
 
+_RENEW_BEFORE_S = 30.0
+"""How long before a JWT expires it is renewed. Kubernetes replaces one at least 120 s before."""
+_RENEW_PAUSE_S = 10.0
+
+
+class _Claims(msgspec.Struct):
+    exp: float
+
+
+def _expiry_of(credentials: Query) -> float:
+    """Return the Unix time at which a bearer JWT expires, or infinity for other credentials."""
+    for _, value in credentials:
+        if value.startswith("Bearer eyJ"):
+            with suppress(IndexError, ValueError):  # The node rejects a malformed one.
+                claims = urlsafe_b64decode(value.split(".")[1] + "==")
+                return msgspec.json.decode(claims, type=_Claims).exp
+    return inf
+
+
 class Identity:
     """The User-Agent and Authorization headers of a client. Thread-safe."""
 
     def __init__(self, credentials: Query = (), renew_token: RenewToken | None = None) -> None:
         self._renew_token = renew_token
+        self._use(credentials)
+
+    def _use(self, credentials: Query) -> None:
         self.headers = (_USER_AGENT, *credentials)
+        self._renew_at_s = _expiry_of(credentials) - _RENEW_BEFORE_S
+
+    def current_headers(self) -> Query:
+        """Return the headers for a request, after renewing a JWT that is about to expire.
+
+        A 401 would come too late: while authentication is optional, a node sends none.
+        """
+        if self._renew_at_s < inf and self._renew_at_s <= (now_s := time.time()):
+            self._renew()
+            self._renew_at_s = max(self._renew_at_s, now_s + _RENEW_PAUSE_S)
+        return self.headers
 
     def is_renewed(self, headers: Query, reply: Response | NoResponse) -> bool:
         """After a 401, try to renew the token. Return whether ``headers`` are now outdated."""
         if self._renew_token is None or not isinstance(reply, Response) or reply.status != 401:
             return False
         if self.headers == headers:
-            with suppress(InvalidRequest, OSError):  # The token file may be mid-write.
-                if token := self._renew_token():
-                    self.headers = (_USER_AGENT, *authorization(token=token))
+            self._renew()
         return self.headers != headers
+
+    def _renew(self) -> None:
+        with suppress(InvalidRequest, OSError):  # The token file may be mid-write.
+            if self._renew_token is not None and (token := self._renew_token()):
+                self._use(authorization(token=token))
 
 
 # --- User-supplied transports ----------------------------------------------------------------

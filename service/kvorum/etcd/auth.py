@@ -211,7 +211,11 @@ class Logins:
             raise EtcdError.AUTH_NOT_ENABLED.error()
         address = host_of(messages.call.peer)
         try:
-            token = await self._auth.login(request.name, request.password, address=address)
+            if await self._auth.is_oidc_login(request.name, request.password, address):
+                token = request.password  # It stays the credential, so its expiry applies.
+            else:
+                login = await self._auth.login(request.name, request.password, address=address)
+                token = login.text
         except (Unauthenticated, UserChangeRefused, Overloaded) as error:
             if self._auth.allows_anonymous:
                 user = request.name[:NAME_CHARACTERS_MAX]
@@ -220,7 +224,7 @@ class Logins:
             if isinstance(error, Overloaded):
                 raise
             raise EtcdError.AUTH_FAILED.error() from error
-        await messages.send(pb.AuthenticateResponse(header=self._headers.now(), token=token.text))
+        await messages.send(pb.AuthenticateResponse(header=self._headers.now(), token=token))
 
 
 def _granted(request: pb.AuthRoleGrantPermissionRequest) -> GrantPermission:

@@ -44,6 +44,7 @@ from kvorum.node.auth.login import (
     Caller,
     CredentialVerifier,
     TokenUsage,
+    VerifyOidc,
     asserted_identity,
 )
 from kvorum.node.auth.permissions import (
@@ -56,7 +57,7 @@ from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.node.service import Components, KvService
 from kvorum.node.types import ADDRESS, Identity
-from kvorum.security import MergedRoles, token_text
+from kvorum.security import NAME_CHARACTERS_MAX, MergedRoles, parse_jwt, token_text
 from kvorum.shared_limits import PEER
 from kvorum.tls.peer_certificate import PeerCertificate
 
@@ -66,6 +67,8 @@ SERVICES_MAX: Final = 4096
 """The size of the cache of authenticated callers. The oldest entry is evicted first."""
 LOGIN_SLACK_MS: Final = 120_000
 """Extra idle time for login tokens, because their uses reach the log with a delay."""
+OIDC_CHECK_S: Final = 2.0
+"""The interval at which watches are checked for expired OIDC tokens."""
 _SETUP_PENDING: Final = "the cluster is still creating its initial users (AUTH_SETUP_DIR); retry"
 _OFF: Final = Mode.OFF  # a global is faster than an enum lookup
 
@@ -227,6 +230,12 @@ class _Session(Struct, frozen=True):
         return self.permissions.identity.user
 
 
+def _has_expired(permissions: Permissions) -> bool:
+    """Return whether the caller authenticated with an OIDC token that is no longer valid."""
+    token = permissions.identity.oidc if isinstance(permissions, UserPermissions) else None
+    return token is not None and not token.left_s
+
+
 class Authenticator:
     """Maps the credentials of a request to a service with that caller's permissions."""
 
@@ -242,6 +251,7 @@ class Authenticator:
         """The service that creates the initial users of a new cluster."""
         self.unauthenticated = UnauthenticatedClients(clock)
         self._usage = usage
+        self._hub = components.hub
         self._admin_socket = self._new_service(Permissions(prefix_of(0), ROOT, "owner"))
         self._machine = machine
         self._merged = MergedRoles()
@@ -412,6 +422,48 @@ class Authenticator:
             await self.internal.users.change(token)
         return NewToken(token_id, token_text(token_id, self._machine.applied_index, secret))
 
+    async def is_oidc_login(self, user: str, password: str, address: str) -> bool:
+        """Return whether ``password`` is an OIDC token, as etcd clients can send no other secret.
+
+        Raises ``Unauthenticated`` if it is one, but is not valid for ``user``.
+        """
+        token = parse_jwt(password.encode())
+        if token is None or self._verifier.verify_oidc is None:
+            return False
+        try:
+            identity = await self._verifier.identify(Caller(token.text, address=address))
+            self._check_owner(identity, user)
+        except Unauthenticated as error:
+            self._auditor.authentication_failed(user[:NAME_CHARACTERS_MAX], "oidc", address, error)
+            raise
+        return True
+
+    def _check_owner(self, identity: Identity, name: str) -> None:
+        if self._machine.users.user_of(identity.user) is not self._machine.users.users.get(name):
+            raise Unauthenticated("the OIDC token belongs to another user")
+
+    def accept_oidc(self, verify: VerifyOidc) -> None:
+        """Accept OIDC tokens from now on. The caller must run :meth:`expire_oidc_tokens`."""
+        self._verifier.verify_oidc = verify
+
+    async def expire_oidc_tokens(self) -> None:
+        """Drop the sessions and end the watches of expired OIDC tokens, until cancelled.
+
+        No log entry marks an expiry or a withdrawn key, so this polls. Clients resume their watches
+        with a new token. A request that was admitted before the expiry is completed.
+        """
+        while True:
+            await asyncio.sleep(OIDC_CHECK_S)
+            callers = {watch.permissions for watch in self._hub.watches}
+            callers.update(session.permissions for session in self._sessions.values())
+            if expired := set(filter(_has_expired, callers)):
+                sessions = self._sessions.items()
+                self._sessions = {
+                    key: one for key, one in sessions if one.permissions not in expired
+                }
+                for watch in [one for one in self._hub.watches if one.permissions in expired]:
+                    self._hub.leave(watch, "forbidden")
+
     async def service_for_password(self, user: str, password: str, address: str) -> KvService:
         """Verify a password and return the user's service, for changes that a token cannot make.
 
@@ -449,6 +501,8 @@ class Authenticator:
         if len(self._sessions) >= SERVICES_MAX:
             del self._sessions[next(iter(self._sessions))]
         expires_s = self._clock.monotonic_s() + PASSWORD_CACHE_S if identity.generation else inf
+        if identity.oidc is not None:
+            expires_s = self._clock.monotonic_s() + identity.oidc.left_s
         session = _Session(self._new_service(permissions), permissions, expires_s)
         self._sessions[self._cache_key(caller)] = session
         self._usage.record(permissions)

@@ -31,6 +31,17 @@ It is None unless the client sent both. See :mod:`kvorum.node.writes`.
 """
 
 
+class OidcToken(Protocol):
+    """A verified token of the OIDC issuer."""
+
+    @property
+    def subject(self) -> str: ...
+
+    @property
+    def left_s(self) -> float:
+        """The time for which the token is still valid, or 0."""
+
+
 class Identity(Struct, frozen=True):
     """An authenticated user and the credential that was used."""
 
@@ -39,12 +50,15 @@ class Identity(Struct, frozen=True):
     token: str = ""  # the token's id
     digest: bytes = b""  # the hash of the token's secret
     certificate: PeerCertificate | None = None
+    oidc: OidcToken | None = None
 
     @property
     def via(self) -> str:
         """How the user authenticated, as the audit log shows it."""
         if self.token:
             return f"token {self.token}"
+        if self.oidc is not None:
+            return f"oidc {self.oidc.subject}"
         return "password" if self.generation else "certificate"
 
 

@@ -323,7 +323,7 @@ def _validate(values: dict[str, str], problems: list[Problem]) -> Settings:
     required = (name for name in wrong if FIELDS[name].is_required())
     examples = {name: str((FIELDS[name].examples or [""])[0]) for name in required}
     settings = Settings.model_validate(valid | examples)
-    rules = (_timeouts, _addresses, _sizes, _replica, _tls, _client_certificates)
+    rules = (_timeouts, _addresses, _sizes, _replica, _tls, _client_certificates, _oidc)
     conflicts = chain.from_iterable(rule(settings) for rule in rules)
     problems += [problem for involved, problem in conflicts if not involved & wrong]
     return settings
@@ -402,6 +402,18 @@ def _client_certificates(settings: Settings) -> Conflicts:
         what = f"is true, but TLS_MODE is {settings.tls_mode}"
         hint = "Plain HTTP carries no certificate. Set TLS_MODE=required."
         yield {name, "TLS_MODE"}, Problem(name, what, hint)
+
+
+def _oidc(settings: Settings) -> Conflicts:
+    names = {name for name in FIELDS if name.startswith("OIDC_")}
+    given = sorted(name for name in names if getattr(settings, name.lower()))
+    needed = {
+        "OIDC_ISSUER": settings.oidc_issuer or settings.oidc_discovery_url,
+        "OIDC_AUDIENCE": settings.oidc_audience,
+    }
+    for name, value in needed.items():
+        if given and not value:
+            yield names, Problem(name, f"is missing, but {given[0]} is set", hint_for(name))
 
 
 def _tls(settings: Settings) -> Conflicts:

@@ -81,6 +81,12 @@ def _alias_pattern(value: str) -> str:
     return value
 
 
+def _https_url(value: str) -> str:
+    if not re.fullmatch(r"https://[^\s/@]+(/\S*)?", value):
+        raise ValueError(f"{value!r} is not an https:// URL")
+    return value
+
+
 def _unless_blank(check: Callable[[str], str]) -> AfterValidator:
     return AfterValidator(lambda value: check(value) if value.strip() else "")
 
@@ -90,6 +96,7 @@ OptionalAddress = Annotated[str, _unless_blank(canonical_address)]
 OptionalPeerAddress = Annotated[str, _unless_blank(peer_address)]
 AliasPattern = Annotated[str, _unless_blank(_alias_pattern)]
 OptionalUrl = Annotated[str, _unless_blank(base_url)]
+HttpsUrl = Annotated[str, _unless_blank(_https_url)]
 PeerAddress = Annotated[str, AfterValidator(peer_address)]
 PeerAddresses = Annotated[tuple[PeerAddress, ...], BeforeValidator(_split_list)]
 NodeName = Annotated[str, AfterValidator(_node_id)]
@@ -215,6 +222,21 @@ class Settings(BaseSettings):
     auth_setup_dir: OptionalPath = Field(None, examples=["/etc/kvorum/users"])
     """Directory with the initial users of a new cluster: one file per user, containing the
     password. root is required; jobs may change members and take backups."""
+    oidc_issuer: HttpsUrl = Field("", examples=["https://token.actions.githubusercontent.com"])
+    """Issuer whose OIDC tokens are accepted, exactly as in their iss claim. Empty: the one that
+    OIDC_DISCOVERY_URL names, or none."""
+    oidc_audience: str = Field("", examples=["kvorum"])
+    """Audience that an OIDC token must list in its aud claim. Required with an issuer."""
+    oidc_discovery_url: HttpsUrl = Field(
+        "", examples=["https://kubernetes.default.svc/.well-known/openid-configuration"]
+    )
+    """URL of the issuer's discovery document. Empty: derived from OIDC_ISSUER."""
+    oidc_jwks_url: HttpsUrl = Field("", examples=["https://kubernetes.default.svc/openid/v1/jwks"])
+    """URL of the issuer's public keys. Empty: the one in the discovery document."""
+    oidc_ca_file: OptionalPath = Field(None, examples=["/etc/kvorum/oidc/ca.crt"])
+    """PEM file with the CAs of those URLs. If unset, the public CAs are trusted."""
+    oidc_token_file: OptionalPath = Field(None, examples=["/etc/kvorum/oidc/token"])
+    """File with a bearer token for those URLs, as Kubernetes requires. Read for each request."""
     token_ttl_s: int = Field(3600, ge=60, le=366 * 86_400)
     """Seconds for which a login token stays valid after its last use."""
     stale_rights_s_max: int = Field(60, ge=0, le=366 * 86_400)

@@ -16,6 +16,7 @@ from kvorum.storage.worker import Worker
 
 IDENTITY = "identity.json"
 MISMATCH = "mismatch.json"
+OIDC_KEYS = "oidc-keys.json"
 
 WAL = "wal"
 SNAPSHOTS = "snapshots"

@@ -119,6 +119,7 @@ def test_an_application_connects_as_documented(tmp_path: Path) -> None:
     secured = tmp_path / "secured"
     node = NodeProcess(tmp_path)
     page = (DOCS / "how-to/connect-an-application.md").read_text(encoding="utf-8")
+    page = page.partition("\n## On Kubernetes")[0]
     page = page.replace("localhost:8081", node.environ["REST_ADDRESS"])
     page = page.replace("rotate ID", "rotate $(kvorum token list | awk '/production/ {print $1}')")
     script, program = f"set -e; cd {shlex.quote(str(tmp_path))}\n", ""

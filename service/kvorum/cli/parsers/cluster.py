@@ -46,13 +46,28 @@ examples:
 """
 
 AUTH = """\
-Enable or disable authentication. While it is disabled, every client has full access.
+Enable or disable authentication, or set up applications from a file. While authentication is
+disabled, every client has full access.
 
 examples:
   kvorum user add root --role root
   kvorum auth enable --optional      # allow all requests, but record violations
   kvorum auth status --user root     # list the clients that would be rejected
   kvorum auth enable --user root
+"""
+
+APPLY = """\
+Create, change and delete users and roles so that they match the applications in a YAML file. Only
+what an earlier apply created is changed or deleted, so keep all applications of a cluster in one
+file. Requires the role root. See docs/how-to/connect-an-application.md for all fields.
+
+  applications:
+    shop: {serviceAccount: shop/web, readWrite: [shop/], read: [shared/], locks: true}
+    billing: {passwordFile: billing.password, readWrite: [billing/]}
+
+examples:
+  kvorum auth apply applications.yaml --dry-run
+  kvorum auth apply applications.yaml --user root
 """
 
 USER = """\
@@ -94,7 +109,8 @@ def _add_auth_commands(commands: Commands) -> None:
     commands.client("login", summary, LOGIN, ".auth:run_login").add("[NAME]", "user name")
     commands.client("logout", "log out and delete the saved token", LOGOUT, ".auth:run_logout")
     commands.client("whoami", "show your user, roles and permissions", WHOAMI, ".auth:run_whoami")
-    command = partial(_command, commands.group("auth", "enable or disable authentication", AUTH))
+    auth = commands.group("auth", "enable or disable authentication, and set up applications", AUTH)
+    command = partial(_command, auth)
     summary = "enable authentication (requires root's password)"
     enable = command("auth enable --optional", summary, "enable")
     enable.flag("--optional", "allow all requests, but record the clients that would be rejected")
@@ -102,6 +118,11 @@ def _add_auth_commands(commands: Commands) -> None:
     command("auth disable", "disable authentication", "disable")
     summary = "show the authentication mode and the clients that would be rejected"
     command("auth status", summary, "status")
+    apply = auth.client(
+        "apply", "make users and roles match a file", APPLY, ".auth_apply:run_apply"
+    )
+    apply.add("FILE", "YAML file with the applications, or - for standard input")
+    apply.flag("--dry-run", "print the changes without making them")
     _add_user(commands.group("user", "manage users", USER))
     _add_role(commands.group("role", "manage roles and their permissions", ROLE))
     _add_token(commands.group("token", "manage API tokens", TOKEN))

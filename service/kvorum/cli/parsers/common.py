@@ -112,7 +112,7 @@ def add_connection_options(parser: Arguments, *, default: str | None, timeout: s
     )
     add(
         "--token-file FILE",
-        "file with an API token to use instead of a password (default: KVORUM_TOKEN_FILE)",
+        "file with an API or OIDC token to use instead of a password (default: KVORUM_TOKEN_FILE)",
     )
     summary = f"time limit including retries, such as 500ms, 10s or 2m (default: {timeout})"
     add("--timeout TIME", summary, type=duration_s)

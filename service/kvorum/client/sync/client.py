@@ -84,9 +84,9 @@ class Client(BaseClient):
         key_file: A PEM file with the client certificate's key, unless that is in ``cert_file``.
         user: The user name, if authentication is enabled.
         password: The password of ``user``.
-        token: An API token, instead of ``user`` and ``password``.
-        renew_token: Called after a 401 response to get a new token. If there is none yet, it should
-            return "" or raise ``OSError``.
+        token: An API token or an OIDC token, instead of ``user`` and ``password``.
+        renew_token: Called to get a new token after a 401 response, and shortly before an OIDC
+            token expires. If there is none yet, it should return "" or raise ``OSError``.
         socket_file: The admin socket in a node's data directory. If given, the client connects to
             it instead of using TCP, and needs no credentials.
         cluster_uid: The UID of the only cluster to use, as ``kvorum status -o json`` shows it. By
@@ -142,7 +142,7 @@ class Client(BaseClient):
         """Create a client from the ``KVORUM_…`` variables that the CLI reads.
 
         They are KVORUM_ENDPOINT, KVORUM_CLUSTER_UID, KVORUM_CACERT, KVORUM_CERT and KVORUM_KEY, and
-        either KVORUM_TOKEN_FILE, which is read again after a 401, or KVORUM_USER and
+        either KVORUM_TOKEN_FILE, which is read again when it expires, or KVORUM_USER and
         KVORUM_PASSWORD_FILE. ``options`` are constructor arguments, and take precedence.
         """
         client = cls(**Environment(os.environ).options(options))

@@ -201,7 +201,7 @@ class Shell(Connections):
 
         The response of a stream is appended to ``streams`` and left open.
         """
-        headers = self._config.identity.headers
+        headers = self._config.identity.current_headers()
         reply = self._send(step, headers, streams)
         if self._config.identity.is_renewed(headers, reply):
             return self._send(step, self._config.identity.headers, streams)

@@ -1,4 +1,4 @@
-"""Verification of passwords, tokens and client certificates.
+"""Verification of passwords, tokens, OIDC tokens and client certificates.
 
 ``CredentialVerifier`` turns credentials into an ``Identity``, or raises ``Unauthenticated`` (HTTP
 401). It reads the local users table. This node may lag, so it catches up with the leader before it
@@ -43,11 +43,13 @@ from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions
 from kvorum.node.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.node.proposals import Proposals
-from kvorum.node.types import Identity
+from kvorum.node.types import Identity, OidcToken
 from kvorum.node.watches.hub import WatchHub
+from kvorum.role_names import OIDC
 from kvorum.security import (
     NAME_CHARACTERS_MAX,
     PASSWORD_BYTES_MAX,
+    PresentedJwt,
     PresentedPassword,
     PresentedToken,
     parse_authorization,
@@ -269,9 +271,15 @@ def asserted_identity(caller: Caller) -> AssertedIdentity:
                 return AssertedIdentity(via=f"token {token}")
             case PresentedPassword(name):
                 return AssertedIdentity(name[:NAME_CHARACTERS_MAX], "password")
+            case PresentedJwt():
+                return AssertedIdentity(via="oidc")
     elif caller.certificate is not None:
         return AssertedIdentity(caller.certificate.common_name, "certificate")
     return AssertedIdentity()
+
+
+VerifyOidc = Callable[[bytes], Awaitable[OidcToken]]
+"""Verifies an OIDC token. Raises ``Unauthenticated``, or ``Rejected`` if it cannot tell."""
 
 
 class _Verified(Struct, frozen=True, gc=False):
@@ -308,6 +316,7 @@ class CredentialVerifier:
         self._in_flight: dict[bytes, asyncio.Event] = {}  # set when the check is done
         self._throttle = LoginThrottle(clock)
         self._slots = HashSlots()
+        self.verify_oidc: VerifyOidc | None = None
 
     async def identify(self, caller: Caller) -> Identity:
         """Authenticate the caller by its Authorization header, or by certificate without one."""
@@ -316,6 +325,8 @@ class CredentialVerifier:
         match parse_authorization(caller.authorization):
             case PresentedToken() as token:
                 return await self._verify_token(token)
+            case PresentedJwt(text):
+                return await self._verify_jwt(text)
             case PresentedPassword(name, password):
                 user = await self.check_password(name, password, caller.address)
                 return Identity(user.number, user.generation)
@@ -439,6 +450,30 @@ class CredentialVerifier:
         if row and any(hmac.compare_digest(one.digest, token.digest) for one in row.secrets):
             return Identity(row.user, token=token.id, digest=token.digest)
         return None
+
+    async def _verify_jwt(self, text: bytes) -> Identity:
+        if self.verify_oidc is None:
+            raise Unauthenticated(
+                "this node accepts no OIDC tokens, because OIDC_ISSUER is not set"
+            )
+        token = await self.verify_oidc(text)
+        role = OIDC + token.subject
+        holders = self._holders(role)
+        if len(holders) != 1:
+            await self._catch_up()
+            holders = self._holders(role)
+        if len(holders) != 1:
+            raise Unauthenticated(
+                f"the OIDC token is valid, but {len(holders)} users have the role {role!r}, which "
+                "exactly one must have; list the application in the file for `kvorum auth apply`"
+            )
+        return Identity(holders[0].number, oidc=token)
+
+    def _holders(self, role: str) -> list[User]:
+        table = self._machine.users
+        if role not in table.roles:  # spares the scan for tokens of unrelated subjects
+            return []
+        return [user for user in table.users.values() if role in user.roles]
 
     async def _verify_certificate(self, certificate: PeerCertificate | None) -> Identity:
         if certificate is None:

@@ -44,6 +44,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
 from kvorum.node.access import Need, Permissions, needs_of
 from kvorum.node.types import Action, Identity
+from kvorum.role_names import APPLIED, OIDC
 from kvorum.security import Grants, MergedRanges, MergedRoles
 
 _READ: Final = Access.READ  # a global is faster than an enum lookup
@@ -191,6 +192,8 @@ class UserPermissions(Permissions):
         Login tokens expire only when idle. A root certificate imposes no limit, because it is used
         to create tokens for other users.
         """
+        if self.identity.oidc is not None:
+            return now_ms + int(self.identity.oidc.left_s * 1000)
         certificate = self.identity.certificate
         if certificate is not None:
             left_s = certificate.left_s
@@ -277,6 +280,8 @@ class UserPermissions(Permissions):
             raise Unauthenticated("the user has been deleted")
         if identity.generation not in (0, user.generation):
             raise Unauthenticated("the password has been changed")
+        if identity.oidc is not None and OIDC + identity.oidc.subject not in user.roles:
+            raise Unauthenticated("the OIDC token's subject no longer belongs to the user")
         if identity.token:
             token = table.tokens.by_id.get(identity.token)
             if token is None or not any(one.digest == identity.digest for one in token.secrets):
@@ -288,7 +293,7 @@ class UserPermissions(Permissions):
     def _deny_keys(self, access: Access, keys: KeyRange) -> None:
         verb = _VERBS[access]
         message = f"user {self.user!r} may not {verb} {_describe(keys)}"
-        roles = self._roles - FIXED_ROLES
+        roles = {name for name in self._roles - FIXED_ROLES if not name.startswith(OIDC)}
         role = quote(min(roles)) if len(roles) == 1 else "ROLE"
         # A grant replaces the role's permission on the same keys, so it must include that one.
         is_both = self._grants.to(_WRITE if access is _READ else _READ).covers(keys)
@@ -296,6 +301,8 @@ class UserPermissions(Permissions):
         name, kind, _ = keys.start.partition(b":semaphore/")  # Each waiter's key is random.
         needed = prefix_range(name + kind) if kind and name.startswith(b"_locks/") else keys
         grant = f"role grant {role} {'both' if is_both else verb} {_selector(needed)}"
+        if APPLIED + self.user in roles:  # The next apply would undo a grant.
+            grant = "auth apply FILE, after adding these keys or locks to the application"
         self._deny(message, Action(verb, keys=keys), grant=grant)
 
     def _deny_always(

@@ -1,0 +1,328 @@
+"""Verification of OIDC tokens, such as Kubernetes service-account tokens.
+
+A token is verified locally with the issuer's public keys, so a request never depends on the issuer
+once the node has the key. ``IssuerKeys.run`` is the only code that contacts the issuer: every
+``REFRESH_S``, and sooner if a token names an unknown key, but always with a pause of ``PAUSE_S``.
+The keys stay in use until a fetch succeeds, and a copy in the data directory survives a restart.
+"""
+
+import asyncio
+import logging
+import ssl
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final, TypeVar
+
+import httpcore  # noqa: F401  # httpx would import it lazily and block the loop
+import httpx
+import jwt
+import msgspec
+from msgspec import Struct
+
+from kvorum.errors import Rejected, Unauthenticated
+from kvorum.settings import Settings
+from kvorum.storage.fs import OsFileSystem, write_file
+from kvorum.storage.layout import OIDC_KEYS
+
+_log = logging.getLogger("kvorum.node")
+
+# --- Fetching the keys ----------------------------------------------------------------------------
+
+FETCH_TIMEOUT_S: Final = 10.0
+DOCUMENT_BYTES_MAX: Final = 1 << 20
+
+
+class KeySet(Struct, frozen=True):
+    """The issuer's name, as in a token's ``iss`` claim, and its keys (RFC 7517)."""
+
+    issuer: str
+    keys: list[dict[str, Any]]
+
+
+class _Discovery(Struct):
+    issuer: str
+    jwks_uri: str
+
+
+class _Jwks(Struct):
+    keys: list[dict[str, Any]]
+
+
+_Document = TypeVar("_Document", _Discovery, _Jwks)
+
+
+class FetchFailed(Exception):
+    """The issuer's keys could not be fetched. The message says why."""
+
+
+class Issuer(Struct, frozen=True):
+    """Where the keys come from. The fields are the OIDC_ settings."""
+
+    name: str
+    discovery_url: str = ""
+    jwks_url: str = ""
+    ca_file: Path | None = None
+    token_file: Path | None = None
+
+    async def fetch(self) -> KeySet:
+        """Download the keys, or raise ``FetchFailed``. The files are read anew: they rotate."""
+        try:
+            context, bearer = await asyncio.to_thread(self._read_files)
+        except (OSError, ValueError) as error:
+            raise FetchFailed(f"cannot read OIDC_CA_FILE or OIDC_TOKEN_FILE: {error}") from error
+        async with httpx.AsyncClient(verify=context, timeout=FETCH_TIMEOUT_S) as client:
+            name, url = self.name, self.jwks_url
+            if not (name and url):
+                found = await _get(client, self._discovery_url, bearer, _Discovery)
+                if name not in ("", found.issuer):
+                    raise FetchFailed(f"the issuer calls itself {found.issuer!r}, not {name!r}")
+                name, url = found.issuer, url or found.jwks_uri
+                # The bearer token goes only to a server that the operator has named.
+                if not self.jwks_url and url.split("/")[:3] != self._discovery_url.split("/")[:3]:
+                    bearer = {}
+            return KeySet(name, (await _get(client, url, bearer, _Jwks)).keys)
+
+    @property
+    def _discovery_url(self) -> str:
+        return self.discovery_url or f"{self.name.rstrip('/')}/.well-known/openid-configuration"
+
+    def _read_files(self) -> tuple[ssl.SSLContext, dict[str, str]]:
+        if self.ca_file is None:
+            context = httpx.create_ssl_context()
+        else:  # Python 3.13's default context rejects the CAs of many Kubernetes clusters.
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.load_verify_locations(self.ca_file)
+        if self.token_file is None:
+            return context, {}
+        token = self.token_file.read_text(encoding="utf-8-sig").strip()
+        if not (token and token.isascii() and token.isprintable()):  # or an error would show it
+            raise ValueError(f"{self.token_file} must contain one token")
+        return context, {"authorization": f"Bearer {token}"}
+
+
+async def _get(
+    client: httpx.AsyncClient, url: str, headers: dict[str, str], kind: type[_Document]
+) -> _Document:
+    """Download a JSON document over HTTPS, without following redirects."""
+    if not url.startswith("https://"):
+        raise FetchFailed(f"{url} is not an https:// URL")
+    body = bytearray()
+    try:
+        async with (
+            asyncio.timeout(FETCH_TIMEOUT_S),
+            client.stream("GET", url, headers=headers) as response,
+        ):
+            if response.status_code != httpx.codes.OK:
+                raise FetchFailed(f"{url} responded with {response.status_code}")
+            async for part in response.aiter_bytes():
+                body += part
+                if len(body) > DOCUMENT_BYTES_MAX:
+                    raise FetchFailed(f"{url} sent more than {DOCUMENT_BYTES_MAX} bytes")
+        return msgspec.json.decode(body, type=kind)
+    except (httpx.HTTPError, httpx.InvalidURL, OSError, ValueError, RecursionError) as error:
+        raise FetchFailed(f"{url}: {str(error) or type(error).__name__}") from error
+
+
+# --- Caching the keys -----------------------------------------------------------------------------
+
+ALGORITHMS: Final = (
+    *("RS256", "RS384", "RS512", "PS256", "PS384", "PS512"),
+    *("ES256", "ES384", "ES512", "EdDSA"),
+)
+"""The accepted signature algorithms. All are asymmetric, and each key is bound to one of them."""
+REFRESH_S: Final = 300.0
+RETRY_S: Final = 10.0
+PAUSE_S: Final = 2.0
+WAIT_S: Final = 3.0
+"""How long a request with an unknown key waits for the next fetch."""
+
+
+class _Saved(Struct):
+    source: str
+    found: KeySet
+
+
+class IssuerKeys:
+    """The issuer's current keys.
+
+    ``file`` keeps them across restarts. It is ignored if it was written for another ``source``.
+    """
+
+    def __init__(self, fetch: Callable[[], Awaitable[KeySet]], file: Path, source: str) -> None:
+        self._fetch = fetch
+        self._file = file
+        self._source = source
+        self.issuer = ""
+        self.by_id: dict[str, jwt.PyJWK] = {}
+        self._saved: KeySet | None = None
+        self._failure = ""  # why the last fetch failed, if it did
+        self._is_wanted = asyncio.Event()
+        self._fetched = asyncio.Event()  # set and replaced after each fetch
+        self._load()
+
+    async def find(self, key_id: str) -> jwt.PyJWK:
+        """Return a key, asking the issuer if it is unknown.
+
+        Raises ``Unauthenticated`` if the issuer has no such key, and ``Rejected`` if it cannot be
+        asked, so that the client tries another node.
+        """
+        fetched = self._fetched
+        if key_id not in self.by_id:
+            self._is_wanted.set()
+            if not self._failure:
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(fetched.wait(), WAIT_S)
+        if key_id in self.by_id:
+            return self.by_id[key_id]
+        if self._failure or not fetched.is_set():
+            raise Rejected(
+                "this node does not know the key that signed the OIDC token, and cannot fetch the "
+                "issuer's keys now; retry, or see the node's log"
+            )
+        raise Unauthenticated("the OIDC token was not signed with one of the issuer's keys")
+
+    async def run(self) -> None:
+        """Keep the keys current, until cancelled."""
+        while True:
+            await self._refresh()
+            self._is_wanted.clear()
+            self._fetched.set()
+            self._fetched = asyncio.Event()
+            await asyncio.sleep(PAUSE_S)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(RETRY_S if self._failure else REFRESH_S):
+                    await self._is_wanted.wait()
+
+    async def _refresh(self) -> None:
+        try:
+            found = await self._fetch()
+            self._use(found)
+        except FetchFailed as error:
+            if str(error) != self._failure:
+                _log.warning(
+                    "cannot fetch the OIDC issuer's keys, so only known keys are accepted: %s",
+                    error,
+                    extra={"keys": sorted(self.by_id)},
+                )
+            self._failure = str(error)
+            return
+        if self._failure or found != self._saved:
+            extra = {"issuer": found.issuer, "keys": sorted(self.by_id)}
+            _log.info("fetched the OIDC issuer's keys", extra=extra)
+        self._failure = ""
+        if found != self._saved:
+            await self._save(found)
+
+    def _use(self, found: KeySet) -> None:
+        """Replace the keys. Raise ``FetchFailed`` if none of the new ones is usable."""
+        keys = [key for key in map(_signing_key, found.keys) if key is not None]
+        if not keys:
+            raise FetchFailed(f"the issuer has no public key for {', '.join(ALGORITHMS)}")
+        self.issuer, self.by_id = found.issuer, {str(key.key_id or ""): key for key in keys}
+        if len(keys) == 1:  # Tokens then need not name it (OpenID Connect Core, §10.1).
+            self.by_id[""] = keys[0]
+
+    def _load(self) -> None:
+        try:
+            saved = msgspec.json.decode(self._file.read_bytes(), type=_Saved)
+            if saved.source == self._source:
+                self._use(saved.found)
+                self._saved = saved.found
+        except FileNotFoundError:
+            return
+        except (OSError, ValueError, FetchFailed) as error:
+            _log.warning("ignoring the saved OIDC keys in %s: %s", self._file, error)
+
+    async def _save(self, found: KeySet) -> None:
+        content = msgspec.json.encode(_Saved(self._source, found))
+        try:
+            await asyncio.to_thread(write_file, OsFileSystem(), self._file, content)
+        except OSError as error:  # the next refresh tries again
+            _log.warning("cannot save the OIDC keys in %s: %s", self._file, error)
+        else:
+            self._saved = found
+
+
+def _signing_key(member: dict[str, Any]) -> jwt.PyJWK | None:
+    """Parse a public signing key. Return None for any other member of a key set (RFC 7517, §5)."""
+    if member.get("use", "sig") != "sig" or "d" in member:
+        return None
+    try:
+        key = jwt.PyJWK(member)
+    except (jwt.PyJWTError, KeyError, TypeError, NotImplementedError):
+        return None
+    return key if key.algorithm_name in ALGORITHMS else None
+
+
+# --- Verifying tokens -----------------------------------------------------------------------------
+
+CLOCK_SKEW_S: Final = 60
+"""How far the clocks of the issuer and this node may differ."""
+
+
+@dataclass(frozen=True)
+class VerifiedToken:
+    """A token that was valid when it was verified."""
+
+    subject: str
+    _expires_at_s: int
+    _key_id: str
+    _key: jwt.PyJWK
+    _keys: IssuerKeys
+
+    @property
+    def left_s(self) -> float:
+        """The time until the token expires, or 0 if the issuer has withdrawn its key."""
+        current = self._keys.by_id.get(self._key_id)
+        if current is None or current.key != self._key.key:
+            return 0.0
+        return max(0.0, self._expires_at_s + CLOCK_SKEW_S - time.time())
+
+
+class OidcVerifier:
+    """Verifies the tokens that one issuer has made for one audience."""
+
+    def __init__(self, keys: IssuerKeys, audience: str) -> None:
+        self.keys = keys
+        self._audience = audience
+
+    async def verify(self, text: bytes) -> VerifiedToken:
+        """Check a token's signature and claims. Raises as :meth:`IssuerKeys.find` does."""
+        try:
+            key_id = jwt.get_unverified_header(text).get("kid", "")
+            key = await self.keys.find(key_id)
+            claims = jwt.decode(
+                text,
+                key,
+                ALGORITHMS,
+                {"require": ["exp", "sub"], "enforce_minimum_key_length": True},
+                audience=self._audience,
+                issuer=self.keys.issuer,
+                leeway=CLOCK_SKEW_S,
+            )
+        except jwt.PyJWTError as error:
+            raise Unauthenticated(f"the OIDC token {self._fault(error)}") from error
+        return VerifiedToken(claims["sub"], int(claims["exp"]), key_id, key, self.keys)
+
+    def _fault(self, error: jwt.PyJWTError) -> str:
+        match error:
+            case jwt.ExpiredSignatureError():
+                return "has expired; read the token file again, or check the node's clock"
+            case jwt.ImmatureSignatureError():
+                return "is not valid yet; check the clocks of the node and the issuer"
+            case jwt.InvalidAudienceError():
+                return f"is for another audience; request one for {self._audience!r}"
+            case jwt.InvalidIssuerError():
+                return f"is not from the issuer {self.keys.issuer!r}"
+        return f"is invalid: {str(error)[:200]}"
+
+
+def open_verifier(settings: Settings) -> OidcVerifier:
+    """Create the verifier of a node. The caller must run its ``keys``."""
+    urls = settings.oidc_issuer, settings.oidc_discovery_url, settings.oidc_jwks_url
+    issuer = Issuer(*urls, settings.oidc_ca_file, settings.oidc_token_file)
+    keys = IssuerKeys(issuer.fetch, settings.data_dir / OIDC_KEYS, " ".join(urls))
+    return OidcVerifier(keys, settings.oidc_audience)

@@ -1,0 +1,200 @@
+"""`kvorum auth apply`, which makes users and roles match a file of applications.
+
+An application ``NAME`` is the user ``NAME``, the role ``applied:NAME`` with its permissions, and
+possibly an ``oidc:`` role (:mod:`kvorum.role_names`). These roles also record what the command
+owns, so it needs no other state. The whole plan is made before the first change. Each change is
+one request, and their order lets a later run complete an interrupted one.
+"""
+
+from argparse import Namespace
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from kvorum.cli.applications import Application, parse_applications
+from kvorum.cli.auth import UNENFORCED, permission_text
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.credentials import first_line
+from kvorum.cli.errors import failed, usage_error
+from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.session import with_client
+from kvorum.client import Client, Users
+from kvorum.client.errors import NotSignedIn
+from kvorum.client.model import Permission, User
+from kvorum.role_names import APPLIED, OIDC
+
+_PASSWORD_CHARACTERS_MIN = 12
+
+
+class Step(NamedTuple):
+    """A change: its line in the output, and the request that makes it."""
+
+    text: str
+    run: Callable[[], object]
+
+
+class Planner:
+    """Compares applications with the cluster's users and roles."""
+
+    def __init__(self, api: Users) -> None:
+        self._api = api
+        self._users = {user.name: user for user in api.list()}
+        self._roles = {role.name: role for role in api.roles.list()}
+        self._owned = {
+            name: user for name, user in self._users.items() if APPLIED + name in user.roles
+        }
+
+    def plan(self, wanted: Mapping[str, Application], passwords: Mapping[str, str]) -> list[Step]:
+        """Return the changes in order. Raise ``CommandFailed`` if one would not be safe."""
+        self._check(wanted)
+        steps = list(self._removals(wanted))  # first, because a subject may move to another user
+        for name, application in wanted.items():
+            steps += self._role_changes(APPLIED + name, application)
+            steps += self._user_changes(name, application.oidc_role, passwords.get(name))
+        return steps
+
+    def _check(self, wanted: Mapping[str, Application]) -> None:
+        if "root" not in self._users:  # A node ignores AUTH_SETUP_DIR once any user exists.
+            raise failed(
+                "the cluster has no user root yet; nothing was changed",
+                hint="Wait until the nodes have created it from AUTH_SETUP_DIR, or run: "
+                "kvorum user add root --role root",
+            )
+        for name, user in self._owned.items():
+            if "root" in user.roles:
+                raise failed(
+                    f"user {name} is an administrator, so a file cannot manage it; nothing was "
+                    "changed",
+                    hint=f"Revoke its role root or its role {APPLIED}{name}.",
+                )
+        for name, application in wanted.items():
+            if name in self._users and name not in self._owned:
+                role = APPLIED + name
+                raise failed(
+                    f"user {name} exists, but `kvorum auth apply` did not create it; nothing was "
+                    "changed",
+                    hint="Choose another name, or let the file manage this user: "
+                    f"kvorum role add {role}; kvorum user grant {name} {role}",
+                )
+            if holders := self._other_holders(application.oidc_role):
+                raise failed(
+                    f"application {name} needs the role {application.oidc_role}, but user "
+                    f"{holders[0]} has it; nothing was changed",
+                    hint="A subject can log in as only one user. Revoke that role first.",
+                )
+
+    def _other_holders(self, role: str) -> list[str]:
+        """Return the users that have the role and are not managed by this command."""
+        holders = (name for name, user in self._users.items() if role in user.roles)
+        return [name for name in holders if name not in self._owned]
+
+    def _removals(self, wanted: Mapping[str, Application]) -> Iterator[Step]:
+        api, needed = self._api, {application.oidc_role for application in wanted.values()}
+        deleted = set[str]()
+        for name, user in self._owned.items():
+            kept = wanted[name].oidc_role if name in wanted else ""
+            for role in user.roles:
+                if not role.startswith(OIDC) or role == kept or role in deleted:
+                    continue
+                if role in needed or self._other_holders(role) or self._roles[role].permissions:
+                    yield Step(f"- user {name}: role {role}", partial(api.revoke, name, role))
+                else:
+                    deleted.add(role)
+                    yield Step(f"- role {role}", partial(api.roles.delete, role))
+            if name not in wanted:
+                yield Step(f"- user {name}", partial(api.delete, name))
+        for role in self._roles:
+            if role.startswith(APPLIED) and role.removeprefix(APPLIED) not in wanted:
+                yield Step(f"- role {role}", partial(api.roles.delete, role))
+
+    def _role_changes(self, role: str, application: Application) -> Iterator[Step]:
+        """Grant before revoking, so that keys in both the old and new prefixes stay accessible."""
+        api, wanted = self._api.roles, application.access_by_prefix
+        for name in (role, application.oidc_role):
+            if name and name not in self._roles:
+                yield Step(f"+ role {name}", partial(api.add, name))
+        held = self._roles[role].permissions if role in self._roles else ()
+        for prefix, access in wanted.items():
+            if (permission := Permission(access, prefix=prefix)) not in held:
+                sign = "~" if any(one.prefix == prefix for one in held) else "+"
+                text = f"{sign} role {role}: {permission_text(permission)}"
+                yield Step(text, partial(api.grant, role, access, prefix=prefix))
+        for one in held:
+            if one.prefix not in wanted:
+                revoke = partial(
+                    api.revoke, role, key=one.key, prefix=one.prefix, start=one.start, end=one.end
+                )
+                yield Step(f"- role {role}: {permission_text(one)}", revoke)
+
+    def _user_changes(self, name: str, oidc_role: str, password: str | None) -> Iterator[Step]:
+        api, user = self._api, self._owned.get(name)
+        roles = [role for role in (APPLIED + name, oidc_role) if role]
+        if user is None:
+            yield Step(f"+ user {name}", partial(api.add, name, password, roles=roles))
+        elif password is None and user.has_password:
+            roles += (role for role in user.roles if not role.startswith(OIDC))
+            yield Step(f"- user {name}: password", partial(self._recreate, name, roles))
+        else:
+            if oidc_role and oidc_role not in user.roles:
+                yield Step(f"+ user {name}: role {oidc_role}", partial(api.grant, name, oidc_role))
+            if password is not None and not self._has_password(user, password):
+                yield Step(f"~ user {name}: password", partial(api.set_password, name, password))
+
+    def _has_password(self, user: User, password: str) -> bool:
+        """Try a password. Setting it again would revoke the user's tokens and end its watches."""
+        if not user.has_password:
+            return False
+        try:
+            token = self._api.tokens.login(user.name, password, name="kvorum auth apply")
+        except NotSignedIn:
+            return False
+        self._api.tokens.revoke(token.id)
+        return True
+
+    def _recreate(self, name: str, roles: list[str]) -> None:
+        """Remove a user's password, for which the REST API has no request."""
+        self._api.delete(name)
+        self._api.add(name, roles=roles)
+
+
+@with_client
+def run_apply(client: Client, arguments: Namespace, console: Console) -> int:
+    file = Path(arguments.file)
+    try:
+        raw = console.stdin.buffer.read() if arguments.file == "-" else file.read_bytes()
+    except OSError as error:
+        raise usage_error(f"{file} cannot be read: {error.strerror}") from error
+    wanted = parse_applications(raw, file)
+    passwords = {
+        name: _read_password(file.parent / application.password_file)
+        for name, application in wanted.items()
+        if application.password_file
+    }
+    mode = client.users.mode().mode
+    steps = Planner(client.users).plan(wanted, passwords)
+    for step in steps:
+        if not arguments.dry_run:
+            step.run()
+        if arguments.output != "json":
+            console.say(printable(step.text))
+    if arguments.output == "json":
+        changes = [step.text for step in steps]
+        console.say(json_block({"changes": changes, "dryRun": arguments.dry_run}))
+    elif arguments.output != "raw":
+        done = "to make (dry run)" if arguments.dry_run else "made"
+        console.say(
+            f"{counted(len(wanted), 'application')}: {counted(len(steps), 'change')} {done}"
+        )
+    if mode != "on":
+        console.warn(f"kvorum: {UNENFORCED[mode]}")
+    return Exit.DONE
+
+
+def _read_password(file: Path) -> str:
+    password = first_line(file)
+    if len(password) < _PASSWORD_CHARACTERS_MIN:
+        raise usage_error(
+            f"the password in {file} has fewer than {_PASSWORD_CHARACTERS_MIN} characters"
+        )
+    return password

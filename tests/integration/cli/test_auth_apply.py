@@ -1,0 +1,204 @@
+"""`kvorum auth apply`, and the logins of its applications, on a real node with an OIDC issuer."""
+
+import json
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from kvorum.cli.applications import Application
+from kvorum.cli.auth_apply import Planner
+from kvorum.client import Client, NotSignedIn, PermissionDenied
+from tests.support.command_line import CommandLine, Ran
+from tests.support.nodes import NodeProcess
+from tests.support.oidc_issuer import (
+    DISCOVERY,
+    JWKS,
+    SUBJECT,
+    IssuerServer,
+    SigningKey,
+    serving_issuer,
+)
+from tests.support.wait import eventually
+
+PASSWORD = "correct horse battery"
+KEY = SigningKey("first")
+SHOP = {"serviceAccount": "shop/web", "readWrite": ["shop/"], "read": ["shared/"], "locks": True}
+ROLE = f"oidc:{SUBJECT}"
+
+
+@dataclass
+class Cluster:
+    node: NodeProcess
+    issuer: IssuerServer
+    root: Client
+
+    def apply(self, applications: dict[str, object], *options: str, code: int = 0) -> Ran:
+        file = self.node.directory / "applications.yaml"
+        file.write_text(json.dumps({"applications": applications}))
+        run = CommandLine(self.node.url)
+        password = self.node.directory / "users/root"
+        run.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(password)}
+        return run("auth", "apply", str(file), *options, code=code)
+
+    def state(self) -> object:
+        return self.root.users.list(), self.root.users.roles.list()
+
+
+@pytest.fixture(scope="module")
+def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    directory = tmp_path_factory.mktemp("apply")
+    (directory / "users").mkdir()
+    (directory / "users/root").write_text(PASSWORD)
+    node = NodeProcess(directory)
+    with serving_issuer(directory) as issuer:
+        issuer.publish(KEY)
+        issuer.bearer = "token-of-the-node"
+        (directory / "token").write_text(issuer.bearer)
+        node.environ |= {
+            "AUTH_SETUP_DIR": str(directory / "users"),
+            "AUDIT_LOG": "-",
+            "OIDC_AUDIENCE": "kvorum",
+            "OIDC_DISCOVERY_URL": issuer.url + DISCOVERY,
+            "OIDC_CA_FILE": str(issuer.ca),
+            "OIDC_TOKEN_FILE": str(directory / "token"),
+        }
+        try:
+            node.start()
+            with Client(node.url, user="root", password=PASSWORD, timeout_s=60) as root:
+                yield Cluster(node, issuer, root)
+        finally:
+            node.close()
+
+
+@pytest.fixture
+def cluster(shared: Cluster) -> Iterator[Cluster]:
+    """Check that applying an empty list removes all that the test has applied, and nothing else."""
+    before = shared.state()
+    yield shared
+    shared.apply({})
+    assert shared.state() == before
+
+
+def test_apply_is_idempotent_and_a_dry_run_prints_the_same_changes(cluster: Cluster) -> None:
+    before, applications = cluster.state(), {"shop": SHOP, "all": {"read": [""]}}
+    planned = cluster.apply(applications, "--dry-run").lines
+    assert cluster.state() == before
+    assert cluster.apply(applications).lines[:-1] == planned[:-1]
+    assert cluster.apply(applications).lines == ["2 applications: 0 changes made"]
+    changed = SHOP | {"readWrite": ["shared/"], "read": ["shop/a/"], "locks": False}
+    assert cluster.apply({"shop": changed}, "-o", "json").json["changes"] == [
+        "- user all",
+        "- role applied:all",
+        "+ role applied:shop: read shop/a/*",
+        "~ role applied:shop: read and write shared/*",
+        "- role applied:shop: read and write _elections/shop%2F*",
+        "- role applied:shop: read and write _locks/shop%2F*",
+        "- role applied:shop: read and write shop/*",
+    ]
+
+
+def test_a_service_account_gets_exactly_the_listed_access(cluster: Cluster) -> None:
+    cluster.apply({"shop": SHOP})
+    with Client(cluster.node.url, token=KEY.token(), timeout_s=60) as shop:
+        with shop.lock("shop/checkout"):
+            shop.put("shop/a", shop.value("shared/a", 1))
+        with pytest.raises(PermissionDenied, match="kvorum auth apply FILE"):
+            shop.put("shared/a", 1)
+        eventually("the audit line", lambda: f'"via":"oidc {SUBJECT}"' in cluster.node.log)
+        cluster.apply({"renamed": SHOP})
+        assert shop.users.me().user == "renamed"
+        cluster.apply({"renamed": SHOP | {"serviceAccount": "shop/other"}})
+        with pytest.raises(NotSignedIn, match=f"0 users have the role '{ROLE}'"):
+            shop.users.me()
+
+
+def test_a_password_is_set_only_when_it_differs(cluster: Cluster) -> None:
+    file, applications = cluster.node.directory / "password", {"a": {"passwordFile": "password"}}
+    file.write_text("short")
+    assert "fewer than 12" in cluster.apply(applications, code=2).err
+    file.write_text(PASSWORD)
+    cluster.apply(applications)
+    assert cluster.apply(applications, "-o", "raw").lines == []
+    assert not cluster.root.users.tokens.list("a")
+    file.write_text(PASSWORD.upper())
+    assert cluster.apply(applications, "-o", "raw").lines == ["~ user a: password"]
+    cluster.root.users.tokens.login("a", PASSWORD.upper())
+    cluster.root.users.grant("a", "kvorum:backup")
+    cluster.apply({"a": SHOP})
+    user = cluster.root.users.show("a")
+    assert (user.has_password, user.roles) == (False, ("applied:a", "kvorum:backup", ROLE))
+
+
+def test_other_users_and_administrators_are_never_changed(cluster: Cluster) -> None:
+    users = cluster.root.users
+    users.roles.add(ROLE)
+    users.add("ann", roles=[ROLE])
+    before = cluster.state()
+    assert "did not create it" in cluster.apply({"a": {}, "ann": {}}, code=1).err
+    assert "user ann has it" in cluster.apply({"shop": SHOP}, code=1).err
+    cluster.apply({})
+    assert cluster.state() == before
+    users.roles.add("applied:ann")
+    users.grant("ann", "applied:ann")
+    users.grant("ann", "root")
+    assert "is an administrator" in cluster.apply({}, code=1).err
+    users.revoke("ann", "root")
+    cluster.apply({"ann": SHOP})
+
+
+def test_an_interrupted_apply_is_completed_by_the_next(cluster: Cluster) -> None:
+    wanted = {"b": Application(subject="x", read=("b/",)), "c": Application(subject="y")}
+    for count in (1, 2, 3, 4, 5, 8):
+        cluster.apply({"a": {"subject": "x"}, "b": {"subject": "y", "read": ["a/"]}})
+        steps = Planner(cluster.root.users).plan(wanted, {})
+        for step in steps[:count]:
+            step.run()
+        rest = Planner(cluster.root.users).plan(wanted, {})
+        assert [step.text for step in rest] == [step.text for step in steps[count:]]
+        for step in rest:
+            step.run()
+
+
+def test_a_watch_and_a_lease_survive_rotations_and_a_restart_during_an_outage(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster.apply({"shop": SHOP})
+    file, second = tmp_path / "token", SigningKey("second")
+    file.write_text(KEY.token())
+    monkeypatch.setenv("KVORUM_TOKEN_FILE", str(file))
+    run = CommandLine(cluster.node.url)
+    run.environ["KVORUM_TOKEN_FILE"] = str(file)
+    with Client.from_env(endpoints=cluster.node.url, timeout_s=60) as shop:
+        with shop.register("shop/worker", 1, ttl_s=120), shop.mirror("shop/") as mirror:
+            lease = shop.get("shop/worker").lease
+            cluster.issuer.publish(second)
+            file.write_text(second.token())
+            assert run("whoami", "-o", "raw", "--timeout", "60s").lines == ["shop"]
+            ended = 'reason="forbidden"} 1'
+            metrics = lambda: cluster.node.request("GET", "/metrics", auth=("root", PASSWORD))  # noqa: E731
+            eventually("the old token's watch ends", lambda: ended in metrics().text)
+            cluster.root.put("shop/after", 1)
+            eventually("the watch resumes", lambda: "after" in mirror.current)
+            shop.leases.keep_alive(lease)
+        del cluster.issuer.documents[JWKS]
+        cluster.node.stop()
+        cluster.node.start()
+        eventually("a failed fetch", lambda: "responded with 503" in cluster.node.log)
+        assert shop.users.me().user == "shop"
+    cluster.issuer.publish(KEY)
+
+
+def test_apply_waits_for_the_initial_users(tmp_path: Path) -> None:
+    """Otherwise a Job that ran early would make the nodes ignore AUTH_SETUP_DIR."""
+    node = NodeProcess(tmp_path)
+    try:
+        node.start()
+        run = CommandLine(node.url)
+        assert (
+            "no user root" in run("auth", "apply", "-", stdin=b"applications: {a: {}}", code=1).err
+        )
+        assert run("user", "list", "-o", "raw").out.strip() == ""
+    finally:
+        node.close()

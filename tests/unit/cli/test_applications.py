@@ -1,0 +1,59 @@
+"""The file of `kvorum auth apply`."""
+
+from pathlib import Path
+
+import pytest
+
+from kvorum.cli.applications import Application, parse_applications
+from kvorum.cli.errors import CommandFailed
+
+FILE = Path("apps.yaml")
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_an_application_gets_its_prefixes_and_their_locks(encoding: str) -> None:
+    text = (
+        "applications:\r\n"
+        "  shop: &shop {serviceAccount: shop/web, readWrite: [é/], read: [é/, b/], locks: true}\r\n"
+        "  next: {<<: *shop, serviceAccount: shop/next}\r\n"
+    )
+    found = parse_applications(text.encode(encoding), FILE)
+    assert found["shop"].oidc_role == "oidc:system:serviceaccount:shop:web"
+    assert found["next"].access_by_prefix == {
+        "é/": "both",
+        "b/": "read",
+        "_locks/%C3%A9%2F": "both",
+        "_elections/%C3%A9%2F": "both",
+    }
+
+
+def test_json_is_accepted() -> None:
+    found = parse_applications(b'{"applications":{"ci":{"subject":"repo:a/b"}}}', FILE)
+    assert found == {"ci": Application(subject="repo:a/b")}
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("", "write `applications: {}`"),
+        ("applications:", "write `applications: {}`"),
+        ("auth: {applications: {}}", "unknown field `auth`"),
+        ("applications:\n\ta: {}", "line 2"),
+        ("applications:\n  a: {}\n  a: {}", "line 3: a appears twice"),
+        ("applications: {}\n---\napplications: {}", "single document"),
+        ("applications: {a: {readwrite: [a/]}}", "'a': .*unknown field `readwrite`"),
+        ("applications: {a: {read: a/}}", "Expected `array`"),
+        ("applications: {a: {read: [a/*]}}", "not a pattern"),
+        ("applications: {a: {locks: true}}", "locks requires readWrite"),
+        ("applications: {a: {serviceAccount: web}}", "NAMESPACE/NAME"),
+        ("applications: {a: {serviceAccount: a/b, subject: c}}", "not both"),
+        (f"applications: {{a: {{subject: {'s' * 124}}}}}", "at most 128"),
+        ("applications: {a: {subject: s}, b: {subject: s}}", "'a' has the same"),
+        ("applications: {root: {}}", "administrator"),
+        ("applications: {'a:b': {}}", "a name has"),
+        ("applications: {\udce9: {}}", "not UTF-8"),
+    ],
+)
+def test_an_invalid_file_is_rejected_with_the_cause(text: str, reason: str) -> None:
+    with pytest.raises(CommandFailed, match=reason):
+        parse_applications(text.encode(errors="surrogateescape"), FILE)
