@@ -131,7 +131,7 @@ securityContext:
   capabilities:
     drop: [ALL]
 serviceAccount:
-  # -- Create a ServiceAccount. No token is mounted, because kvorum does not use the Kubernetes API.
+  # -- Create a ServiceAccount. It needs no permissions on Kubernetes objects.
   create: true
   # -- ServiceAccount name. Defaults to the full name, or to `default` if create is false.
   name: ""
@@ -290,13 +290,17 @@ networkPolicy:
     # authentication, any client of this port can act as a node.
     from: []
   egress:
-    # -- Allow egress only to the other pods, DNS, the trace collector and the object store.
+    # -- Allow egress only to the other pods, DNS, the trace collector, the OIDC issuer and the
+    # object store.
     enabled: true
     # -- Destinations of the trace collector. Empty allows any address. Port 4317 and the port in
     # the collector's URL are allowed.
     otlpTo: []
     # -- Destinations of the object store. Empty lets backups connect to any address.
     s3To: []
+    # -- Destinations of the OIDC issuer or Kubernetes API server, if applications log in with its
+    # tokens. Empty allows any address. Ports 443, 6443, 8443 and the issuer's are allowed.
+    oidcTo: []
     # -- Extra egress rules for nodes and Jobs, for example for a proxy or a credentials service.
     extra: []
 
@@ -439,6 +443,17 @@ auth:
   # backups) and prometheus (for the ServiceMonitor). If empty, Helm generates one and keeps it
   # across upgrades, which needs cluster access.
   existingSecret: ""
+  # -- Applications by user name. Each has readWrite and read (key prefixes), locks, and a
+  # credential: serviceAccount (NAMESPACE/NAME), subject (of auth.oidc.issuer) or existingSecret
+  # (with the key `password`). A Job applies them as root after every install and upgrade. `{}`
+  # removes all, and null runs no Job. See docs/how-to/connect-an-application.md.
+  applications: null
+    # shop: {serviceAccount: shop/web, readWrite: [shop/], read: [shared/], locks: true}
+  oidc:
+    # -- Audience that the applications' tokens must have.
+    audience: kvorum
+    # -- URL of an OIDC issuer. Empty uses this Kubernetes cluster's, through its API server.
+    issuer: ""
 
 # Backups ----------------------------------------------------------------------------------------
 
@@ -560,7 +575,7 @@ rollout:
     backoffLimit: 1
     # -- Extra arguments for `kvorum rollout after`.
     extraArgs: []
-  # -- Resources of both hooks.
+  # -- Resources of the hooks.
   resources:
     requests:
       cpu: 50m

@@ -51,6 +51,15 @@ CASES = {
     "continuous-backup": Case(
         {"backup.follow.enabled": True, "backup.encryptTo": ["age1example"]}, file="full"
     ),
+    "applications": Case(
+        {
+            "auth.enabled": True,
+            "auth.applications": {
+                "shop": {"serviceAccount": "shop/web", "readWrite": ["shop/"], "locks": True},
+                "1": {"existingSecret": "billing", "read": ["", "on", "1:30", "é: #/"]},
+            },
+        }
+    ),
     "etcd": Case({"etcd.enabled": True}),
     "tls": Case({"tls.mode": "generated", "etcd.enabled": True}, file="volume-backup"),
     "tls-optional": Case(

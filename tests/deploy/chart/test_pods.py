@@ -21,7 +21,9 @@ def test_every_pod_is_restricted(manifests: list[Manifest]) -> None:
         for container in containers(pod):
             _is_restricted(container)
         kinds = {kind for volume in spec["volumes"] for kind in volume if kind != "name"}
-        assert kinds <= {"emptyDir", "configMap", "secret", "persistentVolumeClaim"}, name
+        assert kinds <= {"emptyDir", "configMap", "secret", "projected", "persistentVolumeClaim"}, (
+            name
+        )
 
 
 def _is_restricted(container: dict[str, Any]) -> None:

@@ -70,7 +70,7 @@ The settings of all pods. They list the initial members, so they do not depend o
 {{- if .Values.etcd.enabled -}}
 {{- $_ := set $data "ETCD_ADDRESS" (printf "%s:2379" .Values.bindAddress) -}}
 {{- end -}}
-{{- $data = merge $data (include "kvorum.tlsData" . | fromYaml) -}}
+{{- $data = merge $data (include "kvorum.tlsData" . | fromYaml) (include "kvorum.oidcData" . | fromYaml) -}}
 {{- if .Values.auth.enabled -}}
 {{- $_ := set $data "AUTH_SETUP_DIR" (include "kvorum.usersDirectory" .) -}}
 {{- end -}}

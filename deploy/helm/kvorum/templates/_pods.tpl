@@ -101,10 +101,11 @@ httpGet:
 {{/*
 The spec of a pod that runs one kvorum command. Takes a dict: root, name (of the
 container), args, resources, and optionally endpoint (default: the client Service),
-restartPolicy, serviceAccountName, env, volumes and volumeMounts.
+user (default: jobs), restartPolicy, serviceAccountName, env, volumes and volumeMounts.
 */}}
 {{- define "kvorum.commandPod" -}}
 {{- $root := .root -}}
+{{- $login := list $root (.user | default "jobs") -}}
 restartPolicy: {{ .restartPolicy | default "Never" }}
 {{- with .serviceAccountName }}
 serviceAccountName: {{ . }}
@@ -128,7 +129,7 @@ containers:
       - name: KVORUM_KEY
         value: {{ include "kvorum.clientTlsDirectory" $root }}/tls.key
       {{- end }}
-      {{- with include "kvorum.jobsEnv" $root }}{{ . | nindent 6 }}{{ end }}
+      {{- with include "kvorum.jobsEnv" $login }}{{ . | nindent 6 }}{{ end }}
       {{- with .env }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
@@ -186,7 +187,7 @@ volumes:
   - {{ include "kvorum.clientTlsVolume" (list $root "tls.crt" "tls.key") | nindent 4 | trim }}
   {{- end }}
   {{- if $root.Values.auth.enabled }}
-  - {{ include "kvorum.jobsVolume" $root | nindent 4 | trim }}
+  - {{ include "kvorum.jobsVolume" $login | nindent 4 | trim }}
   {{- end }}
   {{- with .volumes }}
   {{- toYaml . | nindent 2 }}

@@ -9,27 +9,27 @@
 {{- .Values.auth.existingSecret | default (printf "%s-users" (include "kvorum.fullname" .)) -}}
 {{- end -}}
 
-{{/* The environment variables that authenticate a Job's kvorum command. */}}
+{{/* The environment variables that authenticate a Job's kvorum command. Takes (list $ user). */}}
 {{- define "kvorum.jobsEnv" -}}
-{{- if .Values.auth.enabled -}}
+{{- if (first .).Values.auth.enabled -}}
 - name: KVORUM_USER
-  value: jobs
+  value: {{ last . }}
 - name: KVORUM_PASSWORD_FILE
-  value: {{ include "kvorum.usersDirectory" . }}/jobs
+  value: {{ include "kvorum.usersDirectory" . }}/{{ last . }}
 {{- end -}}
 {{- end -}}
 
 {{/*
-The volume with only the jobs user's password. It is optional, because a pre-upgrade hook may run
-before the Secret exists.
+The volume with only one user's password. It is optional, because a pre-upgrade hook may run before
+the Secret exists. Takes (list $ user).
 */}}
 {{- define "kvorum.jobsVolume" -}}
 name: users
 secret:
-  secretName: {{ include "kvorum.usersSecret" . }}
+  secretName: {{ include "kvorum.usersSecret" (first .) }}
   optional: true
   defaultMode: 0440
   items:
-    - key: jobs
-      path: jobs
+    - key: {{ last . }}
+      path: {{ last . }}
 {{- end -}}

@@ -27,7 +27,7 @@ Checks of value combinations that the schema cannot express. All problems are re
 {{- $problems = append $problems (printf "clusterDomain would change the member addresses to %s from %s, and no node would start. To use another domain, install a new release from a backup" $pattern .members) }}
 {{- end }}
 {{- end }}
-{{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps" "kvorum.authorityProblems" }}
+{{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps" "kvorum.authorityProblems" "kvorum.applicationProblems" }}
 {{- $problems = concat $problems (include $found $ | fromYamlArray) }}
 {{- end }}
 

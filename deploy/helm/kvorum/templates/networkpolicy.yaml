@@ -59,6 +59,19 @@ spec:
       to:
         - podSelector:
             {{- include "kvorum.everyNode" . | nindent 12 }}
+    {{- if include "kvorum.oidcData" . | fromYaml }}
+    # The OIDC issuer. The API server's Service usually targets one of the first three ports.
+    - ports:
+        {{- $port := regexFind ":[0-9]+$" (urlParse (include "kvorum.oidcIssuer" .)).host | trimPrefix ":" }}
+        {{- range list "443" "6443" "8443" $port | compact | uniq }}
+        - port: {{ . }}
+          protocol: TCP
+        {{- end }}
+      {{- with $policy.egress.oidcTo }}
+      to:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- end }}
     {{- with get (.Values.config | default dict) "OTEL_EXPORTER_OTLP_ENDPOINT" }}
     # The trace collector.
     - ports:
@@ -90,7 +103,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In
-        values: [rollout, selftest, backup]
+        values: [rollout, selftest, backup, auth]
   policyTypes:
     - Ingress
     {{- if $policy.egress.enabled }}

@@ -174,6 +174,11 @@ spec:
               mountPath: {{ include "kvorum.usersDirectory" . }}
               readOnly: true
             {{- end }}
+            {{- if include "kvorum.usesApiServer" . }}
+            - name: oidc
+              mountPath: /etc/kvorum/oidc
+              readOnly: true
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -203,6 +208,9 @@ spec:
           secret:
             secretName: {{ include "kvorum.usersSecret" . }}
             defaultMode: 0440
+        {{- end }}
+        {{- if include "kvorum.usesApiServer" . }}
+        - {{ include "kvorum.oidcVolume" . | nindent 10 | trim }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

@@ -117,7 +117,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In
-        values: [rollout, selftest, backup]
+        values: [rollout, selftest, backup, auth]
   policyTypes:
     - Ingress
     - Egress

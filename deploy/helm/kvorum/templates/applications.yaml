@@ -1,0 +1,50 @@
+{{- if and .Values.auth.enabled (kindIs "map" .Values.auth.applications) }}
+{{- $name := printf "%s-applications" (include "kvorum.fullname" .) }}
+{{- $directory := "/etc/kvorum/applications" }}
+{{- $applications := include "kvorum.applications" . | fromYaml }}
+{{- $sources := list (dict "configMap" (dict "name" $name)) }}
+{{- range $user, $application := $applications }}
+{{- with $application.existingSecret }}
+{{- $path := printf "passwords/%s" $user }}
+{{- $sources = append $sources (dict "secret" (dict "name" . "items" (list (dict "key" "password" "path" $path)))) }}
+{{- $_ := set $application "passwordFile" $path }}
+{{- end }}
+{{- $_ := unset $application "existingSecret" }}
+{{- end }}
+# The input of `kvorum auth apply`. A Job of an earlier sync that is still retrying reads it too.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  {{- include "kvorum.metadata" (list . "auth") | nindent 2 }}
+data:
+  applications.yaml: |
+    {{- toYaml (dict "applications" $applications) | nindent 4 }}
+---
+# This Job may start before the nodes have a leader or users, so it waits and is retried.
+{{- $pod := dict "name" "auth" "user" "root" "resources" .Values.rollout.resources "serviceAccountName" (include "kvorum.serviceAccountName" .) }}
+{{- $_ := set $pod "args" (list "auth" "apply" (printf "%s/applications.yaml" $directory) "--timeout" "120s") }}
+{{- $_ := set $pod "volumes" (list (dict "name" "applications" "projected" (dict "defaultMode" 0440 "sources" $sources))) }}
+{{- $_ := set $pod "volumeMounts" (list (dict "name" "applications" "mountPath" $directory "readOnly" true)) }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- /* `kubectl apply` runs a Job again only under a new name. */}}
+  name: {{ include "kvorum.fullname" . }}-auth-{{ randAlphaNum 5 | lower }}
+  {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade,post-rollback" "helm.sh/hook-weight" "10" "helm.sh/hook-delete-policy" "hook-succeeded" }}
+  {{- include "kvorum.metadata" (list . "auth" $hook) | nindent 2 }}
+spec:
+  backoffLimit: 6
+  ttlSecondsAfterFinished: {{ .Values.ttlSecondsAfterFinished | default 86400 | int }}
+  activeDeadlineSeconds: 900
+  template:
+    metadata:
+      labels:
+        {{- include "kvorum.jobPodLabels" (list . "auth") | nindent 8 }}
+      {{- with .Values.jobPodAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      {{- include "kvorum.commandPod" (set $pod "root" .) | nindent 6 }}
+{{- end }}
