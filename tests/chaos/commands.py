@@ -23,8 +23,8 @@ def run(*command: str, stdin: str = "") -> str:
     """Run a command and return its output. Raises :class:`CommandFailed`."""
     done = subprocess.run(command, input=stdin, capture_output=True, text=True, check=False)
     if done.returncode != 0:
-        said = (done.stderr or done.stdout).strip()
-        raise CommandFailed(f"{' '.join(command)}: exit code {done.returncode}: {said}")
+        output = (done.stderr or done.stdout).strip()
+        raise CommandFailed(f"{' '.join(command)}: exit code {done.returncode}: {output}")
     return done.stdout
 
 

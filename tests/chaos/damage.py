@@ -121,10 +121,10 @@ async def _refuses(arena: Arena, node: int) -> bool:
 
 
 def _explained(arena: Arena, node: int) -> None:
-    said = arena.processes.said(node)
+    output = arena.processes.said(node)
     data = re.escape(str(arena.processes.data(node)))
-    assert re.search(rf"cannot start: .*{data}", said), f"node {node} refused unclearly: {said}"
-    assert "Traceback" not in said, f"node {node} refused with a traceback: {said}"
+    assert re.search(rf"cannot start: .*{data}", output), f"node {node} refused unclearly: {output}"
+    assert "Traceback" not in output, f"node {node} refused with a traceback: {output}"
 
 
 DAMAGED_FILES = Scenario(

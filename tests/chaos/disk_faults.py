@@ -66,9 +66,9 @@ async def stops_for(arena: Arena, node: int, why: str) -> None:
     """Assert that the node exits with an error that names ``why`` and its data directory."""
     code = await arena.processes.exit_code(node, within_s=60)
     assert code > 0, f"node {node} ended with {code}"
-    said = arena.processes.last_words(node)
-    assert why in said, f"node {node} ended without saying {why!r}: {said}"
-    assert str(arena.processes.data(node)) in said, f"node {node} does not say where: {said}"
+    output = arena.processes.last_words(node)
+    assert why in output, f"node {node} ended without saying {why!r}: {output}"
+    assert str(arena.processes.data(node)) in output, f"node {node} does not say where: {output}"
 
 
 async def _starts_or_explains(arena: Arena, node: int, why: str) -> None:

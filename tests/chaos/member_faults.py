@@ -21,10 +21,10 @@ Members = Mapping[str, Member]
 async def members(arena: Arena, node: int) -> Members:
     """Return the members that ``node`` lists, by address, or {} if it does not respond."""
     try:
-        answer = await arena.processes.rest.ask(node, "GET", "/cluster/members")
+        response = await arena.processes.rest.ask(node, "GET", "/cluster/members")
     except (NotSent, Broken):
         return {}
-    return {member["address"]: member for member in answer.body.get("members", ())}
+    return {member["address"]: member for member in response.body.get("members", ())}
 
 
 async def change(
@@ -47,10 +47,10 @@ async def change(
     async def changed() -> bool:
         node = next(nodes)
         try:
-            answer: Answer | None = await arena.processes.rest.ask(node, method, path, body)
+            response: Answer | None = await arena.processes.rest.ask(node, method, path, body)
         except (NotSent, Broken):
-            answer = None
-        assert answer is None or answer.status < 500 or answer.status in {503, 504}, answer
+            response = None
+        assert response is None or response.status < 500 or response.status in {503, 504}, response
         return done(await members(arena, await arena.processes.leader(staying)))
 
     await eventually(what, changed)
@@ -166,8 +166,8 @@ async def hand_over(arena: Arena, target: int) -> None:
     arena.faults["transfer of leadership"] += 1
     asked = arena.random.choice(arena.processes.places.nodes)
     body = {"target": f"Node-{target}"}
-    answer = await arena.processes.rest.ask(asked, "POST", "/cluster/transfer", body)
-    assert answer.status == 200, f"transfer to {target}: {answer}"
+    response = await arena.processes.rest.ask(asked, "POST", "/cluster/transfer", body)
+    assert response.status == 200, f"transfer to {target}: {response}"
     assert await arena.leader() == target
 
 
@@ -218,15 +218,15 @@ async def snapshots_taken(arena: Arena) -> None:
 
 async def _log_index(arena: Arena, name: str) -> int:
     leader = await arena.leader()
-    answer = await arena.processes.rest.ask(leader, "GET", "/cluster/log?limit=1")
-    return int(answer.body[name])
+    response = await arena.processes.rest.ask(leader, "GET", "/cluster/log?limit=1")
+    return int(response.body[name])
 
 
 async def answers_at_all(arena: Arena, node: int) -> None:
-    async def answered() -> bool:
+    async def responded() -> bool:
         return await arena.processes.info(node) is not None
 
-    await eventually(f"node {node} answers", answered)
+    await eventually(f"node {node} answers", responded)
 
 
 MEMBERSHIP = Scenario(

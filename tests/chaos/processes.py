@@ -238,10 +238,10 @@ class Processes:
     async def metric(self, node: int, name: str) -> float:
         """Return a metric summed over its labels, or 0 if it is missing or the request fails."""
         try:
-            answer = await self.rest.ask(node, "GET", "/metrics", timeout_s=2.0)
+            response = await self.rest.ask(node, "GET", "/metrics", timeout_s=2.0)
         except (NotSent, Broken):
             return 0.0
-        lines = re.findall(rf"^{name}(?:{{[^}}]*}})? (\S+)$", answer.text, re.MULTILINE)
+        lines = re.findall(rf"^{name}(?:{{[^}}]*}})? (\S+)$", response.text, re.MULTILINE)
         return sum(map(float, lines))
 
     # --- queries -----------------------------------------------------------------------
@@ -249,10 +249,10 @@ class Processes:
     async def info(self, node: int) -> Mapping[str, Any] | None:
         """Return the body of ``/cluster/info``, or None if the request fails."""
         try:
-            answer = await self.rest.ask(node, "GET", "/cluster/info", timeout_s=1.0)
+            response = await self.rest.ask(node, "GET", "/cluster/info", timeout_s=1.0)
         except (NotSent, Broken):
             return None
-        return answer.body if answer.status == 200 else None
+        return response.body if response.status == 200 else None
 
     async def leader(self, nodes: Collection[int] = (), *, within_s: float = 40.0) -> int:
         """Wait until ``nodes`` (default: all running) agree on a term and a leader among them."""
@@ -286,7 +286,7 @@ class Processes:
         """Query ``/readyz``. Fail if any node has exited unexpectedly, since waiting is futile."""
         assert not self.surprises(), self.surprises()
         try:
-            answer = await self.rest.ask(node, "GET", "/readyz", timeout_s=1.0)
+            response = await self.rest.ask(node, "GET", "/readyz", timeout_s=1.0)
         except (NotSent, Broken):
             return False
-        return answer.status == 200
+        return response.status == 200

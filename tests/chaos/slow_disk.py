@@ -111,9 +111,9 @@ class SlowDisk:
 
     def _decision(self) -> int:
         """Wait for the configured delay and return the errno to inject, or 0."""
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         with self._changed:
-            while (left_s := began_s + self._delay_s - time.monotonic()) > 0:
+            while (left_s := start_s + self._delay_s - time.monotonic()) > 0:
                 self._changed.wait(left_s)
             return self._error
 
@@ -137,5 +137,7 @@ def why_no_slow_disk() -> str:
             text=True,
         )
         disk.start()
-        said = trial.communicate()[1]
-    return "" if "Input/output error" in said else said.strip().rpartition("\n")[2] or "no effect"
+        output = trial.communicate()[1]
+    return (
+        "" if "Input/output error" in output else output.strip().rpartition("\n")[2] or "no effect"
+    )

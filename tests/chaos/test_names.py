@@ -83,9 +83,9 @@ def server(nodes: NamedNodes) -> Iterator[NameServer]:
 def is_active(nodes: NamedNodes, number: int, among: Sequence[int] = (0, 1)) -> bool:
     """Return whether the leader reports the node as active. False if no leader is in ``among``."""
     for each in among:
-        answer = httpx.get(f"{nodes.url(each)}/cluster/members", timeout=10, verify=NO_TLS).json()
-        if answer["isLeader"]:
-            named = [m for m in answer["members"] if m["name"] == f"kv-{number}"]
+        response = httpx.get(f"{nodes.url(each)}/cluster/members", timeout=10, verify=NO_TLS).json()
+        if response["isLeader"]:
+            named = [m for m in response["members"] if m["name"] == f"kv-{number}"]
             return bool(named and named[0]["active"])
     return False
 

@@ -32,19 +32,19 @@ async def ask_until_answered(
     body: object = None,
     request_id: str = "",
 ) -> Answer:
-    async def answered() -> Answer | None:
+    async def responded() -> Answer | None:
         try:
-            answer = await rest.ask(node, method, path, body, request_id=request_id)
+            response = await rest.ask(node, method, path, body, request_id=request_id)
         except (NotSent, Broken):
             return None
-        return answer if answer.status in {200, 404} else None
+        return response if response.status in {200, 404} else None
 
-    return await eventually(f"node {node} answers {method} {path}", answered)
+    return await eventually(f"node {node} answers {method} {path}", responded)
 
 
 async def barrier(rest: RestClient, name: str) -> int:
     """Write a marker key and return its revision, which separates earlier from later writes."""
-    answer = await ask_until_answered(
+    response = await ask_until_answered(
         rest,
         NODES[0],
         "PUT",
@@ -52,7 +52,7 @@ async def barrier(rest: RestClient, name: str) -> int:
         body={"value": 0},
         request_id=f"barrier-{name}",
     )
-    return int(answer.body["revision"])
+    return int(response.body["revision"])
 
 
 async def violations(workload: Workload, rest: RestClient, *, first: int, last: int) -> list[str]:
@@ -82,8 +82,8 @@ async def _resolve(calls: Sequence[Call], rest: RestClient, nodes: Sequence[int]
         if not call.is_write or call.outcome.is_definite:
             continue
         node = nodes[number % len(nodes)]
-        answer = await ask_until_answered(rest, node, "GET", f"/command/{call.request_id}")
-        info = answer.body["info"]
+        response = await ask_until_answered(rest, node, "GET", f"/command/{call.request_id}")
+        info = response.body["info"]
         if not info["found"]:
             call.outcome = Outcome.FAILED
             continue
@@ -102,9 +102,9 @@ async def _read_everywhere(
     for key in dict.fromkeys(call.key for call in calls):
         for node in nodes:
             read = Call(f"final-{node}", key, Kind.GET, (), "", loop.time())
-            answer = await ask_until_answered(rest, node, "GET", f"/key/{key}")
-            read.end, read.outcome = loop.time(), outcome_of(answer)
-            read.value, read.revision = answer.body.get("value"), answer.body.get("revision")
+            response = await ask_until_answered(rest, node, "GET", f"/key/{key}")
+            read.end, read.outcome = loop.time(), outcome_of(response)
+            read.value, read.revision = response.body.get("value"), response.body.get("revision")
             finals.append(read)
     return finals
 

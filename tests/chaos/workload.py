@@ -166,21 +166,21 @@ class _Client:
             self._ask(rest, node, call)
             for rest, node in zip((self._rest, self._second), nodes, strict=True)
         ]
-        answers = await asyncio.gather(*asked)
+        responses = await asyncio.gather(*asked)
         definite = {
-            (outcome_of(answer), answer.body.get("revision"))
-            for answer in answers
-            if isinstance(answer, Answer) and outcome_of(answer).is_definite
+            (outcome_of(response), response.body.get("revision"))
+            for response in responses
+            if isinstance(response, Answer) and outcome_of(response).is_definite
         }
         if len(definite) > 1:
-            self._workload.contradictions.append(f"{call}: two answers to one request: {answers}")
-        outcomes = [self._learn(call, answer) for answer in answers]
+            self._workload.contradictions.append(f"{call}: two answers to one request: {responses}")
+        outcomes = [self._learn(call, response) for response in responses]
         best = (Outcome.OK, Outcome.MISSING, Outcome.MISMATCH, Outcome.UNKNOWN, Outcome.FAILED)
         return next(outcome for outcome in best if outcome in outcomes)
 
     async def _ask(self, rest: RestClient, node: int, call: Call) -> Answer | Outcome:
         try:
-            answer = await rest.ask(
+            response = await rest.ask(
                 node,
                 METHODS[call.kind],
                 f"/key/{call.key}",
@@ -194,9 +194,9 @@ class _Client:
         except Broken:
             self._avoid(node)
             return Outcome.UNKNOWN
-        if not outcome_of(answer).is_definite:
+        if not outcome_of(response).is_definite:
             self._avoid(node)
-        return answer
+        return response
 
     @staticmethod
     def _learn(call: Call, answer: Answer | Outcome) -> Outcome:

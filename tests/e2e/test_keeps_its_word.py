@@ -31,11 +31,11 @@ def put_until_acknowledged(cluster: ShippedCluster, key: str, value: object) -> 
 
     def acknowledged() -> bool:
         node = random.choice(cluster.running)
-        answer = cluster.put(node, key, value, request_id=request_id)
-        if answer is None:
+        response = cluster.put(node, key, value, request_id=request_id)
+        if response is None:
             return False
-        assert answer.status_code in (200, 429, 503, 504), answer.text
-        return answer.status_code == 200
+        assert response.status_code in (200, 429, 503, 504), response.text
+        return response.status_code == 200
 
     eventually(f"{key} is acknowledged", acknowledged)
 
@@ -84,16 +84,16 @@ def test_five_nodes_tolerate_two_failures_and_reject_writes_after_three(
     left = list(cluster.running)
 
     def refuses() -> bool:
-        answers = [cluster.put(node, "lost", 1) for node in left]
-        return all(answer is not None and answer.status_code == 503 for answer in answers)
+        responses = [cluster.put(node, "lost", 1) for node in left]
+        return all(response is not None and response.status_code == 503 for response in responses)
 
     eventually("both remaining nodes refuse writes", refuses)
     for node in left:
-        answer = cluster.put(node, "refused", 1)
-        assert answer is not None
-        assert answer.status_code == 503
-        assert answer.headers["Retry-After"]
-        problem = answer.json()
+        response = cluster.put(node, "refused", 1)
+        assert response is not None
+        assert response.status_code == 503
+        assert response.headers["Retry-After"]
+        problem = response.json()
         assert problem["leaderId"] == ""
         assert "no leader" in problem["error"]
         read = cluster.get(node, "quorum/0")
@@ -169,9 +169,9 @@ def test_a_stale_follower_rejoins_without_deposing_the_leader(cluster: ShippedCl
 
 
 def put_through(cluster: ShippedCluster, node: int, key: str, value: object) -> None:
-    answer = cluster.put(node, key, value)
-    assert answer is not None
-    assert answer.status_code == 200, answer.text
+    response = cluster.put(node, key, value)
+    assert response is not None
+    assert response.status_code == 200, response.text
 
 
 def test_a_paused_leader_does_not_serve_old_values(cluster: ShippedCluster) -> None:
@@ -184,11 +184,11 @@ def test_a_paused_leader_does_not_serve_old_values(cluster: ShippedCluster) -> N
     put_through(cluster, others[0], "pause", "new")
     cluster[old_leader].process.send_signal(signal.SIGCONT)
 
-    def answered() -> httpx.Response | None:
-        answer = cluster.get(old_leader, "pause")
-        return answer if answer.status_code == 200 else None
+    def responded() -> httpx.Response | None:
+        response = cluster.get(old_leader, "pause")
+        return response if response.status_code == 200 else None
 
-    assert eventually("the paused node answers", answered).json()["value"] == "new"
+    assert eventually("the paused node answers", responded).json()["value"] == "new"
 
 
 def test_sigterm_stops_a_node_without_a_traceback(cluster: ShippedCluster) -> None:
@@ -196,7 +196,7 @@ def test_sigterm_stops_a_node_without_a_traceback(cluster: ShippedCluster) -> No
     for node in (leader, next(node for node in NODES if node != leader)):
         before = len(cluster[node].full_log)
         assert cluster[node].stop() == 0
-        said = cluster[node].full_log[before:]
-        assert '"message":"stopped"' in said
-        assert "Traceback" not in said
-        assert '"level":"error"' not in said
+        output = cluster[node].full_log[before:]
+        assert '"message":"stopped"' in output
+        assert "Traceback" not in output
+        assert '"level":"error"' not in output

@@ -48,15 +48,15 @@ class Search:
 
     def run(self) -> Result:
         """Search until all states are visited, a property is violated, or the time is up."""
-        result, begin = self._result, 0
+        result, start = self._result, 0
         self._seen.add(self._world.name(self._states[0]))
-        while begin < len(self._states) and not result.violation:
+        while start < len(self._states) and not result.violation:
             end = len(self._states)
-            if not self._expand(begin, end):
+            if not self._expand(start, end):
                 break
             result.depth += len(self._states) > end
-            begin = end
-        result.complete = begin == len(self._states)
+            start = end
+        result.complete = start == len(self._states)
         result.states = len(self._states)
         result.seconds = monotonic() - self._started
         return result

@@ -75,8 +75,8 @@ class _Leader:
         if not self._answers:
             return
         at = self._random.randrange(len(self._answers))
-        answer = self._answers[at] if self._random.random() < 0.2 else self._answers.pop(at)
-        self._bench.reads.on_read_state(answer)
+        response = self._answers[at] if self._random.random() < 0.2 else self._answers.pop(at)
+        self._bench.reads.on_read_state(response)
         self._serve()
 
     def _wait(self) -> None:

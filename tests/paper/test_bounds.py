@@ -52,14 +52,14 @@ def test_a_large_append_is_saved_in_parts_and_acknowledged_once() -> None:
     """§3.8: the acknowledgement waits for the part that holds the last entry."""
     core = make_core(save_bytes_max=2 * (ENTRY_OVERHEAD_BYTES + 4))
     core.step(append_entries(2, 1, 1, 1, term=1, prev=eid(0, 0)))
-    parts, told = [], []
+    parts, reported = [], []
     while (save := (ready := core.ready()).save) is not None:
-        told.append(len(save.messages))
+        reported.append(len(save.messages))
         parts.append([entry.index for entry in save.entries])
         core.advance(save)
     assert len(parts) > 1
     assert [index for part in parts for index in part] == [1, 2, 3]
-    assert told == [0] * (len(parts) - 1) + [1]
+    assert reported == [0] * (len(parts) - 1) + [1]
     [told_last] = ready.messages
     assert isinstance(told_last, AppendResponse)
     assert told_last.match == 3

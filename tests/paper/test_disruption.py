@@ -31,20 +31,20 @@ def test_a_vote_is_rejected_while_a_leader_is_alive(pre: bool) -> None:
     feed(core, append_entries(2, 1, term=1))
     for _ in range(ELECTION_TICKS_MIN - 1):
         core.tick()
-    [answer] = feed(core, vote_request(3, term=2, last=eid(1, 9), pre=pre)).of(VoteResponse)
-    assert (answer.granted, answer.term, core.state.term) == (False, 1, 1)
+    [response] = feed(core, vote_request(3, term=2, last=eid(1, 9), pre=pre)).of(VoteResponse)
+    assert (response.granted, response.term, core.state.term) == (False, 1, 1)
 
     core.tick()  # The leader has now been silent for the minimum timeout.
-    [answer] = feed(core, vote_request(3, term=2, last=eid(1, 9), pre=pre)).of(VoteResponse)
-    assert (answer.granted, answer.term) == (True, 2)
+    [response] = feed(core, vote_request(3, term=2, last=eid(1, 9), pre=pre)).of(VoteResponse)
+    assert (response.granted, response.term) == (True, 2)
 
 
 @pytest.mark.parametrize("pre", [False, True])
 def test_a_leader_is_not_deposed_by_a_vote_request(pre: bool) -> None:
     """§4.2.3: a leader with a quorum counts itself as a live leader."""
     leader = make_leader(term=1)
-    [answer] = feed(leader, vote_request(3, term=9, last=eid(9, 9), pre=pre)).of(VoteResponse)
-    assert (answer.granted, answer.term) == (False, 1)
+    [response] = feed(leader, vote_request(3, term=9, last=eid(9, 9), pre=pre)).of(VoteResponse)
+    assert (response.granted, response.term) == (False, 1)
     assert leader.state.role is Role.LEADER
 
 
@@ -57,8 +57,8 @@ def test_pre_vote_changes_nothing() -> None:
     assert {(r.term, r.pre) for r in out.of(RequestVote)} == {(5, True)}
 
     answered = feed(asked, out.of(RequestVote)[0])
-    [answer] = answered.of(VoteResponse)
-    assert (answer.granted, answer.pre, answer.term) == (True, True, 5)
+    [response] = answered.of(VoteResponse)
+    assert (response.granted, response.pre, response.term) == (True, True, 5)
     assert (asked.state.term, asked.state.vote, answered.saves) == (4, None, [])
 
 
@@ -117,9 +117,9 @@ def test_a_rejected_pre_vote_teaches_the_current_term() -> None:
     behind, ahead = make_core(1, term=2, log=log_of(1)), make_core(2, term=7)
     time_out(behind)
     question = next(r for r in drain(behind).of(RequestVote) if r.to == "2")
-    [answer] = feed(ahead, question).of(VoteResponse)
-    assert (answer.granted, answer.term) == (False, 7)
-    feed(behind, answer)
+    [response] = feed(ahead, question).of(VoteResponse)
+    assert (response.granted, response.term) == (False, 7)
+    feed(behind, response)
     assert (behind.state.term, behind.state.role) == (7, Role.FOLLOWER)
 
 
@@ -172,12 +172,12 @@ def test_a_leader_without_a_majority_steps_down() -> None:
     assert "silent" in stepped_down.reason
 
 
-@pytest.mark.parametrize("answer", [ack(3, term=1, match=0), refusal(3, term=1, rejected=9)])
-def test_any_response_from_a_majority_keeps_a_leader(answer: AppendResponse) -> None:
+@pytest.mark.parametrize("response", [ack(3, term=1, match=0), refusal(3, term=1, rejected=9)])
+def test_any_response_from_a_majority_keeps_a_leader(response: AppendResponse) -> None:
     """§6.2: a follower that rejects an append is still alive."""
     leader = make_leader(voters=5)
     for _ in range(5 * ELECTION_TICKS_MAX):
-        feed(leader, ack(2, term=1, match=1), answer)
+        feed(leader, ack(2, term=1, match=1), response)
         leader.tick()
     assert leader.state.role is Role.LEADER
 

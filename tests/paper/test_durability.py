@@ -57,9 +57,9 @@ def test_entries_are_acknowledged_only_when_durable() -> None:
     assert ready.save is not None
     assert len(ready.save.entries) == 2
     core.advance(ready.save)
-    [answer] = core.ready().messages
-    assert isinstance(answer, AppendResponse)
-    assert (answer.success, answer.match) == (True, 2)
+    [response] = core.ready().messages
+    assert isinstance(response, AppendResponse)
+    assert (response.success, response.match) == (True, 2)
 
 
 def test_acks_wait_for_the_save_that_holds_their_entries() -> None:
@@ -83,8 +83,8 @@ def test_one_ack_covers_the_earlier_ones_of_the_same_save() -> None:
     core.step(append_entries(2, 1, term=1))
     core.step(append_entries(2, 1, term=1, prev=eid(1, 1), read_round=1))
     core.step(append_entries(2, 1, term=1, prev=eid(1, 2), read_round=1))
-    answers = drain(core).of(AppendResponse)
-    assert [(a.match, a.round) for a in answers] == [(3, 1)]
+    responses = drain(core).of(AppendResponse)
+    assert [(a.match, a.round) for a in responses] == [(3, 1)]
 
 
 def test_rejections_and_acks_of_other_terms_are_not_coalesced() -> None:
@@ -93,8 +93,8 @@ def test_rejections_and_acks_of_other_terms_are_not_coalesced() -> None:
     core.step(append_entries(2, 1, term=1))
     core.step(append_entries(2, 1, term=1, prev=eid(1, 9)))
     core.step(append_entries(3, 2, term=2, prev=eid(1, 1)))
-    answers = drain(core).of(AppendResponse)
-    assert [(a.to, a.term, a.success) for a in answers] == [
+    responses = drain(core).of(AppendResponse)
+    assert [(a.to, a.term, a.success) for a in responses] == [
         ("2", 1, False),  # a rejection does not wait for the sync
         ("2", 1, True),
         ("3", 2, True),
@@ -107,16 +107,16 @@ def test_a_heartbeat_is_acknowledged_at_once_with_the_durable_index() -> None:
     core.step(append_entries(2, 1, term=1, prev=eid(1, 1)))
     assert core.ready().save is not None
     core.step(append_entries(2, term=1, prev=eid(1, 2), read_round=3))
-    [answer] = core.ready().messages
-    assert isinstance(answer, AppendResponse)
-    assert (answer.success, answer.match, answer.round) == (True, 1, 3)
+    [response] = core.ready().messages
+    assert isinstance(response, AppendResponse)
+    assert (response.success, response.match, response.round) == (True, 1, 3)
 
 
 def test_a_heartbeat_ack_does_not_exceed_its_prev_index() -> None:
     """§3.5: entries after ``prev`` may conflict with this leader's log."""
     core = make_core(term=2, log=log_of(1, 1, 2, 2))
-    [answer] = feed(core, append_entries(2, term=3, prev=eid(1, 2))).of(AppendResponse)
-    assert answer.match == 2
+    [response] = feed(core, append_entries(2, term=3, prev=eid(1, 2))).of(AppendResponse)
+    assert response.match == 2
 
 
 def test_a_response_in_a_new_term_waits_until_the_term_is_durable() -> None:

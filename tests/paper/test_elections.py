@@ -49,27 +49,27 @@ def test_election_safety() -> None:
 def test_one_vote_in_a_term() -> None:
     """§3.4: first come, first served; the same candidate may ask again."""
     core = make_core()
-    answers = feed(
+    responses = feed(
         core,
         vote_request(2, term=1),
         vote_request(3, term=1),
         vote_request(2, term=1),
     ).of(VoteResponse)
-    assert [(a.to, a.granted) for a in answers] == [("2", True), ("3", False), ("2", True)]
+    assert [(a.to, a.granted) for a in responses] == [("2", True), ("3", False), ("2", True)]
 
 
 def test_a_restart_does_not_forget_the_vote() -> None:
     """§3.8: the vote of the current term is persistent."""
     core = make_core(term=4, vote=2)
-    answers = feed(core, vote_request(3, term=4), vote_request(2, term=4)).of(VoteResponse)
-    assert [a.granted for a in answers] == [False, True]
+    responses = feed(core, vote_request(3, term=4), vote_request(2, term=4)).of(VoteResponse)
+    assert [a.granted for a in responses] == [False, True]
 
 
 def test_a_new_term_gives_a_new_vote() -> None:
     """§3.4: one vote per *term*."""
     core = make_core(term=4, vote=2)
-    [answer] = feed(core, vote_request(3, term=5)).of(VoteResponse)
-    assert (answer.granted, answer.term) == (True, 5)
+    [response] = feed(core, vote_request(3, term=5)).of(VoteResponse)
+    assert (response.granted, response.term) == (True, 5)
 
 
 @pytest.mark.parametrize(
@@ -89,15 +89,15 @@ def test_a_new_term_gives_a_new_vote() -> None:
 def test_up_to_date_check(candidate: EntryId, granted: bool, pre: bool) -> None:
     """§3.6.1: the later last term wins, then the longer log. Pre-votes use the same rule (§9.6)."""
     core = make_core(term=3, log=log_of(1, 2, 2))
-    [answer] = feed(core, vote_request(2, term=4, last=candidate, pre=pre)).of(VoteResponse)
-    assert answer.granted is granted
+    [response] = feed(core, vote_request(2, term=4, last=candidate, pre=pre)).of(VoteResponse)
+    assert response.granted is granted
 
 
 def test_a_rejected_candidate_still_brings_its_term() -> None:
     """§3.3: a later term is adopted whether or not the vote is granted."""
     core = make_core(term=3, log=log_of(1, 2, 2))
-    [answer] = feed(core, vote_request(2, term=9, last=eid(1, 1))).of(VoteResponse)
-    assert (answer.granted, answer.term, core.state.term) == (False, 9, 9)
+    [response] = feed(core, vote_request(2, term=9, last=eid(1, 1))).of(VoteResponse)
+    assert (response.granted, response.term, core.state.term) == (False, 9, 9)
     assert core.state.vote is None
 
 
@@ -337,8 +337,8 @@ def test_granting_a_vote_restarts_the_timer(term: int) -> None:
     core = make_core(term=1)
     for _ in range(ELECTION_TICKS_MAX - 1):
         core.tick()
-    [answer] = feed(core, vote_request(2, term=term)).of(VoteResponse)
-    assert answer.granted
+    [response] = feed(core, vote_request(2, term=term)).of(VoteResponse)
+    assert response.granted
     for _ in range(ELECTION_TICKS_MAX - 1):
         core.tick()
     assert core.state.role is Role.FOLLOWER
@@ -373,10 +373,10 @@ def test_a_campaign_has_a_whole_timeout() -> None:
 def test_a_later_term_is_adopted(leading: bool) -> None:
     """§3.3: candidates and leaders whose term is out of date step down."""
     core = make_leader(term=2) if leading else make_core(term=2, vote=1)
-    told = feed(core, refusal(2, term=7, rejected=0))
+    out = feed(core, refusal(2, term=7, rejected=0))
     assert (core.state.role, core.state.term, core.state.vote) == (Role.FOLLOWER, 7, None)
     assert core.state.leader is None
-    assert bool(told.told(EventKind.STEP_DOWN)) is leading
+    assert bool(out.told(EventKind.STEP_DOWN)) is leading
 
 
 def test_a_stale_term_is_rejected_with_the_current_one() -> None:
@@ -392,8 +392,8 @@ def test_a_stale_term_is_rejected_with_the_current_one() -> None:
 def test_a_leader_rejects_a_candidate_of_its_own_term() -> None:
     """§3.4: it voted for itself."""
     leader = make_leader(term=3)
-    [answer] = feed(leader, vote_request(2, term=3, last=eid(9, 9))).of(VoteResponse)
-    assert not answer.granted
+    [response] = feed(leader, vote_request(2, term=3, last=eid(9, 9))).of(VoteResponse)
+    assert not response.granted
     assert leader.state.role is Role.LEADER
 
 
@@ -425,8 +425,8 @@ def test_a_deposed_leader_can_be_elected_again() -> None:
 def test_a_non_member_can_get_a_vote_but_its_own_does_not_count() -> None:
     """§4.1: a candidate may have a newer membership, but only votes of known voters count."""
     core = make_core()
-    [answer] = feed(core, vote_request(9, term=5)).of(VoteResponse)
-    assert answer.granted
+    [response] = feed(core, vote_request(9, term=5)).of(VoteResponse)
+    assert response.granted
     time_out(core)
     drain(core)
     feed(core, vote_answer(node_id(9), core, term=6, granted=True, pre=True))

@@ -80,8 +80,8 @@ def test_a_node_with_empty_state_rejects_candidates_that_have_a_log() -> None:
     for pre in (True, False):
         core = make_core(voters=3)
         ask = RequestVote(to=core.state.node, sender=node_id(2), term=Term(5), last=eid(4, 9))
-        [answer] = feed(core, replace(ask, pre=pre)).of(VoteResponse)
-        assert not answer.granted
+        [response] = feed(core, replace(ask, pre=pre)).of(VoteResponse)
+        assert not response.granted
         assert core.state.term == 0, "it does not count as having a past by that"
 
 
@@ -91,20 +91,20 @@ def test_an_empty_node_can_vote_after_learning_a_term_from_its_pre_vote() -> Non
     own, other = core.state.node, node_id(2)
     feed(core, VoteResponse(to=own, sender=other, term=Term(5), granted=False, pre=True))
     ask = RequestVote(to=own, sender=other, term=Term(6), last=eid(4, 9))
-    [answer] = feed(core, ask).of(VoteResponse)
-    assert answer.granted
+    [response] = feed(core, ask).of(VoteResponse)
+    assert response.granted
 
 
 def test_empty_nodes_elect_each_other() -> None:
     core = make_core(voters=3)
     ask = RequestVote(to=core.state.node, sender=node_id(2), term=Term(1), last=ORIGIN)
-    [answer] = feed(core, ask).of(VoteResponse)
-    assert answer.granted
+    [response] = feed(core, ask).of(VoteResponse)
+    assert response.granted
 
 
 def test_a_node_with_a_term_but_no_log_votes_for_a_longer_log() -> None:
     """Otherwise a cluster in which few nodes got the first entry might never elect a leader."""
     core = make_core(voters=3, term=1)
     ask = RequestVote(to=core.state.node, sender=node_id(2), term=Term(2), last=eid(1, 1))
-    [answer] = feed(core, ask).of(VoteResponse)
-    assert answer.granted
+    [response] = feed(core, ask).of(VoteResponse)
+    assert response.granted

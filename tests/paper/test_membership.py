@@ -270,11 +270,11 @@ def test_one_change_at_a_time() -> None:
     """§4.3: the next one waits until the final membership is committed."""
     leader = leader_of(voters_up_to(3), 2)
     propose(leader, Remove(node_id(3)))
-    refusals = []
+    rejections = []
     for match in (2, 3):
-        refusals.append(propose(leader, AddLearner("5"))[0].refusal)
+        rejections.append(propose(leader, AddLearner("5"))[0].refusal)
         feed(leader, ack(2, term=1, match=match))
-    assert ["in progress" in refusal for refusal in refusals] == [True, True]
+    assert ["in progress" in rejection for rejection in rejections] == [True, True]
     assert propose(leader, AddLearner("5"))[0].entry is not None
 
 
@@ -349,14 +349,14 @@ def test_a_follower_forwards_a_change_and_receives_its_rejection() -> None:
 def test_proposals_and_reads_from_non_members_are_rejected() -> None:
     """A removed node gets a definite rejection, so its requests can be retried elsewhere."""
     leader = leader_of(voters_up_to(3), 2)
-    me, stranger, term, ticket = node_id(1), node_id(9), Term(1), Ticket(5)
+    me, outsider, term, ticket = node_id(1), node_id(9), Term(1), Ticket(5)
     out = feed(
         leader,
-        Propose(to=me, sender=stranger, term=term, ticket=ticket, data=b"x"),
-        ReadIndex(to=me, sender=stranger, term=term, ticket=ticket),
+        Propose(to=me, sender=outsider, term=term, ticket=ticket, data=b"x"),
+        ReadIndex(to=me, sender=outsider, term=term, ticket=ticket),
     )
-    assert [answer.entry for answer in out.of(ProposeResponse)] == [None]
-    assert [answer.index for answer in out.of(ReadIndexResponse)] == [None]
+    assert [response.entry for response in out.of(ProposeResponse)] == [None]
+    assert [response.index for response in out.of(ReadIndexResponse)] == [None]
     assert leader.state.log.last_index == 1
 
 
@@ -412,8 +412,8 @@ def test_a_learner_never_campaigns() -> None:
 def test_a_learner_votes_when_it_is_asked() -> None:
     """§4.1: it may have been promoted without having heard of it."""
     core = make_core(core_options=replace(options(), node=LEARNER), membership=WITH_LEARNER)
-    [answer] = feed(core, replace(vote_request(2, term=1), to=LEARNER)).of(VoteResponse)
-    assert answer.granted
+    [response] = feed(core, replace(vote_request(2, term=1), to=LEARNER)).of(VoteResponse)
+    assert response.granted
 
 
 def test_a_learner_forgets_a_silent_leader() -> None:

@@ -41,8 +41,8 @@ def test_a_chunk_of_a_former_leader_is_rejected() -> None:
     """Figure 5.3, rule 1: the sender learns the current term from the response."""
     core = make_core(term=3)
     out = feed(core, chunk(snapshot(1, 4), term=2))
-    [answer] = out.of(AppendResponse)
-    assert (out.chunks, answer.success, answer.term) == ([], False, 3)
+    [response] = out.of(AppendResponse)
+    assert (out.chunks, response.success, response.term) == ([], False, 3)
 
 
 @pytest.mark.parametrize("commit", [0, 6])
@@ -50,8 +50,8 @@ def test_a_snapshot_already_covered_by_the_log_is_acknowledged_at_once(commit: i
     """Figure 5.3, rule 6: the log has its last entry, so all earlier entries match."""
     core = make_core(term=1, log=log_of(1, 1, 1, 1, 1, 1), commit=commit)
     out = feed(core, chunk(snapshot(1, 4), term=1))
-    [answer] = out.of(AppendResponse)
-    assert (out.chunks, answer.success, answer.match) == ([], True, 4)
+    [response] = out.of(AppendResponse)
+    assert (out.chunks, response.success, response.match) == ([], True, 4)
     assert (core.state.log.last_index, core.state.log.commit) == (6, max(commit, 4))
 
 
@@ -89,7 +89,7 @@ def test_its_acknowledgement_waits_for_the_disk() -> None:
     assert core.ready().messages == (), "not while that save is out, either"
     core.advance(ready.save)
     acks = [message for message in core.ready().messages if isinstance(message, AppendResponse)]
-    assert max(answer.match for answer in acks) == 6
+    assert max(response.match for response in acks) == 6
     assert drain(core).saves == [], "said once"
 
 

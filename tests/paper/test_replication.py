@@ -64,17 +64,17 @@ def test_log_matching() -> None:
 def test_the_consistency_check_rejects_a_gap() -> None:
     """§3.5: entries are accepted only if the preceding entry matches."""
     core = make_core(term=1, log=log_of(1, 1))
-    [answer] = feed(core, append_entries(2, 1, term=1, prev=eid(1, 5))).of(AppendResponse)
-    assert (answer.success, answer.match) == (False, 0)
-    assert (answer.rejected, answer.conflict) == (5, eid(0, 3)), "our log ends at 2: try 3"
+    [response] = feed(core, append_entries(2, 1, term=1, prev=eid(1, 5))).of(AppendResponse)
+    assert (response.success, response.match) == (False, 0)
+    assert (response.rejected, response.conflict) == (5, eid(0, 3)), "our log ends at 2: try 3"
     assert core.state.log.last_index == 2
 
 
 def test_the_consistency_check_rejects_another_term() -> None:
     """§3.5: the rejection names the conflicting term and its first index."""
     core = make_core(term=2, log=log_of(1, 2, 2, 2))
-    [answer] = feed(core, append_entries(2, 3, term=3, prev=eid(1, 4))).of(AppendResponse)
-    assert (answer.success, answer.conflict) == (False, eid(2, 2))
+    [response] = feed(core, append_entries(2, 3, term=3, prev=eid(1, 4))).of(AppendResponse)
+    assert (response.success, response.conflict) == (False, eid(2, 2))
     assert core.state.log.last_index == 4, "a failed check removes nothing"
 
 
@@ -93,8 +93,8 @@ def test_entries_that_are_here_already_are_kept() -> None:
     out = feed(core, append_entries(2, 1, term=1, prev=eid(1, 1)))
     assert core.state.log.last_index == 3
     assert out.told(EventKind.TRUNCATE) == []
-    [answer] = out.of(AppendResponse)
-    assert answer.match == 2, "only what the leader is known to have"
+    [response] = out.of(AppendResponse)
+    assert response.match == 2, "only what the leader is known to have"
 
 
 def test_a_delayed_message_never_removes_what_was_acknowledged() -> None:
@@ -108,9 +108,9 @@ def test_a_delayed_message_never_removes_what_was_acknowledged() -> None:
     feed(core, *appends)
     for late in (*appends, *reversed(appends)):
         acked = core.state.log.stable
-        [answer] = feed(core, late).of(AppendResponse)
+        [response] = feed(core, late).of(AppendResponse)
         assert core.state.log.last_index == core.state.log.stable == acked == 5
-        assert answer.match == late.prev.index + len(late.entries)
+        assert response.match == late.prev.index + len(late.entries)
 
 
 def test_an_acknowledged_write_survives_a_delayed_append() -> None:
@@ -181,15 +181,15 @@ def test_figure_7_each_follower_alone(follower: int) -> None:
 
 def repair(leader: Core, follower: Core) -> int:
     """Exchange messages until the logs match, and return the number of rejections."""
-    refusals = 0
+    rejections = 0
     for _ in range(100):
         leader.tick()
         for append in drain(leader).of(AppendEntries):
-            for answer in feed(follower, append).of(AppendResponse):
-                refusals += not answer.success
-                leader.step(answer)
+            for response in feed(follower, append).of(AppendResponse):
+                rejections += not response.success
+                leader.step(response)
         if leader.state.progress[follower.state.node].match == leader.state.log.last_index:
-            return refusals
+            return rejections
     raise AssertionError("the logs do not converge")
 
 

@@ -89,8 +89,8 @@ def test_the_entry_before_the_log_is_known_by_its_id() -> None:
     core = make_core(term=2, base=eid(2, 5))
     time_out(core)
     assert {request.last for request in drain(core).of(RequestVote)} == {eid(2, 5)}
-    [answer] = feed(core, vote_request(2, term=9, last=eid(2, 4))).of(VoteResponse)
-    assert not answer.granted, "a snapshot counts like the entries it stands for"
+    [response] = feed(core, vote_request(2, term=9, last=eid(2, 4))).of(VoteResponse)
+    assert not response.granted, "a snapshot counts like the entries it stands for"
 
 
 def test_only_what_is_covered_applied_and_durable_is_compacted() -> None:
@@ -126,16 +126,16 @@ def test_what_a_snapshot_covers_is_skipped_in_an_append() -> None:
     """§5.1: those entries are committed, and therefore the same in every leader's log."""
     core = make_core(term=1, base=eid(1, 3), log=log_of(1, first=4))
     out = feed(core, append_entries(2, 1, 1, 1, 1, term=1, prev=eid(1, 1), commit=5))
-    [answer] = out.of(AppendResponse)
-    assert (answer.match, [entry.index for entry in out.committed]) == (5, [4, 5])
+    [response] = out.of(AppendResponse)
+    assert (response.match, [entry.index for entry in out.committed]) == (5, [4, 5])
 
 
 def test_an_append_that_a_snapshot_covers_as_a_whole_is_acknowledged() -> None:
     """The append was delayed, or the leader does not know the follower's progress."""
     core = make_core(term=1, base=eid(1, 5), log=log_of(1, first=6))
     for message in (append_entries(2, 1, 1, term=1), append_entries(2, term=1)):
-        [answer] = feed(core, message).of(AppendResponse)
-        assert (answer.success, answer.match) == (True, 5)
+        [response] = feed(core, message).of(AppendResponse)
+        assert (response.success, response.match) == (True, 5)
     assert core.state.log.last_index == 6
 
 
@@ -277,8 +277,8 @@ def test_heartbeats_continue_while_a_snapshot_is_sent() -> None:
 def test_a_heartbeat_during_a_transfer_does_not_change_the_follower_log() -> None:
     """Conflicting entries stay until the snapshot replaces them."""
     core = make_core(term=1, log=log_of(1, 1))
-    [answer] = feed(core, append_entries(2, term=2, commit=9)).of(AppendResponse)
-    assert (answer.success, answer.match) == (True, 0)
+    [response] = feed(core, append_entries(2, term=2, commit=9)).of(AppendResponse)
+    assert (response.success, response.match) == (True, 0)
     assert (core.state.log.last_index, core.state.log.commit) == (2, 0)
 
 

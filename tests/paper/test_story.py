@@ -19,20 +19,20 @@ from tests.support.raft_cores import (
 def test_a_follow_event_is_emitted_once_per_term() -> None:
     """The event is not repeated for heartbeats, but is when the same node leads a later term."""
     core = make_core()
-    told = feed(core, append_entries(2, 1, term=1), append_entries(2, term=1, prev=eid(1, 1)))
-    assert [(e.node, e.term) for e in told.told(EventKind.FOLLOW)] == [("2", 1)]
-    told = feed(core, append_entries(2, 3, term=3, prev=eid(1, 1)))
-    assert [(e.node, e.term) for e in told.told(EventKind.FOLLOW)] == [("2", 3)]
+    out = feed(core, append_entries(2, 1, term=1), append_entries(2, term=1, prev=eid(1, 1)))
+    assert [(e.node, e.term) for e in out.told(EventKind.FOLLOW)] == [("2", 1)]
+    out = feed(core, append_entries(2, 3, term=3, prev=eid(1, 1)))
+    assert [(e.node, e.term) for e in out.told(EventKind.FOLLOW)] == [("2", 3)]
 
 
 def test_a_campaign_emits_its_events() -> None:
     core = make_core(term=4)
     time_out(core)
     assert [e.kind for e in drain(core).events] == [EventKind.PRE_CAMPAIGN]
-    told = feed(core, vote_answer(node_id(2), core, term=5, granted=True, pre=True))
-    assert [(e.kind, e.term) for e in told.events] == [(EventKind.CAMPAIGN, 5)]
-    told = feed(core, vote_answer(node_id(2), core, term=5, granted=True))
-    assert [(e.kind, e.term) for e in told.events] == [(EventKind.LEADER, 5)]
+    out = feed(core, vote_answer(node_id(2), core, term=5, granted=True, pre=True))
+    assert [(e.kind, e.term) for e in out.events] == [(EventKind.CAMPAIGN, 5)]
+    out = feed(core, vote_answer(node_id(2), core, term=5, granted=True))
+    assert [(e.kind, e.term) for e in out.events] == [(EventKind.LEADER, 5)]
 
 
 def refusal_of(request: RequestVote, **state: int) -> str:

@@ -90,11 +90,11 @@ def test_a_lost_message_is_repeated_once() -> None:
     """A third TimeoutNow would find the target already campaigning, or down."""
     leader = leader_heard_by(2, 3)
     leader.transfer(node_id(2))
-    told = [len(drain(leader).of(TimeoutNow))]
+    reported = [len(drain(leader).of(TimeoutNow))]
     for _ in range(ELECTION_TICKS_MAX - 1):
         leader.tick()
-        told.append(len(feed(leader, ack(3, term=1, match=1)).of(TimeoutNow)))
-    assert [tick for tick, count in enumerate(told) if count] == [0, HEARTBEAT_TICKS]
+        reported.append(len(feed(leader, ack(3, term=1, match=1)).of(TimeoutNow)))
+    assert [tick for tick, count in enumerate(reported) if count] == [0, HEARTBEAT_TICKS]
 
 
 def test_a_transfer_times_out_and_the_leader_accepts_writes_again() -> None:
@@ -204,8 +204,8 @@ def test_the_old_leader_gives_its_vote_too() -> None:
     request = RequestVote(
         to=node_id(1), sender=node_id(2), term=Term(2), last=eid(1, 1), transfer=True
     )
-    [answer] = feed(leader, request).of(VoteResponse)
-    assert (answer.granted, leader.state.role) == (True, Role.FOLLOWER)
+    [response] = feed(leader, request).of(VoteResponse)
+    assert (response.granted, leader.state.role) == (True, Role.FOLLOWER)
     assert leader.state.transfer is None
 
 
@@ -239,8 +239,8 @@ def test_a_node_that_is_not_fit_to_lead_does_not_campaign() -> None:
     time_out(core)
     feed(core, timeout_now(term=1))
     assert (core.state.role, drain(core).of(RequestVote)) == (Role.FOLLOWER, [])
-    [answer] = feed(core, vote_request(2, term=2)).of(VoteResponse)
-    assert answer.granted
+    [response] = feed(core, vote_request(2, term=2)).of(VoteResponse)
+    assert response.granted
     core.set_eligible(True)
     time_out(core)
     assert core.state.role is Role.PRE_CANDIDATE

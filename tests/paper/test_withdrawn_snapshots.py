@@ -58,8 +58,8 @@ def test_without_a_replacement_the_follower_gets_only_heartbeats() -> None:
     asked = []
     for _ in range(3 * ELECTION_TICKS_MAX):
         leader.tick()
-        heard = ack(2, term=1, match=6), ack(3, term=1, match=0)
-        asked += wanted(feed(leader, *heard, has(3, TAKEN, 20)))
+        received = ack(2, term=1, match=6), ack(3, term=1, match=0)
+        asked += wanted(feed(leader, *received, has(3, TAKEN, 20)))
     assert (asked, leader.sending) == ([], ())
     [heartbeat] = [message for message in beat(leader).of(AppendEntries) if message.to == "3"]
     assert (heartbeat.prev, heartbeat.entries) == (ORIGIN, ())

@@ -78,9 +78,9 @@ def _read_by_other(data: bytes) -> other.Frame:
 
 @given(IDS, NUMBERS, st.sampled_from(ErrorCode), st.text(max_size=40))
 def test_frames_of_ours(stream_id: int, number: int, code: ErrorCode, text: str) -> None:
-    told = _read_by_other(frames.settings({Setting.MAX_HEADER_LIST_SIZE: number}))
-    assert isinstance(told, other.SettingsFrame)
-    assert told.settings == {6: number}
+    reported = _read_by_other(frames.settings({Setting.MAX_HEADER_LIST_SIZE: number}))
+    assert isinstance(reported, other.SettingsFrame)
+    assert reported.settings == {6: number}
     size = number & frames.WINDOW_BYTES_MAX or 1
     wider = _read_by_other(frames.window_update(stream_id, size))
     assert isinstance(wider, other.WindowUpdateFrame)

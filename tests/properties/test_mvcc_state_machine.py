@@ -40,8 +40,8 @@ def assert_agree(machine: StateMachine, model: Model) -> None:
 def assert_same_leases(machine: StateMachine, model: Model) -> None:
     """Compare the leases with the model's, including expired ones that are not yet reaped."""
     now_ms = model.now_ms
-    told = {lease.id: (lease.ttl_ms, lease.deadline_ms) for lease in machine._leases}
-    assert told == {i: (o.ttl_ms, o.deadline_ms) for i, o in sorted(model.leases.items())}
+    reported = {lease.id: (lease.ttl_ms, lease.deadline_ms) for lease in machine._leases}
+    assert reported == {i: (o.ttl_ms, o.deadline_ms) for i, o in sorted(model.leases.items())}
     for lease in machine._leases:
         assert list(lease.keys(100)) == model.keys_of(lease.id)
         assert lease.key_count == len(lease.keys(100))

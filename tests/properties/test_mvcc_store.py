@@ -218,12 +218,12 @@ def test_compacted_and_future_revisions_raise_errors(log: list[Step], keys: KeyR
     for revision in {max(1, oldest - 1), newest + 1}:
         if oldest <= revision <= newest:
             continue
-        told = FutureRevision if revision > newest else Compacted
-        with pytest.raises(told) as raised:
+        reported = FutureRevision if revision > newest else Compacted
+        with pytest.raises(reported) as raised:
             store.get_at(b"a", revision)
-        with pytest.raises(told):
+        with pytest.raises(reported):
             store.range(keys, revision=revision, limit=1, bytes_max=1)
-        with pytest.raises(told):
+        with pytest.raises(reported):
             store.count(keys, revision)
         if isinstance(raised.value, Compacted):
             assert raised.value.oldest_revision == oldest

@@ -149,13 +149,13 @@ def test_conflict_back_up_finds_the_common_prefix(leader: list[int], follower: l
         agreed += 1
     if set(leader[agreed:]) & set(follower[agreed:]):
         return
-    following, refusals = Index(len(leader) + 1), 0
+    following, rejections = Index(len(leader) + 1), 0
     while not theirs.contains(prev := ours_at(leader, following - 1)):
         tried = ours.next_to_try(theirs.conflict_at(prev))
         following = min(tried, Index(following - 1))
-        refusals += 1
+        rejections += 1
     assert 1 <= following <= agreed + 1, "what the follower kept is a prefix of both"
-    assert refusals <= len(set(leader)) + len(set(follower)) + 1
+    assert rejections <= len(set(leader)) + len(set(follower)) + 1
 
 
 def ours_at(terms: list[int], index: int) -> EntryId:

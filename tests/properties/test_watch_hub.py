@@ -115,10 +115,10 @@ class Reader:
             self._go_on(end.resume_revision)
 
     def _go_on(self, from_revision: int) -> None:
-        told, begin = list(self._told), self._begin
+        reported, start = list(self._told), self._begin
         self._open(from_revision)
         if self._begin == from_revision - 1:  # nothing was compacted: one stream without a gap
-            self._told, self._begin = told, begin
+            self._told, self._begin = reported, start
 
     def check(self) -> None:
         assert self._told == self._expected(self._begin, self._watch.progress)

@@ -18,9 +18,9 @@ def answers(node: NodeProcess) -> dict[str, Any]:
 
 
 def ask(node: NodeProcess, path: str) -> Any:
-    answer = node.request("GET", path)
-    assert answer.status_code == 200, answer.text
-    return answer.json()
+    response = node.request("GET", path)
+    assert response.status_code == 200, response.text
+    return response.json()
 
 
 def all_keys(node: NodeProcess) -> dict[str, Any]:

@@ -114,9 +114,9 @@ def test_tls_is_enabled_and_disabled_without_failing_a_write(
 def _come_and_go_by_users(nodes: PodCluster, authority: Authority) -> None:
     """Enable and disable authentication, checking that authenticated clients never fail."""
     endpoints, password = nodes.endpoints(NODES), "correct horse battery"
-    with Client(endpoints, ca_file=authority.ca) as anybody:
-        anybody.users.add("root", password, roles=["root"])
-        anybody.users.set_mode("optional")
+    with Client(endpoints, ca_file=authority.ca) as anonymous:
+        anonymous.users.add("root", password, roles=["root"])
+        anonymous.users.set_mode("optional")
     with (
         Writer(endpoints, authority, password=password) as root,
         Client(endpoints, ca_file=authority.ca, user="root", password=password) as operator,
@@ -124,8 +124,8 @@ def _come_and_go_by_users(nodes: PodCluster, authority: Authority) -> None:
         with Writer(endpoints, authority, key="strangers"):
             eventually("root has written", lambda: root.written > 10)
         operator.users.set_mode("on", root_password=password)
-        with Client(endpoints, ca_file=authority.ca) as stranger, pytest.raises(NotSignedIn):
-            stranger.get("count")
+        with Client(endpoints, ca_file=authority.ca) as outsider, pytest.raises(NotSignedIn):
+            outsider.get("count")
         written = root.written
         eventually("root goes on", lambda: root.written > written + 10)
         operator.users.set_mode("off")

@@ -28,14 +28,14 @@ def test_members_of_the_released_program_are_named(first_release: Released, tmp_
         cluster.start_all()
 
         def seen() -> dict[str, Any] | None:
-            told: dict[str, Any] = today.request("GET", "/cluster/status").json()
-            return told if all(each["answers"] for each in told["members"]) else None
+            reported: dict[str, Any] = today.request("GET", "/cluster/status").json()
+            return reported if all(each["answers"] for each in reported["members"]) else None
 
         for _ in range(3):
-            told = eventually("all members answer", seen)
-            tells = {member["name"]: bool(member["release"]) for member in told["members"]}
+            reported = eventually("all members answer", seen)
+            tells = {member["name"]: bool(member["release"]) for member in reported["members"]}
             assert tells == {"Node-1": True, "Node-2": False, "Node-3": False}
-            assert [finding["kind"] for finding in told["findings"]] == ["versions-differ"]
+            assert [finding["kind"] for finding in reported["findings"]] == ["versions-differ"]
             for node in cluster.nodes:
                 assert node.request("PUT", "/key/a", json={"value": 1}).status_code == 200
         for malformed in ("broke off", "malformed stream"):  # The released and the current message.

@@ -119,8 +119,8 @@ def test_every_member_has_its_id_name_and_role(kept: Kept, node: NodeProcess) ->
     assert (now["clusterId"], now["isJoint"]) == (then["clusterId"], False)
     lasting = ("id", "name", "address", "role")
     described = [
-        [[member[name] for name in lasting] for member in answer["members"]]
-        for answer in (then, now)
+        [[member[name] for name in lasting] for member in response["members"]]
+        for response in (then, now)
     ]
     assert described[0] == described[1]
 

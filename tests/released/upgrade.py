@@ -82,8 +82,8 @@ async def can_be_backed_up(arena: Arena, node: int, released: Released) -> None:
             stdout=DEVNULL,
             stderr=PIPE,
         )
-        _, told = await command.communicate()
-        assert command.returncode == 0, f"{words[0]} by the released command: {told.decode()}"
+        _, reported = await command.communicate()
+        assert command.returncode == 0, f"{words[0]} by the released command: {reported.decode()}"
 
 
 async def cannot_increment(arena: Arena, node: int) -> None:
@@ -126,10 +126,10 @@ async def refuse(processes: Processes, released: Released) -> None:
     assert f"format version {NEWEST_LEVEL}, this release knows only up to" in words, words
     processes.move_data(node, former_data(processes))
     processes.start([node])
-    refusal = f"up to {released.level}, but the cluster uses version {NEWEST_LEVEL}"
+    rejection = f"up to {released.level}, but the cluster uses version {NEWEST_LEVEL}"
 
     async def is_told() -> bool:
-        return refusal in processes.said(node)
+        return rejection in processes.said(node)
 
     await eventually("the released program tells why its peers refuse it", is_told)
     assert not await processes.is_ready(node), "it belongs to nobody"

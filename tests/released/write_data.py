@@ -120,8 +120,8 @@ def raise_alarm(address: str) -> None:
     """Raise the NOSPACE alarm and clear it again, because it blocks puts."""
     for action in ("ACTIVATE", "DEACTIVATE"):
         alarm = {"action": action, "memberID": "7", "alarm": "NOSPACE"}
-        answer = httpx.post(f"http://{address}/v3/maintenance/alarm", json=alarm, timeout=10)
-        assert answer.json()["alarms"], answer.text
+        response = httpx.post(f"http://{address}/v3/maintenance/alarm", json=alarm, timeout=10)
+        assert response.json()["alarms"], response.text
 
 
 def move(node: NodeProcess, *addresses: str) -> None:
@@ -184,8 +184,8 @@ def write(node: NodeProcess, directory: Path) -> None:
         subprocess.run(command, cwd=node.directory, check=True)
         file = node.directory / words[-1]
         compress(directory / f"{file.name}.xz", file.read_bytes())
-    told = json.dumps(answers(node), ensure_ascii=False, sort_keys=True)
-    compress(directory / "expected.json.xz", told.encode())
+    reported = json.dumps(answers(node), ensure_ascii=False, sort_keys=True)
+    compress(directory / "expected.json.xz", reported.encode())
     node.stop(SIGKILL)
     content = io.BytesIO()
     with tarfile.open(fileobj=content, mode="w") as archive:

@@ -12,11 +12,11 @@ SCRIPTS = sorted(path for path in Path(__file__).parent.glob("*.txt"))
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
 def test_scenario(path: Path, request: pytest.FixtureRequest) -> None:
     script, _, expected = path.read_text(encoding="utf-8").partition(f"\n{SEPARATOR}\n")
-    told = run(script)
+    reported = run(script)
     if request.config.getoption("--rewrite", default=False):
-        path.write_text(f"{script.rstrip()}\n{SEPARATOR}\n{told}", encoding="utf-8")
+        path.write_text(f"{script.rstrip()}\n{SEPARATOR}\n{reported}", encoding="utf-8")
     else:
-        assert told.splitlines() == expected.splitlines()
+        assert reported.splitlines() == expected.splitlines()
 
 
 def test_there_are_scripts() -> None:

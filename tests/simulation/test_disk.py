@@ -35,22 +35,22 @@ def write_two(disk: SimulatedDisk) -> None:
 async def test_jobs_are_done_in_order_and_take_time() -> None:
     disk, gate, _ = new_disk()
     worker, done = disk.worker(gate), list[int]()
-    begin_s = asyncio.get_running_loop().time()
+    start_s = asyncio.get_running_loop().time()
     futures = [worker.submit(lambda n=n: done.append(n)) for n in range(3)]  # type: ignore[misc]  # mypy cannot infer a default
     assert not done
     await asyncio.gather(*futures)
     assert done == [0, 1, 2]
-    assert asyncio.get_running_loop().time() >= begin_s + 3 * disk.sync_s[0]
+    assert asyncio.get_running_loop().time() >= start_s + 3 * disk.sync_s[0]
     await worker.close()
 
 
 @in_virtual_time
 async def test_a_stalled_disk_completes_work_after_the_stall() -> None:
     disk, gate, _ = new_disk()
-    begin_s = asyncio.get_running_loop().time()
-    disk.stalled_until_s = begin_s + 7
+    start_s = asyncio.get_running_loop().time()
+    disk.stalled_until_s = start_s + 7
     await disk.worker(gate).submit(lambda: None)
-    assert asyncio.get_running_loop().time() >= begin_s + 7
+    assert asyncio.get_running_loop().time() >= start_s + 7
 
 
 @in_virtual_time

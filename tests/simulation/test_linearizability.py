@@ -176,19 +176,19 @@ def test_too_much_concurrency_raises_an_error(monkeypatch: pytest.MonkeyPatch) -
 
 def _random_history(random: Random) -> Iterator[Operation]:
     for _ in range(random.randint(1, 5)):
-        begin = random.randint(0, 8)
-        end = None if random.random() < 0.25 else begin + random.randint(1, 8)
+        start = random.randint(0, 8)
+        end = None if random.random() < 0.25 else start + random.randint(1, 8)
         one, other = (random.choice((b"1", b"2")) for _ in range(2))
         match random.choice(list(Kind)):
             case Kind.GET:
-                yield get(random.choice((b"1", b"2", MISSING)), begin, begin + 3)
+                yield get(random.choice((b"1", b"2", MISSING)), start, start + 3)
             case Kind.PUT:
-                yield put(one, begin, end)
+                yield put(one, start, end)
             case Kind.CAS:
-                answer = random.choice((OK, MISSING, MISMATCH)) if end else UNKNOWN
-                yield cas(one, other, answer, begin, end)
+                response = random.choice((OK, MISSING, MISMATCH)) if end else UNKNOWN
+                yield cas(one, other, response, start, end)
             case Kind.DELETE:
-                yield delete(random.choice((OK, MISSING)) if end else UNKNOWN, begin, end)
+                yield delete(random.choice((OK, MISSING)) if end else UNKNOWN, start, end)
 
 
 def _brute_force(history: Sequence[Operation]) -> bool:
@@ -228,18 +228,18 @@ def _real_history(random: Random, *, clients: int, operations: int, lost: float)
     calls = []
     for number in range(operations):
         client = random.randrange(clients)
-        begin = free_at[client] + random.random()
-        end = free_at[client] = begin + random.expovariate(1)
-        calls.append((random.uniform(begin, end), begin, end, client, number))
-    for _, begin, end, client, number in sorted(calls):
+        start = free_at[client] + random.random()
+        end = free_at[client] = start + random.expovariate(1)
+        calls.append((random.uniform(start, end), start, end, client, number))
+    for _, start, end, client, number in sorted(calls):
         new, expected = b"%d" % number, random.choice((state or b"0", b"0"))
         kind = random.choice(list(Kind))
         args = {Kind.PUT: (new,), Kind.CAS: (expected, new)}.get(kind, ())
-        answer, state = _apply(state, kind, args)
+        response, state = _apply(state, kind, args)
         is_lost = random.random() < lost
-        result = UNKNOWN if is_lost else answer
+        result = UNKNOWN if is_lost else response
         moment = None if is_lost else end
-        history.append(Operation(f"c{client}", "k", kind, args, result, begin, moment))
+        history.append(Operation(f"c{client}", "k", kind, args, result, start, moment))
     return history
 
 

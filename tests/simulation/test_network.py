@@ -119,16 +119,16 @@ async def test_a_link_keeps_the_order() -> None:
 
 @in_virtual_time
 async def test_messages_overtake_each_other_if_they_may() -> None:
-    heard = await carry_100(*new_network(NetworkOptions(overtakes=True)))
-    assert heard != sorted(heard)
-    assert sorted(heard) == list(range(100))
+    received = await carry_100(*new_network(NetworkOptions(overtakes=True)))
+    assert received != sorted(received)
+    assert sorted(received) == list(range(100))
 
 
 @in_virtual_time
 async def test_messages_are_lost_and_repeated() -> None:
-    heard = await carry_100(*new_network(NetworkOptions(loss=0.3, repeat=0.3)))
-    assert 50 < len(set(heard)) < 90
-    assert len(heard) > len(set(heard))
+    received = await carry_100(*new_network(NetworkOptions(loss=0.3, repeat=0.3)))
+    assert 50 < len(set(received)) < 90
+    assert len(received) > len(set(received))
 
 
 @in_virtual_time

@@ -18,12 +18,12 @@ def ticking(gate: Gate) -> tuple[list[float], "asyncio.Task[None]"]:
     """Start a task behind the gate that records the time every second."""
     times: list[float] = []
     loop = asyncio.get_running_loop()
-    begin_s = loop.time()
+    start_s = loop.time()
 
     async def tick() -> None:
         while True:
             await asyncio.sleep(1)
-            times.append(loop.time() - begin_s)
+            times.append(loop.time() - start_s)
 
     return times, loop.create_task(tick(), context=gate.context)
 
@@ -31,9 +31,9 @@ def ticking(gate: Gate) -> tuple[list[float], "asyncio.Task[None]"]:
 @in_virtual_time
 async def test_time_jumps_to_the_next_timer() -> None:
     loop = asyncio.get_running_loop()
-    begin_s = loop.time()
+    start_s = loop.time()
     await asyncio.sleep(3600)
-    assert loop.time() == begin_s + 3600
+    assert loop.time() == start_s + 3600
 
 
 @in_virtual_time
@@ -59,18 +59,18 @@ def test_waiting_for_nothing_is_an_error() -> None:
 async def test_what_a_process_does_while_it_is_paused_happens_afterwards_in_order() -> None:
     gate = new_gate()
     times, task = ticking(gate)
-    heard: list[str] = []
+    received: list[str] = []
     await asyncio.sleep(1.5)
     gate.shut()
-    gate.call_soon(heard.append, "first")
+    gate.call_soon(received.append, "first")
     await asyncio.sleep(3)
-    gate.call_soon(heard.append, "second")
+    gate.call_soon(received.append, "second")
     await asyncio.sleep(0.125)
-    assert (times, heard) == ([1.0], [])
+    assert (times, received) == ([1.0], [])
     gate.open()
-    gate.call_soon(heard.append, "third")
+    gate.call_soon(received.append, "third")
     await asyncio.sleep(1.5)
-    assert heard == ["first", "second", "third"]
+    assert received == ["first", "second", "third"]
     assert times == [1.0, 4.625, 5.625]
     gate.bury()
     task.cancel()
@@ -134,8 +134,8 @@ async def test_a_gate_calls_its_hook_after_every_callback() -> None:
 async def test_no_time_passes_while_a_thread_would_work() -> None:
     loop = asyncio.get_running_loop()
     loop.call_later(0.001, lambda: None)
-    began_s = loop.time()
+    start_s = loop.time()
     assert await asyncio.to_thread(sum, range(1_000_000)) == 499_999_500_000
     with pytest.raises(ZeroDivisionError):
         await asyncio.to_thread(lambda: 1 / 0)
-    assert loop.time() == began_s
+    assert loop.time() == start_s

@@ -75,6 +75,6 @@ def errors(browser: Chrome) -> list[str]:
 
 
 def _log(browser: Chrome, kind: str) -> list[dict[str, str]]:
-    answer = browser.execute(Command.GET_LOG, {"type": kind})
-    entries: list[dict[str, str]] = answer["value"]
+    response = browser.execute(Command.GET_LOG, {"type": kind})
+    entries: list[dict[str, str]] = response["value"]
     return entries

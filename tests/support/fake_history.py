@@ -45,11 +45,11 @@ class FakeHistory:
         if after_revision < self.compacted_revision:
             raise Compacted("forgotten", oldest_revision=self.compacted_revision)
         self.slices_read += 1
-        begin = bisect_right(self.all, after_revision, key=lambda event: event.revision)
-        end = min(begin + limit, len(self.all))
-        while begin < end < len(self.all) and self.all[end].revision == self.all[end - 1].revision:
+        start = bisect_right(self.all, after_revision, key=lambda event: event.revision)
+        end = min(start + limit, len(self.all))
+        while start < end < len(self.all) and self.all[end].revision == self.all[end - 1].revision:
             end += 1
-        return self.all[begin:end]
+        return self.all[start:end]
 
 
 class HubKit:

@@ -123,13 +123,13 @@ class Member:
 
     def collect(self, chunks: Sequence[InstallSnapshot]) -> list[Message]:
         """Store chunks and return the responses. Set ``loading`` once a snapshot is complete."""
-        answers: list[Message] = []
+        responses: list[Message] = []
         for chunk in chunks:
             have = self._receive(chunk)
             if self.loading is None and have >= chunk.snapshot.size_bytes:
                 self.disk.keep(chunk.snapshot)
                 self.loading = chunk.snapshot
-            answers.append(
+            responses.append(
                 InstallSnapshotResponse(
                     to=chunk.sender,
                     sender=self.node,
@@ -139,7 +139,7 @@ class Member:
                     offset=have,
                 )
             )
-        return answers
+        return responses
 
     def _receive(self, chunk: InstallSnapshot) -> int:
         if chunk.snapshot == self.loading:

@@ -116,9 +116,9 @@ class Player:
             raise ScriptError(f"load {rest[0]}: no snapshot is complete")
 
     def _transfer(self, rest: list[str]) -> None:
-        refusal = self.cluster.transfer(int(rest[0]), int(rest[1]) if len(rest) > 1 else None)
-        if refusal:
-            self.trace.lines.append(f"refused: {refusal}")
+        rejection = self.cluster.transfer(int(rest[0]), int(rest[1]) if len(rest) > 1 else None)
+        if rejection:
+            self.trace.lines.append(f"refused: {rejection}")
 
     def _network(self) -> dict[str, Callable[[list[str]], None]]:
         cluster, net = self.cluster, self.cluster.net

@@ -96,9 +96,9 @@ class S3Server:
         fault.hits += 1
         if fault.change is None:
             return fault.refusal()(environ, start)
-        answer = Response.from_app(self._moto, environ)
-        answer.data = fault.change(answer.data)
-        return answer(environ, start)
+        response = Response.from_app(self._moto, environ)
+        response.data = fault.change(response.data)
+        return response(environ, start)
 
     def start(self) -> None:
         self._thread.start()
@@ -135,11 +135,11 @@ class TestBucket:
         return sorted(object_.object_name or "" for object_ in found)
 
     def content(self, name: str) -> bytes:
-        answer = self._client.get_object(self.name, name)
+        response = self._client.get_object(self.name, name)
         try:
-            return answer.read()
+            return response.read()
         finally:
-            answer.close()
+            response.close()
 
     def unfinished_uploads(self) -> list[str]:
         """Return the multipart uploads that S3 would keep and bill until they are aborted."""

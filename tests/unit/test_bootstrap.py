@@ -103,12 +103,12 @@ def test_a_new_version_of_the_project_is_installed(bootstrap: ModuleType, steps:
 def test_a_concurrent_setup_logs_and_waits(
     bootstrap: ModuleType, steps: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    told: Queue[str] = Queue()
-    monkeypatch.setattr(bootstrap, "say", told.put)
+    reported: Queue[str] = Queue()
+    monkeypatch.setattr(bootstrap, "say", reported.put)
     with ThreadPoolExecutor() as pool, (bootstrap.ROOT / ".venv.lock").open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
         second = pool.submit(bootstrap.ensure, everything=False)
-        assert "waiting for another process" in told.get(timeout=30)
+        assert "waiting for another process" in reported.get(timeout=30)
         assert steps == []
     second.result(timeout=30)
     assert steps == ["new", bootstrap.RUNTIME, "project"]
@@ -243,12 +243,12 @@ def test_a_permanent_error_is_not_retried(
     }[damage]
     with pytest.raises(bootstrap.SetupError, match=advice):
         bootstrap.install_lock(bootstrap.ALL)
-    told = capfd.readouterr().err
-    assert told.count(reason) == 1
+    message = capfd.readouterr().err
+    assert message.count(reason) == 1
 
 
 @pytest.mark.parametrize(
-    ("printed", "attempts", "told"),
+    ("printed", "attempts", "expected"),
     [
         (
             "Retrying (Retry(total=4)) …\nERROR: No matching distribution",
@@ -262,11 +262,11 @@ def test_a_permanent_error_is_not_retried(
     ],
 )
 def test_only_network_errors_are_retried(
-    printed: str, attempts: int, told: str, bootstrap: ModuleType, tmp_path: Path
+    printed: str, attempts: int, expected: str, bootstrap: ModuleType, tmp_path: Path
 ) -> None:
     tries = tmp_path / "tries"
     script = f"echo x >>{tries}; printf '%s\\n' \"$1\"; exit 1"
-    with pytest.raises(bootstrap.SetupError, match=told):
+    with pytest.raises(bootstrap.SetupError, match=expected):
         bootstrap.persist("sh", "-c", script, "sh", printed)
     assert len(tries.read_text().splitlines()) == attempts
 

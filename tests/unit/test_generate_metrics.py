@@ -26,6 +26,6 @@ def test_nothing_is_registered_beside_the_topics() -> None:
     """A metric outside the topics would be missing from the generated reference."""
     registry = CollectorRegistry()
     topics = ServiceMetrics(registry, version="").topics
-    told = {family.name.removesuffix("_total") for topic in topics for family in topic.families}
+    reported = {family.name.removesuffix("_total") for topic in topics for family in topic.families}
     names = {family.name for family in registry.collect()}
-    assert {name for name in names if not name.startswith(("process_", "python_"))} == told
+    assert {name for name in names if not name.startswith(("process_", "python_"))} == reported

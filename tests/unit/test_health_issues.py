@@ -35,7 +35,7 @@ def test_the_worst_come_first_and_keep_their_order() -> None:
 
 
 @pytest.mark.parametrize(
-    ("healths", "is_told"),
+    ("healths", "is_reported"),
     [
         (["ok", "ok", "ok"], False),
         (["ok", "ok", "silent"], True),
@@ -47,11 +47,11 @@ def test_the_worst_come_first_and_keep_their_order() -> None:
         (["ok", "ok"], True),
     ],
 )
-def test_a_quorum_margin_of_zero_is_reported(healths: list[str], is_told: bool) -> None:
+def test_a_quorum_margin_of_zero_is_reported(healths: list[str], is_reported: bool) -> None:
     seen = [
         MemberHealth(name=str(number), health=Health(each)) for number, each in enumerate(healths)
     ]
-    assert [finding.kind for finding in check_margin(seen)] == [Kind.NO_MARGIN] * is_told
+    assert [finding.kind for finding in check_margin(seen)] == [Kind.NO_MARGIN] * is_reported
 
 
 def test_the_fullest_store_counts() -> None:

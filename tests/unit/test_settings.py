@@ -106,8 +106,8 @@ class TestValues:
     def test_an_environment_override_causes_a_warning(self, write_env: WriteEnv) -> None:
         path = write_env("DATA_DIR=/data\nREST_ADDRESS=localhost:8081\nLOG_FORMAT=json\n")
         environ = CONTRACT | {"DATA_DIR": "/var/lib/kvorum", "LOG_FORMAT": "human"}
-        told = f"DATA_DIR in {path} is overridden by the environment: DATA_DIR=/var/lib/kvorum"
-        assert load_settings(path, environ).warnings == (told,)
+        message = f"DATA_DIR in {path} is overridden by the environment: DATA_DIR=/var/lib/kvorum"
+        assert load_settings(path, environ).warnings == (message,)
         assert load_settings(None, environ).warnings == ()
 
     def test_foreign_variables_of_the_environment_are_ignored(self) -> None:
@@ -185,8 +185,8 @@ class TestForeignVariables:
     ) -> None:
         settings = load(OTEL_EXPORTER_OTLP_ENDPOINT="http://c:4317", **{name: value})
         assert settings.otel_exporter_otlp_endpoint == "http://c:4317"
-        [told] = settings.warnings
-        assert warning in told
+        [reported] = settings.warnings
+        assert warning in reported
 
     @pytest.mark.parametrize(
         ("changes", "warnings"),
@@ -214,8 +214,8 @@ class TestForeignVariables:
         assert warning.startswith("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT 'http://c:4318/v1/traces' ")
 
     def test_the_nodes_own_file_is_held_to_its_word(self, write_env: WriteEnv) -> None:
-        said = file_complaint(write_env("OTEL_TRACES_SAMPLER=xray\n"))
-        assert "'xray' is not one of" in said
+        output = file_complaint(write_env("OTEL_TRACES_SAMPLER=xray\n"))
+        assert "'xray' is not one of" in output
 
 
 class TestSingleNode:
@@ -593,5 +593,5 @@ class TestPathExpansion:
 
 
 def test_a_misplaced_quote_does_not_hide_a_variable(write_env: WriteEnv) -> None:
-    said = file_complaint(write_env('DATA_DIR="/a\nAUDIT_LOG=/b"\n'))
-    assert "DATA_DIR in line 1 includes AUDIT_LOG in its value" in said
+    output = file_complaint(write_env('DATA_DIR="/a\nAUDIT_LOG=/b"\n'))
+    assert "DATA_DIR in line 1 includes AUDIT_LOG in its value" in output

@@ -68,8 +68,8 @@ def test_defaults() -> None:
 
 
 def test_attributes_of_the_resource() -> None:
-    told = "k8s.pod.name=kvorum-0, note=a%2Cb%3D%C3%A9 ,empty=,"
-    found = load(OTEL_RESOURCE_ATTRIBUTES=told).otel_resource_attributes
+    message = "k8s.pod.name=kvorum-0, note=a%2Cb%3D%C3%A9 ,empty=,"
+    found = load(OTEL_RESOURCE_ATTRIBUTES=message).otel_resource_attributes
     assert found == {"k8s.pod.name": "kvorum-0", "note": "a,b=é", "empty": ""}
 
 
@@ -102,6 +102,6 @@ def test_a_wrong_value_in_a_nodes_own_file_is_explained(
 ) -> None:
     file = tmp_path / "1.env"
     file.write_text(f'{name}="{value}"\n', encoding="utf-8")
-    told = problem(file)
-    assert name in told
-    assert what in told
+    reported = problem(file)
+    assert name in reported
+    assert what in reported

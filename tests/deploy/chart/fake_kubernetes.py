@@ -35,7 +35,7 @@ AUTHORITIES: Manifest = {
 
 def _discovery() -> dict[str, Any]:
     groups = [version for version in KINDS if "/" in version]
-    answers: dict[str, Any] = {
+    responses: dict[str, Any] = {
         "/version": {"major": "1", "minor": "34", "gitVersion": "v1.34.0"},
         "/api": {"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": []},
         "/apis": {
@@ -45,7 +45,7 @@ def _discovery() -> dict[str, Any]:
         },
     }
     for version, kinds in KINDS.items():
-        answers[_base(version)] = {
+        responses[_base(version)] = {
             "kind": "APIResourceList",
             "groupVersion": version,
             "resources": [
@@ -53,7 +53,7 @@ def _discovery() -> dict[str, Any]:
                 for kind, name in kinds.items()
             ],
         }
-    return answers
+    return responses
 
 
 def _group(version: str) -> dict[str, Any]:
@@ -87,8 +87,8 @@ def _lists(objects: Sequence[Manifest]) -> dict[str, Any]:
 def kubernetes(*objects: Manifest) -> Iterator[str]:
     """Serve ``objects`` from a fake Kubernetes API on a free local port, and yield its URL."""
     objects = (AUTHORITIES, *objects)
-    answers = _discovery() | _lists(objects) | {_path(each): each for each in objects}
-    server = ThreadingHTTPServer(("127.0.0.1", 0), _handler(answers))
+    responses = _discovery() | _lists(objects) | {_path(each): each for each in objects}
+    server = ThreadingHTTPServer(("127.0.0.1", 0), _handler(responses))
     thread = threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.02})
     thread.start()
     try:

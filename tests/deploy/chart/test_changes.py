@@ -39,21 +39,21 @@ def test_the_label_that_selects_pods_cannot_be_changed() -> None:
     """Services would select the new label while the StatefulSet keeps the old one."""
     before = installed({})
 
-    told = why({"nameOverride": "store", "fullnameOverride": "prod-kvorum"}, *before)
-    assert "Set nameOverride=kvorum" in told
+    message = why({"nameOverride": "store", "fullnameOverride": "prod-kvorum"}, *before)
+    assert "Set nameOverride=kvorum" in message
     assert live({"nameOverride": "kvorum", "fullnameOverride": "prod-kvorum"}, *before)
 
 
 def test_the_values_suggested_after_a_rename_work() -> None:
     before = installed({"nameOverride": "store"})
 
-    told = why({"fullnameOverride": "other"}, *before)
-    assert "Set nameOverride=store and fullnameOverride=prod-store" in told
+    message = why({"fullnameOverride": "other"}, *before)
+    assert "Set nameOverride=store and fullnameOverride=prod-store" in message
     assert live({"nameOverride": "store", "fullnameOverride": "prod-store"}, *before)
 
 
 @pytest.mark.parametrize(
-    ("values", "told"),
+    ("values", "expected"),
     [
         ({"persistence.storageClass": "slow"}, "storageClass is slow, but"),
         ({"persistence.accessModes": ["ReadWriteOncePod"]}, "accessModes is ReadWriteOncePod, but"),
@@ -61,8 +61,8 @@ def test_the_values_suggested_after_a_rename_work() -> None:
         ({"persistence.annotations": {"a": "b"}}, "persistence.annotations has a=b, but"),
     ],
 )
-def test_claims_cannot_be_changed(values: dict[str, object], told: str) -> None:
-    assert told in why(WITH_CLASS | values, *installed(WITH_CLASS))
+def test_claims_cannot_be_changed(values: dict[str, object], expected: str) -> None:
+    assert expected in why(WITH_CLASS | values, *installed(WITH_CLASS))
 
 
 def test_extra_fields_of_installed_claim_templates_are_not_a_change() -> None:
@@ -75,8 +75,8 @@ def test_larger_volumes_need_every_set_replaced() -> None:
     voters, readers, settings = installed(replicas)
     larger = replicas | {"persistence.size": "40Gi", "foundingReplicas": 3}
 
-    told = why(larger, voters, readers, settings)
-    assert "delete statefulset prod-kvorum prod-kvorum-read --cascade=orphan" in told
+    message = why(larger, voters, readers, settings)
+    assert "delete statefulset prod-kvorum prod-kvorum-read --cascade=orphan" in message
     assert "delete statefulset prod-kvorum-read --cascade" in why(larger, readers, settings)
     assert live(larger, settings)
     assert "delete statefulset prod-kvorum --cascade" in why(larger, voters, settings)
@@ -92,7 +92,7 @@ BOTH: dict[str, object] = {
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "told"),
+    ("before", "after", "expected"),
     [
         (OFF, TLS, ["then with tls.peers=required", "then upgrade with tls.stage=required"]),
         (TLS, OFF, ["then with tls.peers=off", "then upgrade with tls.mode=off"]),
@@ -100,11 +100,11 @@ BOTH: dict[str, object] = {
     ],
 )
 def test_switching_tls_requires_the_optional_stage(
-    before: dict[str, object], after: dict[str, object], told: list[str]
+    before: dict[str, object], after: dict[str, object], expected: list[str]
 ) -> None:
     """Pods are replaced one at a time, so the first new one could not join the others."""
-    refusal = why(after, *installed(before))
-    assert all(each in refusal for each in told)
+    rejection = why(after, *installed(before))
+    assert all(each in rejection for each in expected)
     assert live(BOTH, *installed(before))
     assert live(after, *installed(BOTH))
 
@@ -133,14 +133,14 @@ def test_switching_to_another_ca_requires_a_bundle_with_both() -> None:
     old, new = ("prod-kvorum-tls", "by A"), ("own", "by B")
 
     for known, wanted in ((["A"], ["B"]), (["A"], ["A", "B"]), (["A", "B"], ["B"])):
-        told = why(own | peers, *before, secret_of(*old, *known), secret_of(*new, *wanted))
-        assert "Put both CAs into ca.crt of both Secrets" in told
+        message = why(own | peers, *before, secret_of(*old, *known), secret_of(*new, *wanted))
+        assert "Put both CAs into ca.crt of both Secrets" in message
     assert live(own | peers, *before, secret_of(*old, "A", "B"), secret_of(*new, "B", "A"))
     renamed = secret_of("own", "by A", "A", "B")
     assert live(own | peers, *before, secret_of(*old, "A"), renamed), "the same certificate"
     assert live(own | peers, *before, secret_of(*old, "A")), "nobody can see the new one"
-    told = why(TLS, *installed(own | peers), secret_of("own", "by B", "B"))
-    assert "tls.mode=generated creates a new CA" in told
+    message = why(TLS, *installed(own | peers), secret_of("own", "by B", "B"))
+    assert "tls.mode=generated creates a new CA" in message
     optional = {"tls.stage": "optional", "tls.peers": "optional"}
     secrets = secret_of(*old, "A"), secret_of(*new, "B")
     assert live(own | optional, *installed(BOTH), *secrets), "they speak without TLS, too"
@@ -155,15 +155,15 @@ def test_switching_between_helm_and_cert_manager_is_treated_as_a_ca_change() -> 
     marks = {"cert-manager.io/certificate-name": "prod-kvorum"}
     of_cert_manager["metadata"]["annotations"] = marks
 
-    told = why(issued, *installed(TLS))
-    assert "tls.mode=cert-manager creates a new CA" in told
+    message = why(issued, *installed(TLS))
+    assert "tls.mode=cert-manager creates a new CA" in message
     assert live(issued | optional, *installed(BOTH))
     assert live(issued, *installed(issued | optional), of_cert_manager)
 
-    told = why(TLS, *installed(issued), of_cert_manager)
-    assert "tls.mode=generated creates a new CA" in told
-    told = why(BOTH, *installed(issued | optional), of_cert_manager)
-    assert "kubectl -n data delete certificate/prod-kvorum secret/prod-kvorum-tls" in told
+    message = why(TLS, *installed(issued), of_cert_manager)
+    assert "tls.mode=generated creates a new CA" in message
+    message = why(BOTH, *installed(issued | optional), of_cert_manager)
+    assert "kubectl -n data delete certificate/prod-kvorum secret/prod-kvorum-tls" in message
     assert live(BOTH, *installed(issued | optional))
     assert live(TLS, *installed(BOTH)), "with the authority that was made meanwhile"
     assert one(live(TLS, *installed(TLS), of_helm), "Secret")["data"] == of_helm["data"]
@@ -184,8 +184,8 @@ def test_a_generated_certificate_gets_more_names() -> None:
 
 
 def test_a_deleted_ca_secret_is_not_silently_regenerated() -> None:
-    told = why(TLS, *[each for each in installed(TLS) if each["kind"] != "Secret"])
-    assert "tls.mode=generated creates a new CA" in told
+    message = why(TLS, *[each for each in installed(TLS) if each["kind"] != "Secret"])
+    assert "tls.mode=generated creates a new CA" in message
 
 
 def test_a_secret_that_pods_still_use_is_not_deleted() -> None:

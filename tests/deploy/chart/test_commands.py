@@ -15,8 +15,10 @@ PATTERN = "prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001"
 def understood(pod: Manifest) -> Namespace:
     """Parse the pod's arguments with the real CLI. Raises SystemExit if they are invalid."""
     container = pod["spec"]["containers"][0]
-    told = {name: value for name, value in environment(container).items() if isinstance(value, str)}
-    return parse(container["args"], told)
+    reported = {
+        name: value for name, value in environment(container).items() if isinstance(value, str)
+    }
+    return parse(container["args"], reported)
 
 
 def test_every_pod_runs_a_valid_command(manifests: list[Manifest]) -> None:
@@ -29,8 +31,8 @@ def test_every_pod_runs_a_valid_command(manifests: list[Manifest]) -> None:
 
 
 def endpoints(pod: Manifest) -> list[SplitResult]:
-    told = environment(pod["spec"]["containers"][0])["KVORUM_ENDPOINT"]
-    return [urlsplit(each) for each in told.split(",")]
+    variables = environment(pod["spec"]["containers"][0])["KVORUM_ENDPOINT"]
+    return [urlsplit(each) for each in variables.split(",")]
 
 
 def test_backups_and_the_test_use_the_client_service(manifests: list[Manifest]) -> None:
@@ -79,14 +81,14 @@ def test_when_hooks_run(default: list[Manifest]) -> None:
         if "helm.sh/hook" in each["metadata"].get("annotations", {})
     }
 
-    assert {name: told["helm.sh/hook"] for name, told in hooks.items()} == {
+    assert {name: reported["helm.sh/hook"] for name, reported in hooks.items()} == {
         "prod-kvorum-pre-upgrade": "pre-upgrade",
         "prod-kvorum-pre-rollback": "pre-rollback",
         "prod-kvorum-post-upgrade": "post-upgrade,post-rollback",
         "prod-kvorum-selftest": "test",
     }
-    for told in hooks.values():
-        assert "before-hook-creation" in told["helm.sh/hook-delete-policy"]
+    for reported in hooks.values():
+        assert "before-hook-creation" in reported["helm.sh/hook-delete-policy"]
 
 
 def test_hooks_end_before_helm_gives_up(default: list[Manifest]) -> None:

@@ -32,11 +32,11 @@ def _leaves(values: Mapping[str, Any], path: tuple[str, ...] = ()) -> Iterator[t
 
 
 def test_every_value_is_documented() -> None:
-    told = {value.path for value in documented((CHART / "values.yaml").read_text("utf-8"))}
+    reported = {value.path for value in documented((CHART / "values.yaml").read_text("utf-8"))}
     untold = [
         ".".join(leaf)
         for leaf in _leaves(VALUES)
-        if not any(leaf[:length] in told for length in range(1, len(leaf) + 1))
+        if not any(leaf[:length] in reported for length in range(1, len(leaf) + 1))
     ]
     assert not untold
 

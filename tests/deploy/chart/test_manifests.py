@@ -30,10 +30,10 @@ DNS_LABEL = re.compile(r"[a-z]([-a-z0-9]{0,61}[a-z0-9])?")
 
 @pytest.mark.parametrize("file", ["", *FILES])
 def test_helm_lints_without_a_warning(file: str) -> None:
-    told = helm("lint", "--strict", str(CHART), *([f"--values={FILES[file]}"] if file else []))
+    message = helm("lint", "--strict", str(CHART), *([f"--values={FILES[file]}"] if file else []))
 
-    assert "0 chart(s) failed" in told
-    assert "[WARNING]" not in told
+    assert "0 chart(s) failed" in message
+    assert "[WARNING]" not in message
 
 
 @pytest.fixture(scope="module", params=["1.27", "1.37"])

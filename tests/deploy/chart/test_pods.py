@@ -68,12 +68,12 @@ def environment(container: dict[str, Any]) -> dict[str, Any]:
 
 
 def test_a_node_is_named_by_its_pod(default: list[Manifest]) -> None:
-    told = environment(node(default))
+    variables = environment(node(default))
 
-    assert told["SELF_ID"] == "$(POD_NAME)"
-    assert told["POD_NAME"] == {"fieldRef": {"fieldPath": "metadata.name"}}
+    assert variables["SELF_ID"] == "$(POD_NAME)"
+    assert variables["POD_NAME"] == {"fieldRef": {"fieldPath": "metadata.name"}}
     address = "$(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.cluster.local:8001"
-    assert told["SELF_ADDRESS"] == address
+    assert variables["SELF_ADDRESS"] == address
     assert one(default, "StatefulSet")["spec"]["serviceName"] == "prod-kvorum-headless"
 
 
@@ -148,9 +148,9 @@ def test_updates_go_one_at_a_time_and_starts_all_at_once(default: list[Manifest]
 def test_claims_hold_nothing_that_a_new_chart_changes(manifests: list[Manifest]) -> None:
     """A StatefulSet's volumeClaimTemplates are immutable."""
     for claim in one(manifests, "StatefulSet")["spec"].get("volumeClaimTemplates", []):
-        told = str(claim)
-        assert "helm.sh" not in told
-        assert "version" not in told.replace("'apiVersion': 'v1'", "")
+        message = str(claim)
+        assert "helm.sh" not in message
+        assert "version" not in message.replace("'apiVersion': 'v1'", "")
 
 
 @pytest.mark.parametrize(
@@ -176,8 +176,8 @@ def test_a_certificate_names_pods_and_services(full: list[Manifest]) -> None:
 
 
 def test_traces_say_where_they_come_from(full: list[Manifest]) -> None:
-    told = environment(node(full))["OTEL_RESOURCE_ATTRIBUTES"]
-    attributes = dict(pair.split("=") for pair in told.split(","))
+    variables = environment(node(full))["OTEL_RESOURCE_ATTRIBUTES"]
+    attributes = dict(pair.split("=") for pair in variables.split(","))
 
     assert attributes == {
         "k8s.namespace.name": "$(POD_NAMESPACE)",

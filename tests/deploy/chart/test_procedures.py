@@ -85,8 +85,8 @@ def container(pod: Manifest) -> dict[str, Any]:
 
 def settings(pod: Manifest, default: list[Manifest]) -> dict[str, str]:
     """Return the container's environment for a release `kvorum` in the namespace `kvorum`."""
-    told: dict[str, str] = one(default, "ConfigMap", "prod-kvorum")["data"]
-    named = yaml.safe_dump(told).replace("prod-kvorum", "kvorum").replace(".data.", ".kvorum.")
+    reported: dict[str, str] = one(default, "ConfigMap", "prod-kvorum")["data"]
+    named = yaml.safe_dump(reported).replace("prod-kvorum", "kvorum").replace(".data.", ".kvorum.")
     own = {each["name"]: each["value"] for each in container(pod)["env"]}
     return {**yaml.safe_load(named), **own}
 
@@ -124,10 +124,10 @@ def test_documented_pods_have_the_settings_of_their_node(
     procedures: list[Manifest], default: list[Manifest]
 ) -> None:
     for pod in procedures[4:7]:
-        told = settings(pod, default)
-        assert told["SELF_ADDRESS"] in told["OTHER_NODES"].split(",")
-        assert told["SELF_ADDRESS"].startswith(told["SELF_ID"] + ".")
-        assert told["DATA_DIR"] == DATA
+        variables = settings(pod, default)
+        assert variables["SELF_ADDRESS"] in variables["OTHER_NODES"].split(",")
+        assert variables["SELF_ADDRESS"].startswith(variables["SELF_ID"] + ".")
+        assert variables["DATA_DIR"] == DATA
         assert container(pod)["envFrom"] == [
             {"configMapRef": {"name": "kvorum"}},
             {"secretRef": {"name": "kvorum-restore"}},

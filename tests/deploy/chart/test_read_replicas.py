@@ -65,9 +65,9 @@ def test_each_service_leads_to_its_own_pods() -> None:
 def test_the_network_lets_nodes_of_both_kinds_talk() -> None:
     found = render({"readReplicas": 1, "networkPolicy.enabled": True})
     for name in (VOTERS, f"{VOTERS}-jobs"):
-        told = str(one(found, "NetworkPolicy", name)["spec"])
-        assert told.count("['node', 'read-replica']") == told.count("'node'")
-        assert "'node'" in told
+        message = str(one(found, "NetworkPolicy", name)["spec"])
+        assert message.count("['node', 'read-replica']") == message.count("'node'")
+        assert "'node'" in message
 
 
 def test_voters_are_left_alone() -> None:

@@ -242,10 +242,10 @@ def test_what_does_not_fit_together_is_rejected_with_the_reason(
 def test_the_schema_rejects_invalid_values_and_names_the_field(
     values: dict[str, object], where: str
 ) -> None:
-    told = _why(values)
+    message = _why(values)
 
-    assert "don't meet the specifications of the schema" in told
-    assert where in told
+    assert "don't meet the specifications of the schema" in message
+    assert where in message
 
 
 def test_volumes_may_have_names_that_the_chart_does_not_use() -> None:
@@ -260,10 +260,10 @@ def test_volumes_may_have_names_that_the_chart_does_not_use() -> None:
 
 
 def test_all_invalid_values_are_reported_at_once() -> None:
-    told = _why({"replicaCount": 2, "ingress.enabled": True, "backup.enabled": True})
+    message = _why({"replicaCount": 2, "ingress.enabled": True, "backup.enabled": True})
 
-    assert told.count(" - ") >= 3
-    assert all(each in told for each in ("replicaCount", "ingress.hosts", "backup.s3.bucket"))
+    assert message.count(" - ") >= 3
+    assert all(each in message for each in ("replicaCount", "ingress.hosts", "backup.s3.bucket"))
 
 
 def test_the_fix_that_each_error_suggests_renders() -> None:

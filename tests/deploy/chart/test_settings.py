@@ -26,13 +26,13 @@ def expanded(manifests: list[Manifest], ordinal: int = 0) -> dict[str, str]:
     name = one(manifests, "StatefulSet")["metadata"]["name"]
     facts = {"POD_NAME": f"{name}-{ordinal}", "POD_NAMESPACE": "data", "NODE_NAME": "worker"}
     facts["SELF_ZONE"] = "zone-a"
-    told = dict(settings(manifests))
+    reported = dict(settings(manifests))
     for name, value in environment(node(manifests)).items():
         text = facts.get(name, value)
         for fact, replacement in facts.items():
             text = text.replace(f"$({fact})", replacement)
-        told[name] = text
-    return told
+        reported[name] = text
+    return reported
 
 
 def test_the_schema_knows_exactly_the_settings() -> None:
@@ -45,12 +45,12 @@ def test_the_schema_knows_exactly_the_settings() -> None:
 
 def test_the_settings_loader_accepts_the_rendered_environment(manifests: list[Manifest]) -> None:
     """The real settings loader accepts it and removes the node itself from OTHER_NODES."""
-    told = expanded(manifests)
-    found = load_settings(None, told)
+    variables = expanded(manifests)
+    found = load_settings(None, variables)
 
     assert found.self_id == one(manifests, "StatefulSet")["metadata"]["name"] + "-0"
     assert found.self_address not in found.other_nodes
-    assert len(found.members) == len(told["OTHER_NODES"].split(","))
+    assert len(found.members) == len(variables["OTHER_NODES"].split(","))
     assert str(found.data_dir) == "/var/lib/kvorum"
 
 
@@ -60,11 +60,11 @@ def test_all_nodes_derive_the_same_members(default: list[Manifest]) -> None:
 
 def test_numbers_arrive_as_they_were_written(full: list[Manifest]) -> None:
     """Helm reads numbers as floats: 4294967296 must not become 4.294967296e+09."""
-    told = settings(full)
+    variables = settings(full)
 
-    assert told["QUOTA_BYTES"] == "4294967296"
-    assert told["MIN_ELECTION_TIMEOUT_MS"] == "1000"
-    assert told["OTEL_TRACES_SAMPLER_ARG"] == "0.05"
+    assert variables["QUOTA_BYTES"] == "4294967296"
+    assert variables["MIN_ELECTION_TIMEOUT_MS"] == "1000"
+    assert variables["OTEL_TRACES_SAMPLER_ARG"] == "0.05"
 
 
 def test_no_setting_is_in_both_the_config_map_and_the_pod(full: list[Manifest]) -> None:
@@ -72,10 +72,10 @@ def test_no_setting_is_in_both_the_config_map_and_the_pod(full: list[Manifest]) 
 
 
 def test_null_means_the_default(renders: dict[str, list[Manifest]]) -> None:
-    told = settings(renders["nulls"])
+    variables = settings(renders["nulls"])
 
-    assert "LOG_LEVEL" not in told
-    assert told["QUOTA_BYTES"] == "0"
+    assert "LOG_LEVEL" not in variables
+    assert variables["QUOTA_BYTES"] == "0"
 
 
 def test_own_hosts_come_beside_those_of_the_chart_and_own_sites_replace_them() -> None:
@@ -97,10 +97,10 @@ def test_every_setting_can_be_given() -> None:
         if name not in OWNED and name not in depending:
             values[name] = field.get_default(call_default_factory=False)
     texts = {name: ",".join(v) if isinstance(v, tuple) else v for name, v in values.items()}
-    told = expanded(render({"config": texts}))
-    found = load_settings(None, told)
+    variables = expanded(render({"config": texts}))
+    found = load_settings(None, variables)
 
-    assert {name for name, value in values.items() if value is not None} <= set(told)
+    assert {name for name, value in values.items() if value is not None} <= set(variables)
     for name, value in values.items():
         assert getattr(found, name.lower()) == value
 

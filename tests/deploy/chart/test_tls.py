@@ -41,11 +41,11 @@ def test_required_tls_applies_to_probes_hooks_and_scraping() -> None:
     names = one(found, "Certificate")["spec"]["dnsNames"]
     for pod in jobs:
         for container in containers(pod):
-            told = environment(container)
-            for endpoint in map(urlsplit, told["KVORUM_ENDPOINT"].split(",")):
+            variables = environment(container)
+            for endpoint in map(urlsplit, variables["KVORUM_ENDPOINT"].split(",")):
                 assert endpoint.scheme == "https"
                 assert is_named(str(endpoint.hostname), names)
-            assert told["KVORUM_CACERT"] == CA
+            assert variables["KVORUM_CACERT"] == CA
         (volume,) = [each for each in pod["spec"]["volumes"] if each["name"] == "authority"]
         assert [item["key"] for item in volume["secret"]["items"]] == ["ca.crt"]
     (scraped,) = one(found, "ServiceMonitor")["spec"]["endpoints"]
@@ -59,9 +59,9 @@ def test_optional_tls_lets_hooks_use_both_schemes() -> None:
     assert node_of(found)["livenessProbe"]["httpGet"]["scheme"] == "HTTPS", "it is no such client"
     assert "scheme" not in one(found, "ServiceMonitor")["spec"]["endpoints"][0]
     hook = one(found, "Job", "prod-kvorum-pre-upgrade")["spec"]["template"]
-    told = environment(containers(hook)[0])["KVORUM_ENDPOINT"].split(",")
-    pods = [each.removeprefix("https://") for each in told[: len(told) // 2]]
-    assert told == [f"{scheme}://{pod}" for scheme in ("https", "http") for pod in pods]
+    variables = environment(containers(hook)[0])["KVORUM_ENDPOINT"].split(",")
+    pods = [each.removeprefix("https://") for each in variables[: len(variables) // 2]]
+    assert variables == [f"{scheme}://{pod}" for scheme in ("https", "http") for pod in pods]
 
 
 def test_production_values_require_tls_for_clients_and_peers() -> None:
@@ -81,8 +81,8 @@ def test_services_declare_the_app_protocol_of_the_tls_stage(
 
     The etcd port is opaque, or the mesh would retry writes whose outcome is unknown.
     """
-    told = {"tls.stage": stage, "tls.peers": stage, "etcd.enabled": True, "readReplicas": 1}
-    services = [each["spec"] for each in render(ISSUED | told) if each["kind"] == "Service"]
+    values = {"tls.stage": stage, "tls.peers": stage, "etcd.enabled": True, "readReplicas": 1}
+    services = [each["spec"] for each in render(ISSUED | values) if each["kind"] == "Service"]
     ports = {(port["name"], port.get("appProtocol")) for each in services for port in each["ports"]}
     assert ports == {("http", clients), ("etcd", etcd), ("grpc-peer", "tcp")}
 
@@ -113,10 +113,10 @@ def test_a_public_ca_needs_no_cacert_variable(public: bool) -> None:
 
 
 def test_the_notes_show_tls_commands() -> None:
-    told = notes({"tls.mode": "generated", "image.repository": "registry.example/kvorum"})
-    assert "curl --cacert ca.crt https://localhost:8081/key/greeting" in told
-    assert "get secret prod-kvorum-tls" in told
-    assert "Plaintext" not in told
+    message = notes({"tls.mode": "generated", "image.repository": "registry.example/kvorum"})
+    assert "curl --cacert ca.crt https://localhost:8081/key/greeting" in message
+    assert "get secret prod-kvorum-tls" in message
+    assert "Plaintext" not in message
 
 
 def test_jobs_present_a_client_certificate_and_nodes_get_only_its_ca() -> None:

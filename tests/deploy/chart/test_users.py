@@ -34,9 +34,9 @@ def test_nodes_mount_all_passwords_and_jobs_only_their_own() -> None:
             assert "items" not in secret
             continue
         assert [item["key"] for item in secret["items"]] == ["jobs"]
-        told = {entry["name"]: entry.get("value", "") for entry in containers(pod)[0]["env"]}
-        assert told["KVORUM_USER"] == "jobs"
-        assert told["KVORUM_PASSWORD_FILE"] == f"{DIRECTORY}/jobs"
+        reported = {entry["name"]: entry.get("value", "") for entry in containers(pod)[0]["env"]}
+        assert reported["KVORUM_USER"] == "jobs"
+        assert reported["KVORUM_PASSWORD_FILE"] == f"{DIRECTORY}/jobs"
 
 
 def test_passwords_can_come_from_elsewhere() -> None:
@@ -49,12 +49,12 @@ def test_passwords_can_come_from_elsewhere() -> None:
 
 
 def test_notes_explain_how_to_log_in() -> None:
-    told = notes(CLOSED)
-    assert "get secret prod-kvorum-users" in told
-    assert "curl -u root " in told
-    assert "any client that can reach port 8081" not in told
+    message = notes(CLOSED)
+    assert "get secret prod-kvorum-users" in message
+    assert "curl -u root " in message
+    assert "any client that can reach port 8081" not in message
     assert "any client that can reach port 8081" in notes({})
     around = "can bypass authentication"
-    assert around in told
+    assert around in message
     closed: dict[str, object] = {"tls.mode": "generated", "tls.peers": "required"}
     assert around not in notes(CLOSED | closed)

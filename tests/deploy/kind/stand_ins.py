@@ -50,7 +50,7 @@ class StandIns:
     def run(self, script: str, *arguments: str, **environ: str) -> subprocess.CompletedProcess[str]:
         self._calls.write_text("")
         self._applied.write_text("")
-        told = {
+        reported = {
             "PATH": str(self._path),
             "HOME": os.environ.get("HOME", "/"),
             "TMPDIR": str(self._path.parent),
@@ -60,7 +60,7 @@ class StandIns:
         }
         return subprocess.run(
             [KIND / script, *arguments],
-            env=told,
+            env=reported,
             capture_output=True,
             text=True,
             check=False,

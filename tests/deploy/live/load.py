@@ -87,9 +87,11 @@ async def prepare(url: str, now_s: float) -> None:
     backup = {"time": now_s, "revision": 1, "bytes": 1000, "name": "test"}
     restorable = {"time": int(now_s) + 3600, "revision": 1}  # Stays recent, as if it were renewed.
     async with httpx.AsyncClient(base_url=url, timeout=10.0) as client:
-        answers = [
+        responses = [
             await client.post("/leases", json={"ttlSeconds": 600}),
             await client.put("/key/_backups%2Flast", json={"value": backup}),
             await client.put("/key/_backups%2Fcontinuous", json={"value": restorable}),
         ]
-    assert all(answer.is_success for answer in answers), json.dumps([a.text for a in answers])
+    assert all(response.is_success for response in responses), json.dumps(
+        [a.text for a in responses]
+    )

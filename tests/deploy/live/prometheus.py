@@ -141,8 +141,8 @@ class Prometheus:
         }
 
     async def _ask(self, what: str, values: Mapping[str, Any]) -> list[Any]:
-        answer = await self._client.get(f"/api/v1/{what}", params=dict(values))
-        document = json.loads(answer.text)
+        response = await self._client.get(f"/api/v1/{what}", params=dict(values))
+        document = json.loads(response.text)
         assert document["status"] == "success", f"{values['query']}: {document}"
         result: list[Any] = document["data"]["result"]
         return result

@@ -34,7 +34,7 @@ _KINDS: Mapping[str, Mapping[str, str]] = {
 def _discovery() -> dict[str, Any]:
     """Return the API discovery responses by path."""
     groups = [version.split("/") for version in _KINDS if "/" in version]
-    told: dict[str, Any] = {
+    reported: dict[str, Any] = {
         "/version": _VERSION,
         "/api": {"kind": "APIVersions", "versions": ["v1"]},
         "/apis": {
@@ -47,12 +47,12 @@ def _discovery() -> dict[str, Any]:
         },
     }
     for version, kinds in _KINDS.items():
-        told[f"/apis/{version}" if "/" in version else f"/api/{version}"] = {
+        reported[f"/apis/{version}" if "/" in version else f"/api/{version}"] = {
             "kind": "APIResourceList",
             "groupVersion": version,
             "resources": [_resource(plural, kind) for plural, kind in kinds.items()],
         }
-    return told
+    return reported
 
 
 def _resource(plural: str, kind: str) -> dict[str, Any]:

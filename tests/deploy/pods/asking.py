@@ -37,20 +37,20 @@ class Nodes:
             return None
         with RestClient({0: (pod.ip, REST_PORT)}, self._cluster.access) as client:
             try:
-                answer = await client.ask(0, "GET", path, timeout_s=2.0)
+                response = await client.ask(0, "GET", path, timeout_s=2.0)
             except (NotSent, Broken):
                 return None
-        return dict(answer.body)
+        return dict(response.body)
 
     async def leader(self) -> int:
         """Wait until all existing pods agree on a leader, and return its ordinal."""
 
         async def agreed() -> str:
-            answers = [
+            responses = [
                 await self.ask(ordinal, "/cluster/info")
                 for ordinal in tuple(self._cluster.stateful_set.pods)
             ]
-            names = {answer["leaderId"] if answer else "" for answer in answers}
+            names = {response["leaderId"] if response else "" for response in responses}
             return names.pop() if len(names) == 1 else ""
 
         name = await eventually("all nodes agree on a leader", agreed)

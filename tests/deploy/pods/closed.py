@@ -35,12 +35,12 @@ _PIECE = re.compile(r"go-template=\{\{(?:index )?\.data[ .]\"?([\w.]+)\"? \| bas
 def commands() -> list[str]:
     """Return the commands in the notes of `helm install`, in order."""
     path = CHART / "values-production.yaml"
-    told = helm(
+    message = helm(
         *("install", "kvorum", str(CHART), "--namespace=shop", "--dry-run=client"),
         *(f"--values={path}", "--set=image.repository=registry.example/kvorum"),
         "--set=allowOfflineSecrets=true",
     )
-    return _COMMAND.findall(told.partition("NOTES:\n")[2])
+    return _COMMAND.findall(message.partition("NOTES:\n")[2])
 
 
 def piece_of_secret(cluster: FakeKubernetes, words: Sequence[str]) -> str:

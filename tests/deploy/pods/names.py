@@ -62,8 +62,8 @@ class Names(asyncio.DatagramProtocol):
         try:
             while True:
                 (length,) = struct.unpack("!H", await reader.readexactly(2))
-                answer = self.answer(await reader.readexactly(length))
-                writer.write(struct.pack("!H", len(answer)) + answer)
+                response = self.answer(await reader.readexactly(length))
+                writer.write(struct.pack("!H", len(response)) + response)
         except (EOFError, OSError):
             writer.close()
 

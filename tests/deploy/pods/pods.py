@@ -161,9 +161,9 @@ class Pod:
             self._set_ready(ready=is_ready)
 
         async def ask(probe: Probe) -> bool:
-            answer = await probe.ask(self.ip, container.execute)
-            self.failed_starts += probe is startup and not answer
-            return answer
+            response = await probe.ask(self.ip, container.execute)
+            self.failed_starts += probe is startup and not response
+            return response
 
         async with asyncio.TaskGroup() as probes:
             if startup is not None:

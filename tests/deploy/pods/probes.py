@@ -112,10 +112,10 @@ async def watch(
     known: bool | None = None
     agreeing, last = 0, False
     while True:
-        answer = await ask(probe)
-        agreeing = agreeing + 1 if answer == last else 1
-        last = answer
-        if answer != known and agreeing >= (probe.successes if answer else probe.failures):
-            known = answer
-            await on_change(answer)
+        response = await ask(probe)
+        agreeing = agreeing + 1 if response == last else 1
+        last = response
+        if response != known and agreeing >= (probe.successes if response else probe.failures):
+            known = response
+            await on_change(response)
         await asyncio.sleep(probe.period_s)

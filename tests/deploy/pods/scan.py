@@ -108,12 +108,12 @@ async def ask_all(
 async def _ask(client: httpx.AsyncClient, method: str, path: str) -> tuple[int, str]:
     body = "" if method in {"GET", "HEAD"} else _body_of(path)
     try:
-        async with client.stream(method, path, content=body) as answer:
-            if "content-length" in answer.headers:
-                await answer.aread()  # Allows the connection to be reused.
-                return answer.status_code, f"{answer.headers} {answer.text}"
-            begun = await anext(answer.aiter_text(), "")  # A stream never ends.
-            return answer.status_code, begun
+        async with client.stream(method, path, content=body) as response:
+            if "content-length" in response.headers:
+                await response.aread()  # Allows the connection to be reused.
+                return response.status_code, f"{response.headers} {response.text}"
+            begun = await anext(response.aiter_text(), "")  # A stream never ends.
+            return response.status_code, begun
     except httpx.TimeoutException:
         raise
     except (httpx.TransportError, ssl.SSLError):

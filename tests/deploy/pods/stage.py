@@ -98,10 +98,10 @@ class Stage:
             self.cluster.check()
             with RestClient(place, self.cluster.access) as client:
                 try:
-                    answer = await client.ask(0, "PUT", "/key/again", {"value": 1}, timeout_s=1.0)
+                    response = await client.ask(0, "PUT", "/key/again", {"value": 1}, timeout_s=1.0)
                 except (NotSent, Broken):
                     return False
-                return answer.status in (200, 201)
+                return response.status in (200, 201)
 
         await eventually("a new client can write", written)
         return time.monotonic() - max(pod.started_s for pod in self.pods())
@@ -112,9 +112,9 @@ class Stage:
         await self.progress(20)
         self.traffic.take()
         chapter = Chapter(await self.nodes.term())
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         yield chapter
-        seconds = time.monotonic() - began_s
+        seconds = time.monotonic() - start_s
         await self.progress(20)
         chapter.elections = await self.nodes.term() - chapter.term
         self.rows.append(Row(name + chapter.note, seconds, chapter.elections, self.traffic.take()))
@@ -180,7 +180,7 @@ async def _silence(traffic: Traffic) -> None:
 
 
 def table(rows: Sequence[Row]) -> str:
-    told = [
+    reported = [
         f"{row.chapter:<49} {row.seconds:7.1f} {row.elections:5}  {row.traffic}" for row in rows
     ]
-    return "\n".join([f"{'chapter':<49} {'seconds':>7} {'terms':>5}  clients", *told])
+    return "\n".join([f"{'chapter':<49} {'seconds':>7} {'terms':>5}  clients", *reported])

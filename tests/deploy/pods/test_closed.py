@@ -53,14 +53,16 @@ async def test_a_pod_listens_where_it_should(stage: Stage) -> None:
 
 async def test_rest_serves_only_the_public_routes_without_credentials(stage: Stage) -> None:
     pod = stage.pods()[0]
-    told = await scan.ask_all(pod.ip, REST_PORT, scan.rest_requests(), scan.stranger())
-    served = {asked for asked, (status, _) in told.items() if status != 401}
+    responses = await scan.ask_all(pod.ip, REST_PORT, scan.rest_requests(), scan.stranger())
+    served = {asked for asked, (status, _) in responses.items() if status != 401}
     expected = {(method, path) for path in NAMED for method in scan.METHODS}
     login = {(method, "/auth/login") for method in scan.METHODS}
     assert served == expected | login
-    done = {asked for asked, (status, _) in told.items() if status < 400}
+    done = {asked for asked, (status, _) in responses.items() if status < 400}
     assert done == {(method, path) for path in NAMED for method in ("GET", "HEAD")}
-    texts = [text.replace("'kvorum-cluster'", "") for _, text in told.values()]  # a header's name
+    texts = [
+        text.replace("'kvorum-cluster'", "") for _, text in responses.values()
+    ]  # a header's name
     assert not [text for text in texts if "kvorum-" in text], "who the nodes are"
 
 
@@ -68,23 +70,23 @@ async def test_the_etcd_port_serves_only_the_public_methods_without_credentials(
     stage: Stage,
 ) -> None:
     pod = stage.pods()[0]
-    told = await scan.ask_all(pod.ip, ETCD_PORT, scan.etcd_requests(), scan.stranger())
-    served = {path for (_, path), (status, _) in told.items() if status == 200}
+    responses = await scan.ask_all(pod.ip, ETCD_PORT, scan.etcd_requests(), scan.stranger())
+    served = {path for (_, path), (status, _) in responses.items() if status == 200}
     assert served == NAMED_OF_ETCD | {"/v3/watch"}
-    assert '"canceled":true' in told["POST", "/v3/watch"][1], "as etcd refuses a watch"
-    said = await scan.call_all(pod.ip, ETCD_PORT, scan.stranger())
-    served = {path for path, each in said.items() if scan.is_served(path, each)}
+    assert '"canceled":true' in responses["POST", "/v3/watch"][1], "as etcd refuses a watch"
+    output = await scan.call_all(pod.ip, ETCD_PORT, scan.stranger())
+    served = {path for path, each in output.items() if scan.is_served(path, each)}
     assert served == NAMED_CALLS
 
 
 async def test_the_peer_port_rejects_clients_without_a_peer_certificate(stage: Stage) -> None:
     pod = stage.pods()[0]
     for tls in (None, scan.stranger()):
-        said = await scan.call_all(pod.ip, PEER_PORT, tls)
-        found = {getattr(each, "status", each) for each in said.values()}
+        output = await scan.call_all(pod.ip, PEER_PORT, tls)
+        found = {getattr(each, "status", each) for each in output.values()}
         assert found == {Status.UNAVAILABLE}, "no connection stands"
-        told = await scan.ask_all(pod.ip, PEER_PORT, scan.etcd_requests(), tls)
-        assert {status for status, _ in told.values()} <= {0, 400}
+        responses = await scan.ask_all(pod.ip, PEER_PORT, scan.etcd_requests(), tls)
+        assert {status for status, _ in responses.values()} <= {0, 400}
 
 
 async def test_plain_text_requests_are_rejected_on_all_ports(stage: Stage) -> None:
@@ -93,23 +95,23 @@ async def test_plain_text_requests_are_rejected_on_all_ports(stage: Stage) -> No
         (REST_PORT, scan.rest_requests()),
         (ETCD_PORT, scan.etcd_requests()),
     ):
-        told = await scan.ask_all(pod.ip, port, requests, None)
-        assert {status for status, _ in told.values()} == {400}
-    said = await scan.call_all(pod.ip, ETCD_PORT, None)
-    assert not {path for path, each in said.items() if scan.is_served(path, each)}
+        responses = await scan.ask_all(pod.ip, port, requests, None)
+        assert {status for status, _ in responses.values()} == {400}
+    output = await scan.call_all(pod.ip, ETCD_PORT, None)
+    assert not {path for path, each in output.items() if scan.is_served(path, each)}
 
 
 async def test_prometheus_can_scrape_with_its_credentials(stage: Stage) -> None:
-    answers = await closed.scrape(stage.cluster, stage.release.rendered)
-    assert len(answers) == 3
-    for answer in answers:
-        assert answer.status_code == 200
-        assert "kvorum_users_mode 2.0" in answer.text
+    responses = await closed.scrape(stage.cluster, stage.release.rendered)
+    assert len(responses) == 3
+    for response in responses:
+        assert response.status_code == 200
+        assert "kvorum_users_mode 2.0" in response.text
 
 
 async def test_the_notes_commands_work(stage: Stage, tmp_path: Path) -> None:
     """The kubectl commands are emulated, and curl really runs."""
-    cluster, said = stage.cluster, {}
+    cluster, output = stage.cluster, {}
     password = ""
     for command in closed.commands():
         words = shlex.split(command)
@@ -123,14 +125,14 @@ async def test_the_notes_commands_work(stage: Stage, tmp_path: Path) -> None:
             container = cluster.pod(0).container
             assert container is not None
             inside = words[words.index("--") + 1 :]
-            said[inside[1]] = await container.told(inside)
+            output[inside[1]] = await container.told(inside)
         elif words[0] == "curl":
             typed = command.replace("-u root", f"-u root:{password}")
-            said[words[0]] = await _forwarded(cluster.pod(0), typed, tmp_path)
-    assert {code for code, _ in said.values()} == {0}, said
-    assert '"value":"hello"' in said["curl"][1].replace(" ", "")
-    assert "kvorum-2" in said["status"][1]
-    assert "kvorum-2" in said["member"][1]
+            output[words[0]] = await _forwarded(cluster.pod(0), typed, tmp_path)
+    assert {code for code, _ in output.values()} == {0}, output
+    assert '"value":"hello"' in output["curl"][1].replace(" ", "")
+    assert "kvorum-2" in output["status"][1]
+    assert "kvorum-2" in output["member"][1]
 
 
 async def test_the_runbooks_commands_work(stage: Stage) -> None:
@@ -140,8 +142,8 @@ async def test_the_runbooks_commands_work(stage: Stage) -> None:
         words = _in_a_pod(command)
 
         async def works(words: list[str] = words) -> bool:
-            code, said = await container.told(words)
-            return code == 0 and "kvorum-2" in said
+            code, output = await container.told(words)
+            return code == 0 and "kvorum-2" in output
 
         await eventually(f"`{shlex.join(words)}` works", works)
 

@@ -25,9 +25,9 @@ class World:
         query = question(name, kind)
         writer.write(struct.pack("!H", len(query)) + query)
         (length,) = struct.unpack("!H", await reader.readexactly(2))
-        answer = await reader.readexactly(length)
+        response = await reader.readexactly(length)
         writer.close()
-        return understood(answer)
+        return understood(response)
 
 
 def question(name: str, kind: int) -> bytes:

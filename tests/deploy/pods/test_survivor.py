@@ -35,9 +35,9 @@ async def scale(cluster: FakeKubernetes, which: StatefulSet, replicas: int) -> N
 
 async def execute(pod: Pod, *words: str) -> str:
     assert pod.container is not None
-    code, told = await pod.container.told(words)
-    assert code == 0, told
-    return told
+    code, reported = await pod.container.told(words)
+    assert code == 0, reported
+    return reported
 
 
 async def serves_owner(pod: Pod) -> bool:
@@ -48,8 +48,8 @@ async def serves_owner(pod: Pod) -> bool:
 
 
 async def rollout(pod: Pod, when: str, replicas: int) -> None:
-    told = ("--replicas", str(replicas), "--members", MEMBERS)
-    await execute(pod, *AS_JOBS, "kvorum", "rollout", when, *told)
+    reported = ("--replicas", str(replicas), "--members", MEMBERS)
+    await execute(pod, *AS_JOBS, "kvorum", "rollout", when, *reported)
 
 
 def on_volume() -> str:
@@ -74,8 +74,8 @@ async def test_a_read_replica_can_outlive_all_voters(image: Image, tmp_path: Pat
         await scale(cluster, reading, 0)
 
         (recover,) = made(tmp_path, on_volume(), f"on_volume read-0 '{RECOVER}'")
-        code, told = await cluster.run_pod(recover)
-        assert code == 0, told
+        code, reported = await cluster.run_pod(recover)
+        assert code == 0, reported
 
         await scale(cluster, reading, 1)
         survivor = reading.pod(0)

@@ -84,9 +84,9 @@ class Traffic:
             while True:
                 number += 1
                 key = f"{_PREFIX}{name}/{number:06}"
-                began_s = time.monotonic()
+                start_s = time.monotonic()
                 revision = await self._until_known(client, key, number)
-                self._span.longest_s = max(self._span.longest_s, time.monotonic() - began_s)
+                self._span.longest_s = max(self._span.longest_s, time.monotonic() - start_s)
                 self._span.acknowledged += 1
                 if not keeps_connection:
                     client.close()
@@ -101,7 +101,7 @@ class Traffic:
         path = f"/key/{key.replace('/', '%2F')}"
         while True:
             try:
-                answer = await client.ask(
+                response = await client.ask(
                     0, "PUT", path, {"value": value}, request_id=key, timeout_s=_REQUEST_S
                 )
             except NotSent:
@@ -109,9 +109,9 @@ class Traffic:
             except Broken:
                 self._span.errors["broken"] += 1
             else:
-                if answer.status in (200, 201):
-                    return int(answer.body["revision"])
-                self._refused(key, answer)
+                if response.status in (200, 201):
+                    return int(response.body["revision"])
+                self._refused(key, response)
             await asyncio.sleep(_PAUSE_S)
 
     def _refused(self, key: str, answer: Answer) -> None:
@@ -136,10 +136,10 @@ async def _everything(client: RestClient) -> dict[str, tuple[int, int]]:
     stored: dict[str, tuple[int, int]] = {}
     path = f"/keys?prefix={_PREFIX}&limit={_LISTED}"
     while True:
-        answer = await client.ask(0, "GET", path)
-        assert answer.status == 200, answer.text
-        for item in answer.body["items"]:
+        response = await client.ask(0, "GET", path)
+        assert response.status == 200, response.text
+        for item in response.body["items"]:
             stored[item["key"]] = item["value"], item["modRevision"]
-        if not answer.body["more"]:
+        if not response.body["more"]:
             return stored
-        path = f"/keys?cursor={answer.body['cursor']}"
+        path = f"/keys?cursor={response.body['cursor']}"

@@ -49,7 +49,7 @@ def test_reads_are_audited_only_if_enabled(node: NodeProcess, tmp_path: Path, wa
     assert VALUE not in file.read_text()
     lines = [json.loads(line) for line in file.read_text().splitlines()]
     found = [line for line in lines if line["kind"] == "reads"]
-    told = {(line["operation"], *line.get("keys", ())) for line in found}
+    reported = {(line["operation"], *line.get("keys", ())) for line in found}
     several = "jobs/ … jobs0"
     expected = {
         ("get", "jobs/1"),
@@ -61,7 +61,7 @@ def test_reads_are_audited_only_if_enabled(node: NodeProcess, tmp_path: Path, wa
         ("read", several),
         ("txn", "jobs/1"),
     }
-    assert told == (expected if wanted == "true" else set())
+    assert reported == (expected if wanted == "true" else set())
     assert not found or TRACE in {line.get("traceId") for line in found}
 
 
@@ -92,7 +92,7 @@ def test_secrets_never_appear_in_output_or_files(node: NodeProcess, tmp_path: Pa
     users.mkdir()
     for name, password in (("root", ROOT), ("ann", ANN)):
         (users / name).write_text(password)
-    told = []
+    reported = []
     with otlp_receiver() as collector:
         node.start(
             AUTH_SETUP_DIR=str(users),
@@ -109,18 +109,18 @@ def test_secrets_never_appear_in_output_or_files(node: NodeProcess, tmp_path: Pa
         secrets = [ROOT, ANN, root["authorization"][6:]]
         secrets += [each.rpartition("_")[2] for each in (login["token"], token)]
         for sent in (root, basic("ann", ANN), {"authorization": f"Bearer {token}"}):
-            told += [node.request("GET", path, headers=sent).text for path in TELLING]
+            reported += [node.request("GET", path, headers=sent).text for path in TELLING]
         wrong = {"authorization": f"Bearer {token}x"}
-        told.append(node.request("PUT", "/key/x", json={"value": 1}, headers=wrong).text)
-        told.append(Path(f"/proc/{node.process.pid}/cmdline").read_text())
-        told.append(Path(f"/proc/{node.process.pid}/environ").read_text())
+        reported.append(node.request("PUT", "/key/x", json={"value": 1}, headers=wrong).text)
+        reported.append(Path(f"/proc/{node.process.pid}/cmdline").read_text())
+        reported.append(Path(f"/proc/{node.process.pid}/environ").read_text())
         assert node.stop() == 0
         assert collector.spans
         assert '"operation":"setUp"' in audit.read_text()
-        told.append(repr(collector.spans))
+        reported.append(repr(collector.spans))
     disk = [file for file in (tmp_path / "data").rglob("*") if file.is_file()]
-    told += [file.read_bytes().decode("latin-1") for file in (audit, *disk)]
-    found = {secret for secret in secrets for text in (*told, node.log) if secret in text}
+    reported += [file.read_bytes().decode("latin-1") for file in (audit, *disk)]
+    found = {secret for secret in secrets for text in (*reported, node.log) if secret in text}
     assert not found
 
 
@@ -152,7 +152,7 @@ def test_lines_name_user_key_and_result(node: NodeProcess, tmp_path: Path) -> No
 
     text = file.read_text()
     found = [json.loads(line) for line in text.splitlines()]
-    told = {
+    reported = {
         (
             each["kind"],
             each["operation"],
@@ -172,7 +172,7 @@ def test_lines_name_user_key_and_result(node: NodeProcess, tmp_path: Path) -> No
         ("refusals", "ask", "ann", "other", "refused"),
         ("refusals", "signIn", "", "", "refused"),
         ("refusals", "signIn", "ann", "", "refused"),
-    } <= told
+    } <= reported
     given = {
         (
             each["operation"],

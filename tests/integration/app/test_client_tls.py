@@ -55,8 +55,8 @@ def client_urls(address: str, authority: Authority | None) -> list[str]:
         ask = channel.unary_unary(
             method.path, method.request.SerializeToString, pb.MemberListResponse.FromString
         )
-        answer: pb.MemberListResponse = ask(pb.MemberListRequest(linearizable=True), timeout=10)
-    return [url for member in answer.members for url in member.clientURLs]
+        response: pb.MemberListResponse = ask(pb.MemberListRequest(linearizable=True), timeout=10)
+    return [url for member in response.members for url in member.clientURLs]
 
 
 def serial_number(node: NodeProcess) -> str:
@@ -286,8 +286,8 @@ def test_files_change_while_clients_come_and_go(
 
 def test_files_that_do_not_fit_are_named(node: NodeProcess, authority: Authority) -> None:
     one, other = authority.node("one"), authority.node("other")
-    told = node.refuses_to_start(TLS_CERT_FILE=str(one.certificate), TLS_KEY_FILE=str(other.key))
-    assert f"TLS_KEY_FILE {other.key} does not match the certificate" in told
+    message = node.refuses_to_start(TLS_CERT_FILE=str(one.certificate), TLS_KEY_FILE=str(other.key))
+    assert f"TLS_KEY_FILE {other.key} does not match the certificate" in message
 
 
 def test_a_certificate_for_another_use_is_rejected_by_name(
@@ -296,8 +296,8 @@ def test_a_certificate_for_another_use_is_rejected_by_name(
     """A server-only certificate is not valid for a client, and vice versa."""
     start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
     assert refusal(node, authority, authority.user("alice")) == ""
-    told = refusal(node, authority, authority.server("server"))
-    assert "it is not valid for client authentication" in told
+    message = refusal(node, authority, authority.server("server"))
+    assert "it is not valid for client authentication" in message
     assert node.stop() == 0
     alice = authority.user("alice")
     node.tls = ssl._create_unverified_context()
@@ -331,13 +331,13 @@ def test_a_certificate_from_an_untrusted_ca_fails_at_once(
             client.get("x")
     del run.environ["KVORUM_CACERT"]
 
-    stranger = Authority(tmp_path, "stranger").user("alice")
-    shown = ("--cacert", str(authority.ca), "--cert", str(stranger.certificate))
-    begun_s = time.monotonic()
-    told = run("get", "x", *shown, "--key", str(stranger.key), code=5).err
-    assert "a CA that the node does not trust" in told
-    assert "Check that a node is running there" not in told
-    assert time.monotonic() - begun_s < 2
+    outsider = Authority(tmp_path, "stranger").user("alice")
+    shown = ("--cacert", str(authority.ca), "--cert", str(outsider.certificate))
+    start_s = time.monotonic()
+    message = run("get", "x", *shown, "--key", str(outsider.key), code=5).err
+    assert "a CA that the node does not trust" in message
+    assert "Check that a node is running there" not in message
+    assert time.monotonic() - start_s < 2
 
 
 def test_a_node_warns_if_its_certificate_is_for_another_host(

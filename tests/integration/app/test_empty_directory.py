@@ -65,20 +65,20 @@ async def test_an_empty_directory_is_not_given_the_id_of_a_voter_while_the_log_i
     node = a_node(disk)
     hello = Party(THREE, FIRST, has_empty_log=True, uid="uid-empty").hello(ONE)
     running = asyncio.create_task(node.member.run())
-    heard: list[str] = []
+    received: list[str] = []
     applied: set[int] = set()
     try:
         async with asyncio.timeout(10):
-            while not heard or heard[-1] == RejectionKind.NOT_READY:
+            while not received or received[-1] == RejectionKind.NOT_READY:
                 applied.add(node.member.machine.applied_index)
-                refusal = node.transport._handshake.check_caller(hello, streaming_as=None)
-                assert refusal is not None
-                heard.append(refusal.kind)
+                rejection = node.transport._handshake.check_caller(hello, streaming_as=None)
+                assert rejection is not None
+                received.append(rejection.kind)
                 await asyncio.sleep(0)
     finally:
         running.cancel()
         with suppress(asyncio.CancelledError):
             await running
         await node.transport.stop()
-    assert set(heard) == {RejectionKind.NOT_READY, RejectionKind.LOST_DISK}
+    assert set(received) == {RejectionKind.NOT_READY, RejectionKind.LOST_DISK}
     assert len(applied) > 2, "the log was replayed in one turn, so that nothing was tested"

@@ -23,8 +23,8 @@ def members(address: str) -> pb.MemberListResponse:
         ask = channel.unary_unary(
             method.path, method.request.SerializeToString, pb.MemberListResponse.FromString
         )
-        answer: pb.MemberListResponse = ask(pb.MemberListRequest(linearizable=True), timeout=10)
-        return answer
+        response: pb.MemberListResponse = ask(pb.MemberListRequest(linearizable=True), timeout=10)
+        return response
 
 
 def test_the_etcd_api_listens_on_etcd_address(node: NodeProcess) -> None:
@@ -62,11 +62,11 @@ def test_members_know_where_the_others_serve_it(tmp_path: Path) -> None:
         nodes.await_ready((0, 1))
         expected = {f"http://{nodes.host(number)}:{port}" for number in (0, 1)}
 
-        def told() -> bool:
-            answer = members(f"{nodes.host(0)}:{port}")
-            return {url for member in answer.members for url in member.clientURLs} == expected
+        def reported() -> bool:
+            response = members(f"{nodes.host(0)}:{port}")
+            return {url for member in response.members for url in member.clientURLs} == expected
 
-        eventually("both addresses are known", told)
+        eventually("both addresses are known", reported)
 
 
 def test_a_snapshot_outlasts_the_loss_of_the_leader(tmp_path: Path) -> None:
@@ -106,8 +106,10 @@ def test_a_port_in_use_is_named(node: NodeProcess) -> None:
     address = f"localhost:{free_port()}"
     node.start(ETCD_ADDRESS=address)
     try:
-        told = other.refuses_to_start(ETCD_ADDRESS=address, DATA_DIR=str(node.directory / "other"))
-        assert f"ETCD_ADDRESS {address} is already in use" in told
+        message = other.refuses_to_start(
+            ETCD_ADDRESS=address, DATA_DIR=str(node.directory / "other")
+        )
+        assert f"ETCD_ADDRESS {address} is already in use" in message
     finally:
         other.close()
 

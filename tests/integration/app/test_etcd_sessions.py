@@ -63,8 +63,8 @@ class Watching:
 
 
 def put(channel: grpc.Channel, number: int) -> int:
-    answer = ask(channel, "Put", pb.PutRequest(key=b"k", value=b"%d" % number))
-    revision: int = answer.header.revision
+    response = ask(channel, "Put", pb.PutRequest(key=b"k", value=b"%d" % number))
+    revision: int = response.header.revision
     return revision
 
 

@@ -75,8 +75,8 @@ def test_foreign_pages_can_neither_write_nor_read(
         "a frame without an origin": (f"http://localhost:{site}/", key, True),
     }
     for who, (page, target, framed) in pages.items():
-        told = attempt(browser, page, target, framed=framed)
-        assert not [text for text in told if "green" in text], who
+        reported = attempt(browser, page, target, framed=framed)
+        assert not [text for text in reported if "green" in text], who
         assert node.request("GET", "/key/colour").json()["value"] == "green", who
 
 
@@ -85,9 +85,11 @@ def test_dns_rebinding_is_rejected(browser: Chrome, node: NodeProcess) -> None:
     node.start()
     node.put("colour", "green")
     port = node.environ["REST_ADDRESS"].rpartition(":")[2]
-    told = attempt(browser, f"http://{RENAMED}:{port}/livez", f"http://{RENAMED}:{port}/key/colour")
-    assert not [text for text in told if "green" in text]
-    assert "ALLOWED_HOSTS" in told[-1], "it was asked, and refused"
+    reported = attempt(
+        browser, f"http://{RENAMED}:{port}/livez", f"http://{RENAMED}:{port}/key/colour"
+    )
+    assert not [text for text in reported if "green" in text]
+    assert "ALLOWED_HOSTS" in reported[-1], "it was asked, and refused"
     assert node.request("GET", "/key/colour").json()["value"] == "green"
 
 
@@ -96,5 +98,5 @@ def test_same_origin_pages_can_write(browser: Chrome, node: NodeProcess) -> None
     node.start()
     origin = f"http://{node.environ['REST_ADDRESS']}"
     browser.get(f"{origin}/swagger/index.html")
-    told = browser.execute_async_script(ASK, f"{origin}/key/colour", "POST")
-    assert node.request("GET", "/key/colour").json().get("value") == "foreign", told
+    reported = browser.execute_async_script(ASK, f"{origin}/key/colour", "POST")
+    assert node.request("GET", "/key/colour").json().get("value") == "foreign", reported

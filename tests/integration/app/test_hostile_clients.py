@@ -35,10 +35,10 @@ def test_an_endless_request_head_is_cut_off(node: NodeProcess, beginning: bytes)
         try:
             while sent < 64 * HEAD_BYTES_MAX:
                 sent += client.send(b"a" * 65536)
-            answer = client.recv(1000)
+            response = client.recv(1000)
         except ConnectionError:
-            answer = b""
-    assert sent < 64 * HEAD_BYTES_MAX or answer.startswith(b"HTTP/1.1 431")
+            response = b""
+    assert sent < 64 * HEAD_BYTES_MAX or response.startswith(b"HTTP/1.1 431")
     assert node.request("GET", "/livez").status_code == 200
 
 
@@ -85,7 +85,7 @@ def test_a_write_pending_at_shutdown_gets_503_or_504(node: NodeProcess) -> None:
         )
         eventually("the write waits", lambda: _pending_writes(node) == 1)
         assert node.stop() == 0
-        answer = client.recv(4000)
-    assert answer.startswith((b"HTTP/1.1 503", b"HTTP/1.1 504")), answer
-    assert b"urn:kvorum:problem:" in answer
+        response = client.recv(4000)
+    assert response.startswith((b"HTTP/1.1 503", b"HTTP/1.1 504")), response
+    assert b"urn:kvorum:problem:" in response
     assert "Traceback" not in node.log

@@ -81,8 +81,8 @@ def _bystander(cluster: LocalCluster, former: NodeProcess) -> NodeProcess:
 def _rest_watch(node: NodeProcess) -> Iterator[None]:
     """Keep a REST watch open for the duration of the block."""
     url = f"http://{node.environ['REST_ADDRESS']}/watch?prefix=a"
-    with httpx.stream("GET", url, timeout=_WAIT_S) as answer:
-        assert answer.status_code == 200
+    with httpx.stream("GET", url, timeout=_WAIT_S) as response:
+        assert response.status_code == 200
         yield
 
 

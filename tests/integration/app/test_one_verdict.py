@@ -74,8 +74,8 @@ class Fronts:
         else:
             deleted = self._rest.delete(f"/keys?{_query(keys)}")
             yield "general way", FORBIDDEN[deleted.status_code]
-            answer = self._etcd.post("/deleterange", json=_etcd(keys))
-            yield "gateway", FORBIDDEN[answer.status_code]
+            response = self._etcd.post("/deleterange", json=_etcd(keys))
+            yield "gateway", FORBIDDEN[response.status_code]
 
 
 def _query(keys: KeyRange) -> str:

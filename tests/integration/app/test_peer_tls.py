@@ -24,8 +24,8 @@ def test_a_plain_text_fallback_after_a_failed_verification_is_logged(tmp_path: P
             )
         nodes.await_ready(range(2))
         for number in range(2):
-            told = f"speaking plain text with peer {nodes.peer(1 - number)}"
-            eventually(told, partial(_is_told, nodes, number, told))
+            message = f"speaking plain text with peer {nodes.peer(1 - number)}"
+            eventually(message, partial(_is_told, nodes, number, message))
 
 
 def test_a_read_replica_with_a_certificate_of_its_own_waits_for_an_operator(

@@ -143,11 +143,11 @@ def test_a_node_without_a_leader_ends_idle_connections(node: NodeProcess) -> Non
     eventually("it listens", lambda: _listens(node))
     with socket.create_connection(_rest_address(node), timeout=30) as client:
         client.sendall(b"GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n")
-        answer = b""
+        response = b""
         while piece := client.recv(1 << 16):
-            answer += piece
-    assert answer.startswith(b"HTTP/1.1 200 ")
-    assert b"connection: close" not in answer
+            response += piece
+    assert response.startswith(b"HTTP/1.1 200 ")
+    assert b"connection: close" not in response
 
 
 def _rest_address(node: NodeProcess) -> tuple[str, int]:
@@ -166,10 +166,10 @@ def _listens(node: NodeProcess) -> bool:
 def test_a_port_in_use_is_named_with_its_variable(node: NodeProcess, variable: str) -> None:
     with socket.create_server(("localhost", 0)) as taken:
         address = f"localhost:{taken.getsockname()[1]}"
-        said = node.refuses_to_start(**{variable: address})
-    assert variable in said
-    assert address in said
-    assert "in use" in said
+        output = node.refuses_to_start(**{variable: address})
+    assert variable in output
+    assert address in output
+    assert "in use" in output
 
 
 def test_a_second_process_on_one_data_directory_is_rejected(
@@ -178,17 +178,17 @@ def test_a_second_process_on_one_data_directory_is_rejected(
     node.start()
     (tmp_path / "second").mkdir()
     second = NodeProcess(tmp_path / "second")
-    said = second.refuses_to_start(DATA_DIR=node.environ["DATA_DIR"])
-    assert f"in use by process {node.process.pid}" in said
+    output = second.refuses_to_start(DATA_DIR=node.environ["DATA_DIR"])
+    assert f"in use by process {node.process.pid}" in output
     assert node.put("still", "works").status_code == 200
 
 
 def test_another_id_on_the_same_data_is_rejected(node: NodeProcess) -> None:
     node.start()
     node.stop()
-    said = node.refuses_to_start(SELF_ID="Node-2")
-    assert "'Node-1'" in said
-    assert "'Node-2'" in said
+    output = node.refuses_to_start(SELF_ID="Node-2")
+    assert "'Node-1'" in output
+    assert "'Node-2'" in output
 
 
 def test_the_members_are_those_of_the_log_whatever_other_nodes_says(node: NodeProcess) -> None:
@@ -218,9 +218,9 @@ def test_changing_other_nodes_after_the_first_start_logs_a_warning(node: NodePro
 def test_another_address_is_rejected(node: NodeProcess) -> None:
     node.start()
     node.stop()
-    said = node.refuses_to_start(SELF_ADDRESS="localhost:1", LISTEN_ADDRESS="localhost:1")
-    assert "SELF_ADDRESS is localhost:1" in said
-    assert "set it back" in said
+    output = node.refuses_to_start(SELF_ADDRESS="localhost:1", LISTEN_ADDRESS="localhost:1")
+    assert "SELF_ADDRESS is localhost:1" in output
+    assert "set it back" in output
 
 
 def test_a_damaged_log_is_named_and_left_alone(node: NodeProcess) -> None:
@@ -232,9 +232,9 @@ def test_a_damaged_log_is_named_and_left_alone(node: NodeProcess) -> None:
     at = damaged.find(b"localhost")
     damaged[at] ^= 1
     node.wal.write_bytes(damaged)
-    said = node.refuses_to_start()
-    assert str(node.wal) in said
-    assert "byte" in said
+    output = node.refuses_to_start()
+    assert str(node.wal) in output
+    assert "byte" in output
     assert node.wal.read_bytes() == damaged
 
 
@@ -275,11 +275,11 @@ def _acknowledged_until_it_fails(node: NodeProcess) -> list[int]:
     acknowledged = []
     for number in range(100):
         try:
-            answer = node.put(f"k{number}", "x" * 10_000)
+            response = node.put(f"k{number}", "x" * 10_000)
         except httpx.TransportError:
             break
-        if answer.status_code != 200:
-            assert answer.status_code in (503, 504), answer.text
+        if response.status_code != 200:
+            assert response.status_code in (503, 504), response.text
             break
         acknowledged.append(number)
     return acknowledged

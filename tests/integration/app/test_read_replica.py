@@ -69,12 +69,12 @@ def test_joining_is_no_reason_for_a_warning(tmp_path: Path) -> None:
         nodes.start_founders()
         nodes.start(REPLICA, READ_REPLICA="true")
         nodes.await_ready([REPLICA])
-        told = []
+        reported = []
         for number in (0, 1, 2, REPLICA):
             lines = [json.loads(line) for line in nodes[number].full_log.splitlines()]
             assert [line for line in lines if line["level"] != "info"] == []
-            told.append(sum("asked to be added" in line["message"] for line in lines))
-        assert max(told) == 1, "each node that was asked says so once"
+            reported.append(sum("asked to be added" in line["message"] for line in lines))
+        assert max(reported) == 1, "each node that was asked says so once"
 
 
 def test_a_replica_that_lost_its_disk_comes_back(nodes: PodCluster) -> None:

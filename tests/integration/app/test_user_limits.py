@@ -34,8 +34,8 @@ def test_requests_and_watches_over_the_limits(node: NodeProcess, tmp_path: Path)
         assert "USER_WATCHES_MAX" in over_rest.json()["detail"]
         call.cancel()
     assert node.request("POST", "/leases", json=LEASE, headers=root).status_code == 201
-    answers = (node.request("GET", "/key/x", headers=root) for _ in range(1000))
-    refused = next(answer for answer in answers if answer.status_code != 404)
+    responses = (node.request("GET", "/key/x", headers=root) for _ in range(1000))
+    refused = next(response for response in responses if response.status_code != 404)
     assert refused.status_code == 429
     assert refused.headers["retry-after"] == "1"
     assert "USER_REQUESTS_PER_S_MAX" in refused.json()["detail"]

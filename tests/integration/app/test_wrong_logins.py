@@ -36,10 +36,10 @@ class Place:
         with RestClient(self._addresses, Access(authorization=f"Bearer {token}")) as client:
             while not ends.is_set():
                 for method, body in (("PUT", {"value": 1}), ("GET", None)):
-                    began_s = time.monotonic()
-                    answer = await client.ask(0, method, "/key/k", body, timeout_s=60)
-                    took_s.append(time.monotonic() - began_s)
-                    assert answer.status == 200, answer
+                    start_s = time.monotonic()
+                    response = await client.ask(0, method, "/key/k", body, timeout_s=60)
+                    took_s.append(time.monotonic() - start_s)
+                    assert response.status == 200, response
                 await asyncio.sleep(0.005)
         return took_s
 
@@ -70,13 +70,13 @@ async def storm(places: list[Place]) -> None:
     ]
     await wrong[0]
     ann = await leader.login("ann", ANNS)
-    answers = Counter([(await each).status for each in wrong])
+    responses = Counter([(await each).status for each in wrong])
     ends.set()
     took_s = [await user for user in users]
     after = (await leader.ask("GET", "/cluster/info", None, token)).body["info"]["currentTerm"]
-    print(f"{answers}, others: {[(len(each), max(each)) for each in took_s]}")
+    print(f"{responses}, others: {[(len(each), max(each)) for each in took_s]}")
     assert ann.status == 200, "who was in before is let in meanwhile"
-    assert answers.keys() == {401, 429}
+    assert responses.keys() == {401, 429}
     assert after == before, "there was an election"
     assert min(map(len, took_s)) >= ANSWERS_MIN
 

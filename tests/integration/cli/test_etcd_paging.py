@@ -42,12 +42,12 @@ class _Keys:
         self.limits.append(request.limit)
         found = [pair for pair in self._pairs if pair.key >= request.key]
         shown = found[: request.limit]
-        answer = pb.RangeResponse(kvs=shown, more=len(shown) < len(found))
-        answer.header.revision = 7
-        if answer.ByteSize() > ANSWER_BYTES_MAX:
+        response = pb.RangeResponse(kvs=shown, more=len(shown) < len(found))
+        response.header.revision = 7
+        if response.ByteSize() > ANSWER_BYTES_MAX:
             self._refuse()
         else:
-            call.respond(answer.SerializeToString())
+            call.respond(response.SerializeToString())
 
 
 @asynccontextmanager

@@ -207,7 +207,7 @@ class TestBrokenAnswers:
             assert kvorum("member list", f"{broken},{endpoint}").code == 0
 
     @pytest.mark.parametrize(
-        ("answer", "code", "words"),
+        ("response", "code", "words"),
         [
             (b"\x00\x00\x12\x04", 5, "does not speak plain HTTP"),
             (
@@ -224,10 +224,10 @@ class TestBrokenAnswers:
         ],
     )
     def test_a_server_that_is_no_node_is_reported(
-        self, answer: bytes, code: int, words: str
+        self, response: bytes, code: int, words: str
     ) -> None:
-        with answering(answer) as stranger:
-            run = kvorum("member list", stranger)
+        with answering(response) as outsider:
+            run = kvorum("member list", outsider)
         assert (run.code, run.out) == (code, "")
         assert words in run.err
 
@@ -236,9 +236,9 @@ class TestConventions:
     def test_an_error_as_json(self, endpoint: str) -> None:
         run = kvorum("member promote Node-1 -o json", endpoint)
         assert run.code == 1
-        told = json.loads(run.err)
-        assert (told["kind"], told["exitCode"]) == ("failed", 1)
-        assert told["error"].startswith("localhost:8001 is already a voter")
+        result = json.loads(run.err)
+        assert (result["kind"], result["exitCode"]) == ("failed", 1)
+        assert result["error"].startswith("localhost:8001 is already a voter")
 
     def test_raw_output_prints_the_response_unchanged(self, endpoint: str) -> None:
         assert kvorum("member list -o raw", endpoint).out.count("\n") == 1

@@ -45,8 +45,8 @@ class Rollout:
         return eventually(f"there are {count} voters", lambda: self._voters(count))
 
     def _voters(self, count: int) -> dict[str, str] | None:
-        answer = httpx.get(f"{self._nodes.url(0)}/cluster/members", verify=NO_TLS).json()
-        members = answer["members"]
+        response = httpx.get(f"{self._nodes.url(0)}/cluster/members", verify=NO_TLS).json()
+        members = response["members"]
         if [member["role"] for member in members] != ["voter"] * count:
             return None
         return {member["name"]: member["id"] for member in members}
@@ -68,8 +68,8 @@ def keys_at(nodes: PodCluster, number: int) -> int:
 
 def began_anew(nodes: PodCluster, number: int, former: str) -> bool:
     aside = nodes.data(number) / f"former-{former}"
-    told = "data was moved aside" in nodes[number].full_log
-    return told and (aside / "identity.json").exists()
+    message = "data was moved aside" in nodes[number].full_log
+    return message and (aside / "identity.json").exists()
 
 
 def test_a_set_grows_shrinks_and_grows_again_over_its_old_disks(nodes: PodCluster) -> None:
@@ -86,10 +86,10 @@ def test_a_set_grows_shrinks_and_grows_again_over_its_old_disks(nodes: PodCluste
     CommandLine(nodes.url(0))("transfer", "kv-4")
     down = rollout("before", 3)
     lines = [line.split("  ", 1)[1].replace(nodes.host(0)[:-1], "") for line in down.lines]
-    told = [re.sub(r":\d+", "", line) for line in lines if not line.startswith("waiting: ")]
-    drained = [line for line in told if "waiting 1 s for clients" in line]
+    reported = [re.sub(r":\d+", "", line) for line in lines if not line.startswith("waiting: ")]
+    drained = [line for line in reported if "waiting 1 s for clients" in line]
     assert {"3", "4"} <= set(re.findall("([34])[,;]", " ".join(drained)))
-    assert [line for line in told if line not in drained][1:4] == [
+    assert [line for line in reported if line not in drained][1:4] == [
         "0 is now the leader",
         "removed 4: 4 voters, of which 1 may fail",
         "removed 3: 3 voters, of which 1 may fail",
@@ -165,5 +165,5 @@ def test_without_a_majority_nothing_is_done(nodes: PodCluster) -> None:
     kvorum = CommandLine(nodes.url(2))
     options = ["--replicas", "3", "--members", nodes.pattern, "--timeout", "3s"]
     for when in ("before", "after"):
-        told = kvorum("rollout", when, *options, code=5)
-        assert "restore a majority first" in told.err
+        reported = kvorum("rollout", when, *options, code=5)
+        assert "restore a majority first" in reported.err

@@ -50,7 +50,7 @@ def test_without_a_node() -> None:
 
 
 @pytest.mark.parametrize(
-    ("method", "answer", "why"),
+    ("method", "response", "why"),
     [
         ("get", {"value": "other"}, "get: read 'other', expected 'first'"),
         ("cas", {"revision": 10**9}, "succeeded although the old value was wrong"),
@@ -59,15 +59,15 @@ def test_without_a_node() -> None:
     ],
 )
 async def test_a_wrong_response_fails_the_selftest(
-    node: NodeProcess, method: str, answer: dict[str, object], why: str
+    node: NodeProcess, method: str, response: dict[str, object], why: str
 ) -> None:
-    told: list[str] = []
+    reported: list[str] = []
     async with AsyncClient(f"http://{node.environ['REST_ADDRESS']}") as client:
-        lie(client, method, answer)
+        lie(client, method, response)
         with pytest.raises(Exception, match=why.replace("[", r"\[").replace("]", r"\]")):
-            await SmokeTest(client, 5.0, lambda step, _text, _seconds: told.append(step)).run()
+            await SmokeTest(client, 5.0, lambda step, _text, _seconds: reported.append(step)).run()
         assert [lease async for lease in client.leases.list()] == []
-    assert "delete" not in told
+    assert "delete" not in reported
 
 
 def lie(client: AsyncClient, method: str, answer: dict[str, object]) -> None:

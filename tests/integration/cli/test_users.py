@@ -50,18 +50,20 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
 ) -> None:
     peers = secret(tmp_path, "peers", f"{'x' * 16}\n-")  # Peers need no secret yet.
     node.start(CLUSTER_SECRET_FILE=peers)
-    anybody = command_line(node)
+    anonymous = command_line(node)
     roots = secret(tmp_path, "root", ROOT)
-    anybody("user", "add", "root", "--role", "root", stdin=ROOT.encode())
-    anybody("role", "add", "jobs")
-    assert "read and write jobs/*" in anybody("role", "grant", "jobs", "both", "--prefix=jobs/").out
-    anybody("user", "add", "ann", "--role", "jobs", stdin=ANN.encode())
-    assert "--open-peers" in anybody("auth", "enable", stdin=ROOT.encode(), code=1).err
-    anybody("auth", "enable", "--open-peers", stdin=ROOT.encode())
-    refused = anybody("get", "jobs/1", code=1).err
+    anonymous("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    anonymous("role", "add", "jobs")
+    assert (
+        "read and write jobs/*" in anonymous("role", "grant", "jobs", "both", "--prefix=jobs/").out
+    )
+    anonymous("user", "add", "ann", "--role", "jobs", stdin=ANN.encode())
+    assert "--open-peers" in anonymous("auth", "enable", stdin=ROOT.encode(), code=1).err
+    anonymous("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    refused = anonymous("get", "jobs/1", code=1).err
     assert "authentication is required" in refused
     assert "kvorum login" in refused
-    assert "kvorum login" in anybody("status", code=1).err
+    assert "kvorum login" in anonymous("status", code=1).err
 
     root = command_line(node, KVORUM_USER="root", KVORUM_PASSWORD_FILE=roots)
     assert root("auth", "status", "-o", "raw").out == "on\n"
@@ -75,15 +77,15 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
     signing_in = command_line(node, KVORUM_PASSWORD_FILE=secret(tmp_path, "ann", ANN))
     signing_in("login", "ann")
     assert stat.S_IMODE((home / "kvorum" / "logins.json").stat().st_mode) == 0o600
-    assert anybody("get", "jobs/1").out == "1\n"
+    assert anonymous("get", "jobs/1").out == "1\n"
     new = "another donkey battery"
-    alone = anybody("user", "passwd", "ann", stdin=f"{new}\n".encode(), code=2)
+    alone = anonymous("user", "passwd", "ann", stdin=f"{new}\n".encode(), code=2)
     assert "the current password first" in alone.err
-    anybody("user", "passwd", "ann", stdin=f"{ANN}\n{new}\n".encode())
-    anybody("get", "jobs/1", code=1)
+    anonymous("user", "passwd", "ann", stdin=f"{ANN}\n{new}\n".encode())
+    anonymous("get", "jobs/1", code=1)
     command_line(node, KVORUM_PASSWORD_FILE=secret(tmp_path, "ann", new))("login", "ann")
-    anybody("logout")
-    anybody("get", "jobs/1", code=1)
+    anonymous("logout")
+    anonymous("get", "jobs/1", code=1)
 
     socket = Path(node.environ["DATA_DIR"]) / "kvorum.sock"
     eventually("the socket is there", socket.exists)
@@ -92,7 +94,7 @@ def test_from_the_first_user_to_recovery_through_the_admin_socket(
     owner("user", "passwd", "root", stdin=b"a wholly new password")
     root("user", "list", code=1)
     owner("auth", "disable")
-    anybody("get", "jobs/1")
+    anonymous("get", "jobs/1")
 
 
 def check_du_shows_only_readable_keys(shop: CommandLine) -> None:

@@ -248,9 +248,9 @@ async def test_exits_during_an_outage_share_one_timeout_and_are_completed_later(
     ):
         job = await call(client.leader_job(name, until_lost, ttl_s=60).start)
         await soon(lambda: job.is_leader)
-        link.fault, began_s = "outage", lease_clock()
+        link.fault, start_s = "outage", lease_clock()
         await call(job.stop)
-    assert lease_clock() - began_s < 5
+    assert lease_clock() - start_s < 5
     link.fault = ""
     await soon(
         lambda: not [one for one in other.range(keys_only=True) if name in one.key], within_s=30

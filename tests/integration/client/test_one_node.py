@@ -240,8 +240,8 @@ async def test_elections(client: Any, area: str) -> None:
         async with entered(client.campaign(name, "a", ttl_s=2)) as leadership:
             assert (await first_of(seen)).leader.value == "a"
             await settled(leadership.proclaim("b"))
-            told = (await first_of(seen)).leader
-            assert (told.value, told.token) == ("b", leadership.token)
+            reported = (await first_of(seen)).leader
+            assert (reported.value, reported.token) == ("b", leadership.token)
         assert (await first_of(seen)).leader is None
 
 

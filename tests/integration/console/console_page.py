@@ -58,8 +58,8 @@ class ConsolePage:
     @property
     def text(self) -> str:
         """The visible text, with no-break spaces replaced by ordinary ones."""
-        said: str = self.browser.execute_script("return document.body.innerText")
-        return said.replace("\u00a0", " ").replace("\u202f", " ")
+        output: str = self.browser.execute_script("return document.body.innerText")
+        return output.replace("\u00a0", " ").replace("\u202f", " ")
 
     def sees(self, *texts: str) -> None:
         for text in texts:

@@ -48,9 +48,9 @@ class Counting:
         """Read the counter from ``node``. Return an empty KeyValue if it does not exist."""
         handlers = node_services(self._cluster[node].service)
         request = pb.RangeRequest(key=KEY)
-        answer = await ask(handlers, "/etcdserverpb.KV/Range", request, pb.RangeResponse)
-        assert answer.header.revision > 0
-        return answer.kvs[0] if answer.kvs else pb.KeyValue()
+        response = await ask(handlers, "/etcdserverpb.KV/Range", request, pb.RangeResponse)
+        assert response.header.revision > 0
+        return response.kvs[0] if response.kvs else pb.KeyValue()
 
     async def _increment(self, node: NodeId, *, by_value: bool) -> None:
         acknowledged = max(self.put, default=0)
@@ -64,12 +64,12 @@ class Counting:
         request = pb.TxnRequest(compare=[compare], success=[pb.RequestOp(request_put=following)])
         handlers = node_services(self._cluster[node].service)
         try:
-            answer = await ask(handlers, "/etcdserverpb.KV/Txn", request, pb.TxnResponse)
+            response = await ask(handlers, "/etcdserverpb.KV/Txn", request, pb.TxnResponse)
         except CallFailed as failure:
             if failure.text == UNKNOWN:
                 self.doubtful.append(number + 1)
             raise
-        if answer.succeeded:
+        if response.succeeded:
             self.put.append(number + 1)
 
 

@@ -21,13 +21,15 @@ async def test_concurrent_emulated_transactions_all_succeed() -> None:
         first = pb.PutRequest(key=b"a", value=b"kept")
         before = await ask(services[0], put, first, pb.PutResponse)
         request = pb.PutRequest(key=b"a", ignore_value=True, prev_kv=True)
-        answers = await asyncio.gather(
+        responses = await asyncio.gather(
             *(
                 ask(services[number % len(services)], put, request, pb.PutResponse)
                 for number in range(CLIENTS)
             )
         )
-    versions = sorted(answer.prev_kv.version for answer in answers)
+    versions = sorted(response.prev_kv.version for response in responses)
     assert versions == list(range(1, 1 + CLIENTS))
-    assert {answer.prev_kv.value for answer in answers} == {b"kept"}
-    assert max(answer.header.revision for answer in answers) == before.header.revision + CLIENTS
+    assert {response.prev_kv.value for response in responses} == {b"kept"}
+    assert (
+        max(response.header.revision for response in responses) == before.header.revision + CLIENTS
+    )

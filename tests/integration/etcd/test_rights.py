@@ -173,12 +173,12 @@ def test_every_method_has_a_row() -> None:
 async def is_refused(node: ClosedNode, name: str, user: str, request: Message) -> bool:
     """Return whether the request is denied. Other failures do not count."""
     try:
-        answer = await node.ask(name, user, request)
+        response = await node.ask(name, user, request)
     except CallFailed as failure:
         return is_refusal(failure)
-    if isinstance(answer, pb.WatchResponse):
-        return answer.canceled
-    return isinstance(answer, pb.LeaseKeepAliveResponse) and answer.TTL == 0
+    if isinstance(response, pb.WatchResponse):
+        return response.canceled
+    return isinstance(response, pb.LeaseKeepAliveResponse) and response.TTL == 0
 
 
 def is_refusal(failure: CallFailed) -> bool:
@@ -216,11 +216,11 @@ async def test_row(name: str, row: Row) -> None:
             "just": False,
             "root": False,
         }
-        told = {}
+        reported = {}
         for user in expected:
             await node.prepare()
-            told[user] = await is_refused(node, name, user, row.request)
-        assert told == expected
+            reported[user] = await is_refused(node, name, user, row.request)
+        assert reported == expected
 
 
 @in_virtual_time

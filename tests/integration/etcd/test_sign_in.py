@@ -42,9 +42,9 @@ WATCH = pb.WatchRequest(
 
 async def sign_in(node: ClosedNode, name: str, password: str) -> None:
     request = pb.AuthenticateRequest(name=name, password=password)
-    answer = await node.ask("Authenticate", "stranger", request)
-    assert isinstance(answer, pb.AuthenticateResponse)
-    node.tokens[name] = answer.token
+    response = await node.ask("Authenticate", "stranger", request)
+    assert isinstance(response, pb.AuthenticateResponse)
+    node.tokens[name] = response.token
 
 
 async def failure_of(node: ClosedNode, name: str, user: str, request: pb.PutRequest) -> CallFailed:
@@ -68,28 +68,28 @@ async def test_a_password_becomes_a_token() -> None:
 
 @pytest.mark.parametrize("mode", [Mode.OFF, Mode.ON])
 async def test_the_audit_log_has_the_address_of_each_caller(mode: Mode) -> None:
-    told: list[Event] = []
-    async with closed_node(mode, Audit(told.append)) as node:
-        told.clear()
+    events: list[Event] = []
+    async with closed_node(mode, Audit(events.append)) as node:
+        events.clear()
         await node.ask("Put", "root", PUT)
         await node.ask("UserAdd", "root", pb.AuthUserAddRequest(name="ann", password="pw"))
-        assert [event.address for event in told] == ["127.0.0.1", "127.0.0.1"]
+        assert [event.address for event in events] == ["127.0.0.1", "127.0.0.1"]
 
 
 @in_virtual_time
 async def test_the_audit_log_has_the_client_address_of_a_watch() -> None:
-    told: list[Event] = []
-    async with closed_node(Mode.ON, Audit(told.append, has_reads=True)) as node:
+    events: list[Event] = []
+    async with closed_node(Mode.ON, Audit(events.append, has_reads=True)) as node:
         await node.add_user("ann", [JOBS])
         await node.ask("Put", "root", PUT)
-        told.clear()
+        events.clear()
         call, talking = node.stream("Watch", "ann")
         call.peer = "10.0.0.7:50000"
         for key in (b"jobs/1", b"secret"):
             call.request(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key)))
             await call.answered(pb.WatchResponse)
         talking.cancel()
-    assert [(event.operation, event.address) for event in told] == [
+    assert [(event.operation, event.address) for event in events] == [
         ("watch", "10.0.0.7"),
         ("ask", "10.0.0.7"),
     ]
@@ -97,52 +97,52 @@ async def test_the_audit_log_has_the_client_address_of_a_watch() -> None:
 
 @in_virtual_time
 async def test_a_rejected_watch_is_in_the_audit_log() -> None:
-    told: list[Event] = []
-    async with closed_node(Mode.ON, Audit(told.append)) as node:
+    events: list[Event] = []
+    async with closed_node(Mode.ON, Audit(events.append)) as node:
         await node.add_user("ann", [JOBS])
-        told.clear()
+        events.clear()
         ADDRESS.set(None)  # As on a connection with no earlier call.
         request = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"secret"))
-        answer = await node.ask("Watch", "ann", request)
-        assert isinstance(answer, pb.WatchResponse)
-        assert answer.canceled
-    assert [(event.operation, event.address) for event in told] == [("ask", "127.0.0.1")]
+        response = await node.ask("Watch", "ann", request)
+        assert isinstance(response, pb.WatchResponse)
+        assert response.canceled
+    assert [(event.operation, event.address) for event in events] == [("ask", "127.0.0.1")]
 
 
 @in_virtual_time
 async def test_the_audit_log_truncates_long_user_names_of_failed_logins() -> None:
-    told: list[Event] = []
-    async with closed_node(Mode.ON, Audit(told.append)) as node:
-        told.clear()
+    events: list[Event] = []
+    async with closed_node(Mode.ON, Audit(events.append)) as node:
+        events.clear()
         with pytest.raises(CallFailed, match="authentication failed"):
             await sign_in(node, "n" * 1_000_000, "pw")
-    assert [event.user for event in told] == ["n" * NAME_CHARACTERS_MAX]
+    assert [event.user for event in events] == ["n" * NAME_CHARACTERS_MAX]
 
 
 @in_virtual_time
 async def test_the_audit_log_has_the_beginnings_of_long_keys() -> None:
     """Both ends of a range remain visible."""
-    told: list[Event] = []
-    async with closed_node(Mode.ON, Audit(told.append)) as node:
-        told.clear()
+    events: list[Event] = []
+    async with closed_node(Mode.ON, Audit(events.append)) as node:
+        events.clear()
         request = pb.DeleteRangeRequest(key=b"a" * 1_000_000, range_end=b"z" * 1_000_000)
         await node.ask("DeleteRange", "root", request)
     start, end = "a" * LOGGED_KEY_BYTES_MAX, "z" * LOGGED_KEY_BYTES_MAX
-    assert [event.keys for event in told] == [(f"{start}… … {end}…",)]
+    assert [event.keys for event in events] == [(f"{start}… … {end}…",)]
 
 
 async def test_a_denied_user_change_is_audited_once() -> None:
-    told: list[Event] = []
-    async with closed_node(Mode.ON, Audit(told.append)) as node:
+    events: list[Event] = []
+    async with closed_node(Mode.ON, Audit(events.append)) as node:
         await node.add_user("ann")
-        told.clear()
+        events.clear()
         for name, request in (
             ("UserDelete", pb.AuthUserDeleteRequest(name="jobs")),
             ("RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name="jobs")),
         ):
             with pytest.raises(CallFailed, match="permission denied"):
                 await node.ask(name, "ann", request)
-        assert [(event.asked, event.subject) for event in told] == [
+        assert [(event.asked, event.subject) for event in events] == [
             ("deleteUser", "jobs"),
             ("changeUsers", ""),
         ]
@@ -181,9 +181,9 @@ async def test_root_keeps_a_password_while_there_are_users(mode: Mode) -> None:
 async def test_missing_and_invalid_tokens_get_the_errors_of_etcd() -> None:
     async with closed_node() as node:
         node.tokens["liar"] = "kvt_0000000000000000_1_" + "0" * 64
-        stranger = await failure_of(node, "Put", "stranger", PUT)
+        anonymous = await failure_of(node, "Put", "stranger", PUT)
         liar = await failure_of(node, "Put", "liar", PUT)
-    assert (stranger.status, stranger.text) == (
+    assert (anonymous.status, anonymous.text) == (
         Status.INVALID_ARGUMENT,
         "etcdserver: user name is empty",
     )
@@ -336,9 +336,9 @@ async def test_a_revocation_on_a_slow_watch_does_not_affect_other_watches() -> N
         await node.auth.internal.users.change(RevokePermission("ann", JOBS.keys))
         call.reads.set()
         async with asyncio.timeout(60):
-            while not (answer := await call.answered(pb.WatchResponse)).canceled:
-                assert answer.events
-        assert (answer.watch_id, "PermissionDenied" in answer.cancel_reason) == (0, True)
+            while not (response := await call.answered(pb.WatchResponse)).canceled:
+                assert response.events
+        assert (response.watch_id, "PermissionDenied" in response.cancel_reason) == (0, True)
         await node.ask("Put", "root", pb.PutRequest(key=b"other"))
         assert (await call.answered(pb.WatchResponse)).watch_id == 1
         talking.cancel()

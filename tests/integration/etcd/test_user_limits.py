@@ -23,15 +23,15 @@ async def test_over_the_rate_limit_calls_fail_and_streams_are_delayed() -> None:
             await node.ask("Put", "root", PUT)
         assert refused.value.status is Status.RESOURCE_EXHAUSTED
         loop = asyncio.get_running_loop()
-        began_s = loop.time()
+        start_s = loop.time()
         watching = await node.ask("Watch", "root", WATCH)
         assert isinstance(watching, pb.WatchResponse)
         assert not watching.canceled
-        assert 0.4 < loop.time() - began_s < 0.6
+        assert 0.4 < loop.time() - start_s < 0.6
         renewed = await node.ask("LeaseKeepAlive", "root", pb.LeaseKeepAliveRequest(ID=LEASE))
         assert isinstance(renewed, pb.LeaseKeepAliveResponse)
         assert renewed.TTL == 60
-        assert 0.9 < loop.time() - began_s < 1.1
+        assert 0.9 < loop.time() - start_s < 1.1
 
 
 @in_virtual_time
@@ -47,7 +47,7 @@ async def test_watches_get_events_while_watch_creation_is_throttled() -> None:
         await own.put(own.new_request_id(), b"jobs/1", b"2")
         assert (await call.answered(pb.WatchResponse)).events[0].kv.value == b"2"
         late = [await call.answered(pb.WatchResponse) for _ in range(9)]
-        assert [(answer.created, answer.canceled) for answer in late] == [(True, False)] * 9
+        assert [(response.created, response.canceled) for response in late] == [(True, False)] * 9
         talking.cancel()
 
 

@@ -54,8 +54,8 @@ class Watcher:
         call.request(pb.WatchRequest(create_request=create))
         while not serving.done():
             call.request(pb.WatchRequest(progress_request=pb.WatchProgressRequest()))
-            for answer in call.sent(pb.WatchResponse):
-                self._take(answer)
+            for response in call.sent(pb.WatchResponse):
+                self._take(response)
             await asyncio.sleep(self._random.uniform(0, 0.05))
             if self._random.random() < 0.02:
                 return

@@ -24,8 +24,8 @@ async def client(server: Running) -> AsyncIterator[Client]:
 async def test_unary_calls(client: Client) -> None:
     large = bytes(range(256)) * 8192
     messages = [b"", b"short", large, b"another"] * 5
-    answers = await asyncio.gather(*(client.unary("/test/echo", each) for each in messages))
-    assert answers == messages
+    responses = await asyncio.gather(*(client.unary("/test/echo", each) for each in messages))
+    assert responses == messages
     metadata = (("token", "secret"), ("data-bin", "AP8"))
     assert await client.unary("/test/metadata", b"", metadata=metadata) == b"secret AP8"
 
@@ -118,8 +118,10 @@ async def test_a_server_of_grpcio() -> None:
     try:
         async with connect("127.0.0.1", port) as client:
             half = bytes(1 << 20)
-            answers = await asyncio.gather(*(client.unary("/test/Double", half) for _ in range(5)))
-            assert answers == [half * 2] * 5
+            responses = await asyncio.gather(
+                *(client.unary("/test/Double", half) for _ in range(5))
+            )
+            assert responses == [half * 2] * 5
             call = client.stream("/test/Repeat")
             for message in (b"a", half):
                 await call.send(message)

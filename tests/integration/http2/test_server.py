@@ -49,10 +49,10 @@ async def test_a_connection_without_the_http2_preface_is_handed_to_http1(
             await writer.drain()
         writer.write(pieces[-1])
         whole = b"".join(pieces)
-        answer = b""
-        while not answer.endswith(pieces[-1]):
-            answer += await reader.readexactly(1)
-        assert answer.replace(b"1.1: ", b"") == whole
+        response = b""
+        while not response.endswith(pieces[-1]):
+            response += await reader.readexactly(1)
+        assert response.replace(b"1.1: ", b"") == whole
         assert not started.server.connections, "it is not this server's any longer"
 
 
@@ -90,10 +90,10 @@ async def test_thousands_of_pipelined_calls_are_served_in_order(server: Running)
         windows = frames.window_update(0, 1 << 30)
         calls = b"".join(headers(n) + data(b"%d" % n, n) for n in range(1, 2 * count, 2))
         writer.write(PREFACE + windows + calls)
-        answer = b""
-        while answer.count(b"grpc-status") < count:
-            answer += await reader.read(1 << 20)
-        found = split(answer)
+        response = b""
+        while response.count(b"grpc-status") < count:
+            response += await reader.read(1 << 20)
+        found = split(response)
         assert [f.payload[5:] for f in found if f.kind == frames.DATA] == [
             b"%d" % n for n in range(1, 2 * count, 2)
         ]
@@ -117,11 +117,11 @@ async def test_a_client_that_does_not_read_is_not_read_either(server: Running) -
         (connection,) = server.server.connections
         assert connection.transport.get_write_buffer_size() < 1 << 20
         end = frames.header_frames(2 * count - 1, server_calls.SUCCESS, end_stream=True)
-        answer = bytearray()
-        while not answer.endswith(end):
-            answer += await reader.read(1 << 20)
+        response = bytearray()
+        while not response.endswith(end):
+            response += await reader.read(1 << 20)
         assert (
-            sum(len(f.payload) - 5 for f in split(bytes(answer)) if f.kind == frames.DATA)
+            sum(len(f.payload) - 5 for f in split(bytes(response)) if f.kind == frames.DATA)
             == 32_000_000
         )
 
@@ -141,9 +141,9 @@ async def test_a_client_that_stops_reading_is_served_again_once_it_reads() -> No
         writer.write(frames.settings({Setting.INITIAL_WINDOW_SIZE: 1 << 20}))
         await soon(lambda: connection.is_reading)
         writer.write(headers(3) + data(b"again", 3))
-        answer = b""
-        while b"again" not in answer:
-            answer += await reader.read(1 << 20)
+        response = b""
+        while b"again" not in response:
+            response += await reader.read(1 << 20)
 
 
 async def test_a_client_that_never_reads_is_disconnected() -> None:

@@ -42,14 +42,14 @@ REFUSED: tuple[tuple[Callable[[KvService], Any], str, str], ...] = (
 
 @in_virtual_time
 async def test_a_denied_request_is_one_audit_event() -> None:
-    told: list[Event] = []
-    async with bench_of(1, Mode.ON, Audit(told.append, has_reads=True)) as bench:
+    events: list[Event] = []
+    async with bench_of(1, Mode.ON, Audit(events.append, has_reads=True)) as bench:
         ann = await bench.service(ANN)
         for call, asked, subject in REFUSED:
-            told.clear()
+            events.clear()
             with pytest.raises(PermissionDenied):
                 await _done(call(ann))
-            [event] = told
+            [event] = events
             assert (event.kind, event.operation, event.status) == (Kind.REFUSALS, "ask", "refused")
             assert (event.asked, event.subject or "".join(event.keys)) == (asked, subject)
             assert (event.user, event.address) == ("ann", ANN.address)
@@ -58,12 +58,12 @@ async def test_a_denied_request_is_one_audit_event() -> None:
 @in_virtual_time
 async def test_reading_the_raft_log_is_audited() -> None:
     """The Raft log contains all values."""
-    told: list[Event] = []
-    async with bench_of(1, Mode.ON, Audit(told.append, has_reads=True)) as bench:
+    events: list[Event] = []
+    async with bench_of(1, Mode.ON, Audit(events.append, has_reads=True)) as bench:
         root = await bench.service(ROOT)
-        told.clear()
+        events.clear()
         assert root.cluster_log(1, 1).entries
-        [event] = told
+        [event] = events
         assert (event.kind, event.operation, event.user) == (Kind.READS, "clusterLog", "root")
 
 
@@ -80,17 +80,17 @@ class _Waiter:
 @pytest.mark.parametrize("is_future", [True, False])
 @in_virtual_time
 async def test_a_write_whose_client_disconnects_is_logged_once(is_future: bool) -> None:
-    told: list[Event] = []
-    async with bench_of(3, Mode.ON, Audit(told.append, has_reads=False)) as bench:
+    events: list[Event] = []
+    async with bench_of(3, Mode.ON, Audit(events.append, has_reads=False)) as bench:
         root = await bench.service(ROOT)
-        told.clear()
+        events.clear()
         if is_future:
             root.put("1", b"k", b"1").cancel()
         else:
             root.submit(Put("1", b"k", b"1"), waiter := _Waiter())
             waiter.is_cancelled = True
         await asyncio.sleep(1)
-        [event] = told
+        [event] = events
         assert (event.operation, event.keys, event.status) == ("put", ("k",), "unknown")
 
 
@@ -101,30 +101,30 @@ async def _done(result: object) -> None:
 
 @in_virtual_time
 async def test_an_invalid_request_is_audited_under_its_operation() -> None:
-    told: list[Event] = []
-    async with bench_of(1, Mode.OFF, Audit(told.append)) as bench:
+    events: list[Event] = []
+    async with bench_of(1, Mode.OFF, Audit(events.append)) as bench:
         service = await bench.service(ANN)
-        told.clear()
+        events.clear()
         with pytest.raises(InvalidRequest):
             service.drain_member(NodeId("n9"), 1)
-        [event] = told
+        [event] = events
         assert (event.kind, event.operation) == (Kind.ADMINISTRATION, "drain")
         assert (event.subject, event.status) == ("n9", "refused")
 
 
 @in_virtual_time
 async def test_a_cancelled_change_is_audited_as_unknown() -> None:
-    told: list[Event] = []
-    async with bench_of(3, Mode.ON, Audit(told.append)) as bench:
+    events: list[Event] = []
+    async with bench_of(3, Mode.ON, Audit(events.append)) as bench:
         root, others = await bench.service(ROOT), bench.cluster.others(bench.leader)
         await bench.cluster.crash(*others)
-        told.clear()
+        events.clear()
         change = asyncio.ensure_future(root.change_members(AddLearner("n9")))
         await asyncio.sleep(0.001)
         change.cancel()
         with pytest.raises(asyncio.CancelledError):
             await change
-        assert [(event.operation, event.subject, event.status) for event in told] == [
+        assert [(event.operation, event.subject, event.status) for event in events] == [
             ("memberAddLearner", "n9", "unknown")
         ]
         bench.cluster.start(*others)
@@ -132,20 +132,20 @@ async def test_a_cancelled_change_is_audited_as_unknown() -> None:
 
 @in_virtual_time
 async def test_a_login_without_a_token_is_no_success() -> None:
-    told: list[Event] = []
-    async with bench_of(3, Mode.ON, Audit(told.append)) as bench:
+    events: list[Event] = []
+    async with bench_of(3, Mode.ON, Audit(events.append)) as bench:
         await bench.change(AddUser("eve"))
         auth = bench.cluster[bench.leader].member.auth
         await auth.internal.users.set_password("eve", PASSWORD)
         await auth.login("eve", PASSWORD, address="10.0.0.8")
-        made = told[-1]
+        made = events[-1]
         assert (made.kind, made.status, made.address) == (Kind.LOGINS, "success", "10.0.0.8")
         others = bench.cluster.others(bench.leader)
         await bench.cluster.crash(*others)
-        told.clear()
+        events.clear()
         with pytest.raises((Rejected, OutcomeUnknown)):
             await auth.login("eve", PASSWORD)
-        [event] = told
+        [event] = events
         assert (event.kind, event.operation, event.user) == (Kind.LOGINS, "login", "eve")
         assert event.status in {"refused", "unknown"}
         bench.cluster.start(*others)
@@ -153,16 +153,16 @@ async def test_a_login_without_a_token_is_no_success() -> None:
 
 @in_virtual_time
 async def test_a_logout_is_audited() -> None:
-    told: list[Event] = []
-    async with bench_of(1, Mode.ON, Audit(told.append)) as bench:
+    events: list[Event] = []
+    async with bench_of(1, Mode.ON, Audit(events.append)) as bench:
         auth = bench.cluster[bench.leader].member.auth
         await auth.internal.users.set_password("ann", PASSWORD)
         token = await auth.login("ann", PASSWORD)
-        told.clear()
+        events.clear()
         caller = Caller(token.text.encode(), address="10.0.0.8")
         await bench.service(caller)
         await auth.logout(caller)
-        [event] = told
+        [event] = events
         assert (event.operation, event.tokens, event.status) == (
             "revokeTokens",
             (token.id,),
@@ -173,13 +173,13 @@ async def test_a_logout_is_audited() -> None:
 
 @in_virtual_time
 async def test_creating_the_initial_users_is_audited() -> None:
-    told: list[Event] = []
-    async with cluster_of(1, None, Audit(told.append)) as cluster:
+    events: list[Event] = []
+    async with cluster_of(1, None, Audit(events.append)) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level == cluster.options.level_max)
         users = (NewUser("jobs"), NewUser("root", PASSWORD, ("root",)))
         await member.auth.bootstrap.users.set_up(users)
-        [event] = told
+        [event] = events
         assert (event.kind, event.operation, event.status) == (
             Kind.ADMINISTRATION,
             "setUp",
@@ -191,33 +191,33 @@ async def test_creating_the_initial_users_is_audited() -> None:
 @in_virtual_time
 @pytest.mark.parametrize("has_reads", [False, True])
 async def test_a_revocation_during_pending_requests_audits_each_once(has_reads: bool) -> None:
-    told: list[Event] = []
-    async with bench_of(3, Mode.ON, Audit(told.append, has_reads=has_reads)) as bench:
+    events: list[Event] = []
+    async with bench_of(3, Mode.ON, Audit(events.append, has_reads=has_reads)) as bench:
         cluster, follower = bench.cluster, bench.follower
         ann = await bench.service(ANN, follower)
         cluster.network.hold(lambda message: message.to == follower)
         await bench.change(RevokePermission("jobs", JOBS.keys))
-        told.clear()
+        events.clear()
         write, read = ann.put("late", b"jobs/1", b"1"), ann.get("later", b"jobs/2")
         await asyncio.sleep(0.05)
         cluster.network.release()
         for each in (write, read):
             with pytest.raises((PermissionDenied, OutcomeUnknown)):
                 await each
-        assert sorted(event.keys for event in told) == [("jobs/1",), ("jobs/2",)]
-        assert all(event.status in {"refused", "unknown"} for event in told)
+        assert sorted(event.keys for event in events) == [("jobs/1",), ("jobs/2",)]
+        assert all(event.status in {"refused", "unknown"} for event in events)
 
 
 @in_virtual_time
 async def test_a_watch_ended_by_a_revocation_is_audited_with_its_address() -> None:
-    told: list[Event] = []
-    async with bench_of(1, Mode.ON, Audit(told.append)) as bench:
+    events: list[Event] = []
+    async with bench_of(1, Mode.ON, Audit(events.append)) as bench:
         watch = (await bench.service(ANN)).watch(prefix_range(b"jobs/"))
         ADDRESS.set("10.0.0.8")
         await bench.change(RevokePermission("jobs", JOBS.keys))
         with pytest.raises(WatchEnded):
             await watch.next(1)
-        [event] = (event for event in told if event.kind is Kind.REFUSALS)
+        [event] = (event for event in events if event.kind is Kind.REFUSALS)
         assert (event.user, event.address) == ("ann", ANN.address)
         assert (event.asked, event.keys) == ("read", ("jobs/ … jobs0",))
 

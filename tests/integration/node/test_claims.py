@@ -138,8 +138,8 @@ async def test_only_the_elected_leader_may_proclaim() -> None:
         await leases(cluster, leader, "a", "b")
         first = await elections.acquire(NAME, "a", b'"one"', wait_s=0)
         await elections.acquire(NAME, "b", b'"two"', wait_s=0)
-        told = await elections.proclaim(NAME, "a", b'"still me"')
-        assert told.token == first.token
+        reported = await elections.proclaim(NAME, "a", b'"still me"')
+        assert reported.token == first.token
         holder = await elections.holder(NAME)
         assert holder is not None
         assert holder.value == b'"still me"'

@@ -110,9 +110,9 @@ async def cut_off(cluster: NodeCluster) -> tuple[NodeId, "Task[QueueEntry]"]:
 async def test_a_waiter_on_an_isolated_node_is_removed_soon_afterwards() -> None:
     async with cluster_of(3) as cluster:
         leader, asking = await cut_off(cluster)
-        with pytest.raises(OutcomeUnknown, match="to keep its place") as told:
+        with pytest.raises(OutcomeUnknown, match="to keep its place") as caught:
             await asking
-        assert told.value.request_id == "mine"
+        assert caught.value.request_id == "mine"
         assert await queue(cluster, leader) == 1
         await asyncio.sleep(3)
         cluster.network.heal()

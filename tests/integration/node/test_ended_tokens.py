@@ -101,9 +101,9 @@ async def test_frequent_token_revocations_do_not_delay_writes() -> None:
             for number in range(12):
                 tasks.create_task(end_tokens(number))
             for _ in range(COUNT):
-                began_s = seconds()
+                start_s = seconds()
                 assert (await far.put(far.new_request_id(), b"jobs/1", b"1")).success
-                assert seconds() - began_s < 1
+                assert seconds() - start_s < 1
             is_over = True
 
 
@@ -113,11 +113,11 @@ async def test_only_consecutive_revocations_are_paced() -> None:
         seconds = asyncio.get_running_loop().time
         await bench.change(*[AddUser(f"u{number}") for number in range(COUNT)])
         await asyncio.sleep(PAUSE_S)
-        began_s = seconds()
+        start_s = seconds()
         await bench.change(DeleteUser("u0"), AddUser("u0"))
-        assert seconds() - began_s < PAUSE_S / 2
+        assert seconds() - start_s < PAUSE_S / 2
         await bench.change(DeleteUser("u1"))
-        assert PAUSE_S <= seconds() - began_s < 2 * PAUSE_S
+        assert PAUSE_S <= seconds() - start_s < 2 * PAUSE_S
         changes = [bench.change(DeleteUser(f"u{number}")) for number in range(2, COUNT)]
         await asyncio.gather(*changes)
-        assert seconds() - began_s < 3 * PAUSE_S
+        assert seconds() - start_s < 3 * PAUSE_S

@@ -25,7 +25,7 @@ async def test_a_leader_change_extends_a_token_by_at_most_one_checkpoint() -> No
         ann = await bench.service(ANN)
         token = await ann.users.create_token("ann", "ci", lasts_ms=60_000)
         now_s = asyncio.get_running_loop().time
-        began_s = now_s()
+        start_s = now_s()
         for _ in range(3):
             leader = await cluster.leader()
             await asyncio.sleep(18)
@@ -35,7 +35,7 @@ async def test_a_leader_change_extends_a_token_by_at_most_one_checkpoint() -> No
         await cluster.leader()
         machines = [node.machine for node in cluster.running.values()]
         assert all(token.id in machine.users.tokens.by_id for machine in machines)
-        await asyncio.sleep(began_s + 60 + 3 * (CHECKPOINT_S + ELECTION_S) - now_s())
+        await asyncio.sleep(start_s + 60 + 3 * (CHECKPOINT_S + ELECTION_S) - now_s())
         assert not any(token.id in machine.users.tokens.by_id for machine in machines)
 
 

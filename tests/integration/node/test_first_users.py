@@ -82,8 +82,8 @@ async def test_setting_up_users_in_a_used_but_empty_store_selects_optional_mode(
             nodes = cluster.running.values()
             await cluster.until(lambda: all(n.machine.users.users for n in nodes))
             assert {node.machine.users.mode for node in nodes} == {Mode.OPTIONAL}
-        stranger = await cluster[one].member.auth.service_for(Caller())
-        assert (await stranger.put("lock again", b"_locks/a/2", b"1")).success
+        anonymous = await cluster[one].member.auth.service_for(Caller())
+        assert (await anonymous.put("lock again", b"_locks/a/2", b"1")).success
         await cluster.until(lambda: len(cluster[one].machine.store) == 1)
 
 

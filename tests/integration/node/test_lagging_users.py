@@ -236,15 +236,15 @@ async def test_a_starting_node_does_not_expose_its_log_to_anonymous_clients() ->
         await cluster.level()
         await cluster.crash(follower)
         cluster.start(follower)
-        stranger = await bench.service(Caller(), follower)
+        anonymous = await bench.service(Caller(), follower)
         seen: list[Command] = []
         while cluster[follower].machine.users.mode is Mode.OFF:
-            for entry in stranger.cluster_log(1, 1000).entries:
+            for entry in anonymous.cluster_log(1, 1000).entries:
                 seen += entry.commands
             await asyncio.sleep(0.001)
         assert not any(isinstance(command, Put) for command in seen)
         with pytest.raises(Unauthenticated):
-            stranger.cluster_log(1, 1000)
+            anonymous.cluster_log(1, 1000)
 
 
 @in_virtual_time

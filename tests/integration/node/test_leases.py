@@ -60,7 +60,7 @@ async def test_a_leader_change_extends_a_lease_by_at_most_one_checkpoint() -> No
         leader = await cluster.leader()
         await grant(cluster, leader, "l", 6)
         await attach(cluster, leader, b"k", "l")
-        began_s = asyncio.get_running_loop().time()
+        start_s = asyncio.get_running_loop().time()
         for _ in range(3):
             leader = await cluster.leader()
             await asyncio.sleep(0.7)
@@ -71,7 +71,7 @@ async def test_a_leader_change_extends_a_lease_by_at_most_one_checkpoint() -> No
         await cluster.until(
             lambda: not any(node.machine.get(b"k") for node in cluster.running.values())
         )
-        assert 6 <= ended() - began_s + 0.01 <= 6 + 3 * CHECKPOINT_S + ELECTION_S
+        assert 6 <= ended() - start_s + 0.01 <= 6 + 3 * CHECKPOINT_S + ELECTION_S
 
 
 @in_virtual_time
@@ -116,9 +116,9 @@ async def test_mass_lease_expiry_does_not_delay_writes() -> None:
         clock, slowest_s = asyncio.get_running_loop().time, 0.0
         number = 0
         while cluster[leader].machine.key_count > 1 or not number:
-            began_s, number = clock(), number + 1
+            start_s, number = clock(), number + 1
             await service.put(f"w{number}", b"k", b"1")
-            slowest_s = max(slowest_s, clock() - began_s)
+            slowest_s = max(slowest_s, clock() - start_s)
         assert slowest_s < 0.1
         await cluster.level()
         assert {node.machine.lease_count for node in cluster.running.values()} == {0}

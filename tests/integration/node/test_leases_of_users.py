@@ -26,9 +26,9 @@ async def test_renewing_a_lease_requires_write_permission_on_its_keys() -> None:
             lambda: ann.put("c", b"jobs/2", b"1", lease="l"),
             lambda: ann.lease("l", keys_max=9),
         ):
-            with pytest.raises(PermissionDenied, match="all keys of this lease") as refusal:
+            with pytest.raises(PermissionDenied, match="all keys of this lease") as rejection:
                 call()
-            assert "other" not in str(refusal.value), "she may not know of that key"
+            assert "other" not in str(rejection.value), "she may not know of that key"
         assert ann.lease("l").key_count == 2
         assert (await ann.put("d", b"jobs/1", b"2", lease="l")).success, "it is there already"
 

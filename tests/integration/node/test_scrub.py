@@ -175,11 +175,11 @@ async def test_a_scrub_is_paced_and_gives_way_to_a_backup_that_completes_its_pas
             scrub._step_started_s = voter.machine.clock.monotonic_s() - 0.05
 
         monkeypatch.setattr(scrub, "_start_step", start_slow_step)
-        began_s = loop.time()
+        start_s = loop.time()
         await voter.cluster.until(member._state_lock.locked, TIMEOUT_S, "a frozen state")
-        assert loop.time() - began_s > 2 * 0.05 * 200, "two steps, at under half a percent"
-        began_s = loop.time()
+        assert loop.time() - start_s > 2 * 0.05 * 200, "two steps, at under half a percent"
+        start_s = loop.time()
         assert "memory" not in completed
         (await voter.node.service.open_backup()).close()
         await voter.cluster.until(lambda: "memory" in completed, 1, "a complete pass")
-        assert loop.time() - began_s < 1
+        assert loop.time() - start_s < 1

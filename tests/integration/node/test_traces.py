@@ -224,15 +224,15 @@ async def test_reads_of_a_batch_each_have_their_spans() -> None:
 @in_virtual_time
 @pytest.mark.parametrize("has_reads", [False, True])
 async def test_a_range_has_its_spans_whatever_the_audit_log_records(has_reads: bool) -> None:
-    spans, told = ClusterSpans(), list[Event]()
-    async with cluster_of(1, spans.make, Audit(told.append, has_reads=has_reads)) as cluster:
+    spans, events = ClusterSpans(), list[Event]()
+    async with cluster_of(1, spans.make, Audit(events.append, has_reads=has_reads)) as cluster:
         leader = await cluster.leader()
         with spans.of[leader].of_request():
             await cluster[leader].service.range("r", prefix_range(b"k"), limit=1)
         await cluster.until(lambda: forgets_everything(cluster))
         [asked], [served] = spans.named("kvorum.read_index"), spans.named("kvorum.read")
         assert served.parent == asked.context
-        assert [(event.operation, event.keys) for event in told] == [
+        assert [(event.operation, event.keys) for event in events] == [
             ("range", ("k … l",))
         ] * has_reads
 

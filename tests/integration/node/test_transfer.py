@@ -28,10 +28,10 @@ async def test_leadership_goes_where_it_is_sent_and_no_write_fails(through: str)
 
         async def write(node: NodeId, number: int) -> None:
             nonlocal longest_s
-            began_s = asyncio.get_running_loop().time()
+            start_s = asyncio.get_running_loop().time()
             outcome = await cluster[node].service.put(f"{node}{number}", b"k", b"1")
             assert outcome.success
-            longest_s = max(longest_s, asyncio.get_running_loop().time() - began_s)
+            longest_s = max(longest_s, asyncio.get_running_loop().time() - start_s)
 
         async def move() -> None:
             await cluster[asked].service.transfer_leadership(target)
@@ -107,10 +107,10 @@ async def test_a_target_that_failed_to_take_over_is_not_chosen_again() -> None:
         await cluster.level()
         unfit = cluster[leader].core.membership.peers_of(leader)[0]
         cluster[unfit].member.fence.raise_for("it is not well")
-        began_s = asyncio.get_running_loop().time()
+        start_s = asyncio.get_running_loop().time()
         with pytest.raises(Rejected, match="transfer failed"):
             await cluster[leader].service.transfer_leadership(None)
-        waited_s = asyncio.get_running_loop().time() - began_s
+        waited_s = asyncio.get_running_loop().time() - start_s
         assert waited_s < 1.1 * cluster[leader].member.options.election_timeout_s_max
         await cluster[leader].service.transfer_leadership(None)
         await cluster.until(lambda: not cluster[leader].leadership.is_leader)
@@ -134,11 +134,11 @@ async def test_a_stopping_leader_gives_up_the_transfer_if_no_follower_is_healthy
         await cluster.level()
         for unfit in cluster.others(leader):
             cluster[unfit].member.fence.raise_for("it is not well")
-        began_s = asyncio.get_running_loop().time()
+        start_s = asyncio.get_running_loop().time()
         await cluster[leader].member.hand_over()
         assert cluster[leader].leadership.is_leader
         timeout_s = cluster.options.election_timeout_s_max
-        assert asyncio.get_running_loop().time() - began_s < 2.2 * timeout_s
+        assert asyncio.get_running_loop().time() - start_s < 2.2 * timeout_s
 
 
 @in_virtual_time

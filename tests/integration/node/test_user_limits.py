@@ -51,10 +51,10 @@ async def test_requests_of_each_user_are_limited() -> None:
         await asyncio.sleep(0.5)
         assert await _served(bench, ANN, 30) == 10
 
-        began_s = asyncio.get_running_loop().time()
+        start_s = asyncio.get_running_loop().time()
         for _ in range(4):
             await auth.service_for(ANN, may_wait=True)
-        assert 0.1 < asyncio.get_running_loop().time() - began_s < 0.3
+        assert 0.1 < asyncio.get_running_loop().time() - start_s < 0.3
 
 
 @in_virtual_time

@@ -127,10 +127,10 @@ async def test_initial_users_are_set_up_only_once() -> None:
 @in_virtual_time
 async def test_optional_mode_serves_and_records_unauthorized_clients() -> None:
     async with bench_of(1, Mode.OPTIONAL) as bench:
-        stranger, ann = await bench.service(Caller(address="10.0.0.9")), await bench.service(ANN)
-        assert (await stranger.put("p", b"k", b"1")).success
+        anonymous, ann = await bench.service(Caller(address="10.0.0.9")), await bench.service(ANN)
+        assert (await anonymous.put("p", b"k", b"1")).success
         assert (await ann.put("p", b"k", b"1")).success
-        for service in (stranger, ann):
+        for service in (anonymous, ann):
             with pytest.raises((Unauthenticated, PermissionDenied)):
                 await service.users.change(GrantRole("ann", "root"))
         seen = bench.cluster[bench.leader].member.auth.unauthenticated.recent()
@@ -139,7 +139,7 @@ async def test_optional_mode_serves_and_records_unauthorized_clients() -> None:
             ("ann", ANN.address),
         }
         await bench.change(SetMode(Mode.OFF))
-        await stranger.users.change(AddUser("anybody may"))
+        await anonymous.users.change(AddUser("anybody may"))
 
 
 @in_virtual_time

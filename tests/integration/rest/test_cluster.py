@@ -44,12 +44,12 @@ async def put_in_the_end(app: ASGIApp, key: str, value: object) -> None:
 
 async def changes(client: StreamClient, count: int) -> list[tuple[str | None, str]]:
     """Read ``count`` events and return their IDs and keys."""
-    told = list[tuple[str | None, str]]()
-    while len(told) < count:
+    reported = list[tuple[str | None, str]]()
+    while len(reported) < count:
         event = await client.event()
         if event.event == "change":
-            told += [(event.last_id, one["key"]) for one in event.data["events"]]
-    return told
+            reported += [(event.last_id, one["key"]) for one in event.data["events"]]
+    return reported
 
 
 @in_virtual_time
@@ -80,12 +80,12 @@ async def test_a_watch_outlives_the_leader_without_gap_or_repetition() -> None:
         async with streaming(app, b"/watch?prefix=") as client:
             await client.event()
             writing = asyncio.create_task(_write_all(app, 40))
-            told = await changes(client, 10)
+            reported = await changes(client, 10)
             await cluster.crash(leader)
-            told += await changes(client, 30)
+            reported += await changes(client, 30)
             await writing
-        assert [int(last_id or 0) for last_id, _ in told] == list(range(1, 41))
-        assert [key for _, key in told] == [f"k{number}" for number in range(40)]
+        assert [int(last_id or 0) for last_id, _ in reported] == list(range(1, 41))
+        assert [key for _, key in reported] == [f"k{number}" for number in range(40)]
 
 
 async def _write_all(app: ASGIApp, count: int) -> None:
@@ -101,11 +101,11 @@ async def test_a_watch_resumes_on_another_node() -> None:
         for number in range(6):
             await send(apps[0], "PUT", b"/key/%d" % number, {"value": 1})
         async with streaming(apps[1], b"/watch?prefix=&fromRevision=1") as client:
-            told = await changes(client, 3)
-        last_id = (told[-1][0] or "").encode()
+            reported = await changes(client, 3)
+        last_id = (reported[-1][0] or "").encode()
         async with streaming(apps[2], b"/watch?prefix=", (b"last-event-id", last_id)) as client:
-            told += await changes(client, 3)
-        assert [key for _, key in told] == [str(number) for number in range(6)]
+            reported += await changes(client, 3)
+        assert [key for _, key in reported] == [str(number) for number in range(6)]
 
 
 @in_virtual_time
@@ -127,9 +127,9 @@ async def test_a_lock_passes_on_when_its_holder_is_silent() -> None:
         )
         await cluster.crash(leader)
         await cluster.until(lambda: waiting.is_complete, timeout_s=30)
-        answer = json.loads(await waiting.end())
-        assert answer["held"] is True
-        assert answer["token"] > held["token"]
+        response = json.loads(await waiting.end())
+        assert response["held"] is True
+        assert response["token"] > held["token"]
 
 
 @in_virtual_time
@@ -147,8 +147,8 @@ async def test_observers_on_every_node_see_the_same_leaders() -> None:
             for lease in leases:
                 await send(apps[2], "DELETE", path + b"?lease=" + lease.encode())
             for client in (one, other):
-                told = [(await client.event()).data["leader"] for _ in range(5)]
-                assert [leader and leader["lease"] for leader in told] == [None, *leases, None]
+                reported = [(await client.event()).data["leader"] for _ in range(5)]
+                assert [leader and leader["lease"] for leader in reported] == [None, *leases, None]
 
 
 @in_virtual_time

@@ -27,10 +27,10 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
 
 
 def status(node: NodeProcess) -> dict[str, Any]:
-    answer = node.request("GET", "/cluster/status")
-    assert answer.status_code == 200
-    told: dict[str, Any] = answer.json()
-    return told
+    response = node.request("GET", "/cluster/status")
+    assert response.status_code == 200
+    reported: dict[str, Any] = response.json()
+    return reported
 
 
 def name(node: NodeProcess) -> str:
@@ -41,9 +41,9 @@ def test_every_node_reports_the_status_of_all_members(nodes: LocalCluster) -> No
     leader = nodes.leader()
     leader.request("PUT", "/key/a", json={"value": 1})
     for node in nodes.nodes:
-        told = eventually("all is well", partial(_well, node))
-        assert (told["nodeId"], told["leaderId"]) == (name(node), name(leader))
-        for member in told["members"]:
+        reported = eventually("all is well", partial(_well, node))
+        assert (reported["nodeId"], reported["leaderId"]) == (name(node), name(leader))
+        for member in reported["members"]:
             is_leader = member["name"] == name(leader)
             assert member["state"] == ("leader" if is_leader else "follower")
             assert member["recent"][0]["state"] == member["state"]
@@ -51,17 +51,17 @@ def test_every_node_reports_the_status_of_all_members(nodes: LocalCluster) -> No
             assert member["memoryBytes"] > 1 << 20
             assert member["diskFreeBytes"] > 0
             assert member["syncMs"] > 0
-            assert member["release"] == told["members"][0]["release"]
+            assert member["release"] == reported["members"][0]["release"]
 
 
 def _well(node: NodeProcess) -> dict[str, Any] | None:
     """Return the status if all members are healthy, caught up and recently heard from."""
-    told = status(node)
-    stores = [each["store"] and each["store"]["keys"] for each in told["members"]]
-    is_well = not told["findings"] and all(
-        each["lag"] == 0 and each["ageMs"] < 1000 for each in told["members"]
+    reported = status(node)
+    stores = [each["store"] and each["store"]["keys"] for each in reported["members"]]
+    is_well = not reported["findings"] and all(
+        each["lag"] == 0 and each["ageMs"] < 1000 for each in reported["members"]
     )
-    return told if is_well and stores == [1, 1, 1] else None
+    return reported if is_well and stores == [1, 1, 1] else None
 
 
 def test_voters_on_one_machine_raise_an_alarm(tmp_path: Path) -> None:
@@ -86,12 +86,14 @@ def test_a_crash_shows_as_silence_and_an_election(nodes: LocalCluster) -> None:
     former = nodes.leader()
     nodes.kill(former)
     new = nodes.leader()
-    told = eventually("somebody else is seen to lead", lambda: _silent(status(new), name(former)))
-    by_name = {member["name"]: member for member in told["members"]}
+    reported = eventually(
+        "somebody else is seen to lead", lambda: _silent(status(new), name(former))
+    )
+    by_name = {member["name"]: member for member in reported["members"]}
     silent = by_name[name(former)]
     assert (silent["state"], silent["term"]) == ("unknown", None)
-    assert by_name[name(new)]["recent"][0]["term"] == told["term"]
-    assert {"silent", "no-margin"} <= {finding["kind"] for finding in told["findings"]}
+    assert by_name[name(new)]["recent"][0]["term"] == reported["term"]
+    assert {"silent", "no-margin"} <= {finding["kind"] for finding in reported["findings"]}
     later = eventually("it is silent for longer", lambda: _older(status(new), silent))
     assert later["recent"][0]["ageMs"] > silent["recent"][0]["ageMs"]
 

@@ -220,9 +220,9 @@ async def test_each_route_requires_exactly_its_permission(is_reading: bool) -> N
             if (row.method == "GET") is not is_reading:
                 continue
             await front.prepare()
-            stranger = await front.ask(row)
-            assert (stranger.status == 401) is (row.takes is not None), row
-            assert b'"n1"' not in stranger.body, "strangers are not told who leads"
+            anonymous = await front.ask(row)
+            assert (anonymous.status == 401) is (row.takes is not None), row
+            assert b'"n1"' not in anonymous.body, "strangers are not told who leads"
             without = await front.ask(row, await front.token())
             assert (without.status == 403) is bool(row.takes), (row, without)
             if row.takes:
@@ -262,6 +262,6 @@ async def test_basic_is_offered_only_to_browser_navigations() -> None:
             ((browser, (b"accept", b"text/html,*/*;q=0.8")), True),
             ((browser, (b"accept", b"*/*")), False),
         ):
-            answer = await front.ask(Row("GET", "/swagger", headers=headers))
+            response = await front.ask(Row("GET", "/swagger", headers=headers))
             basic = b', Basic realm="kvorum", charset="UTF-8"' if has_basic else b""
-            assert answer.headers[b"www-authenticate"] == b"Bearer" + basic
+            assert response.headers[b"www-authenticate"] == b"Bearer" + basic

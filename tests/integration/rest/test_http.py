@@ -17,10 +17,10 @@ def exchange(port: int, request: bytes) -> bytes:
     """Send raw bytes and read until the server closes the connection."""
     with socket.create_connection(("127.0.0.1", port), timeout=10) as connection:
         connection.sendall(request)
-        answer = b""
+        response = b""
         while piece := connection.recv(65536):
-            answer += piece
-    return answer
+            response += piece
+    return response
 
 
 def test_keys_reach_the_store_unchanged(port: int, service: FakeService) -> None:
@@ -34,12 +34,12 @@ def test_keys_reach_the_store_unchanged(port: int, service: FakeService) -> None
         b"/": b"/",
     }
     for path, key in keys.items():
-        answer = exchange(
+        response = exchange(
             port,
             b"PUT /key/%b?previous=false HTTP/1.1\r\nHost: x\r\nConnection: close\r\n"
             b'Content-Length: 11\r\n\r\n{"value":1}' % path,
         )
-        assert answer.startswith(b"HTTP/1.1 200"), path
+        assert response.startswith(b"HTTP/1.1 200"), path
         assert service.value(key) == b"1", path
 
 
@@ -55,13 +55,13 @@ def test_one_connection_serves_many_requests(port: int, service: FakeService) ->
 
 def test_pipelined_requests_get_responses_in_order(port: int) -> None:
     request = b"GET /key/%b HTTP/1.1\r\nHost: x\r\n%b\r\n"
-    answer = exchange(
+    response = exchange(
         port,
         request % (b"one", b"")
         + request % (b"two", b"")
         + request % (b"3", b"Connection: close\r\n"),
     )
-    positions = [answer.index(b'"instance":"/key/%b"' % key) for key in (b"one", b"two", b"3")]
+    positions = [response.index(b'"instance":"/key/%b"' % key) for key in (b"one", b"two", b"3")]
     assert positions == sorted(positions)
 
 
@@ -105,20 +105,20 @@ def test_too_large_a_body_is_rejected_and_the_connection_stays_usable(port: int)
 
 
 def test_a_huge_body_is_rejected_before_it_is_sent(port: int) -> None:
-    answer = exchange(
+    response = exchange(
         port, b"PUT /key/k HTTP/1.1\r\nHost: x\r\nContent-Length: 100000000000\r\n\r\n"
     )
-    assert answer.startswith(b"HTTP/1.1 413")
-    assert b"connection: close" in answer
+    assert response.startswith(b"HTTP/1.1 413")
+    assert b"connection: close" in response
 
 
 def test_no_100_continue_is_sent_for_an_oversized_body(port: int) -> None:
-    answer = exchange(
+    response = exchange(
         port,
         b"PUT /key/k HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\n"
         b"Content-Length: 100000000000\r\n\r\n",
     )
-    assert answer.startswith(b"HTTP/1.1 413")
+    assert response.startswith(b"HTTP/1.1 413")
 
 
 def test_an_endless_chunked_body_is_cut_off(port: int) -> None:

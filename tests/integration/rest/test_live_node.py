@@ -97,21 +97,23 @@ def test_a_wait_for_a_lock_outlasts_the_time_for_requests(tmp_path: Path) -> Non
     try:
         node.start(REQUEST_TIMEOUT_MS="300")
         first = node.request("POST", "/locks/n", json={"ttlSeconds": 60}).json()
-        answers: list[httpx.Response] = []
+        responses: list[httpx.Response] = []
         body = {"ttlSeconds": 60, "waitSeconds": 30}
         waiting = Thread(
-            target=lambda: answers.append(httpx.post(url(node, "/locks/n"), json=body, timeout=60))
+            target=lambda: responses.append(
+                httpx.post(url(node, "/locks/n"), json=body, timeout=60)
+            )
         )
         waiting.start()
         eventually("it waits", lambda: watchers(node) == 1)
-        begin_s = time.monotonic()
-        eventually("the time is over", lambda: time.monotonic() - begin_s > 1)
-        assert not answers
+        start_s = time.monotonic()
+        eventually("the time is over", lambda: time.monotonic() - start_s > 1)
+        assert not responses
         node.request("DELETE", f"/locks/n?lease={first['lease']}")
         waiting.join(30)
-        [answer] = answers
-        assert (answer.status_code, answer.json()["held"]) == (200, True)
-        assert answer.json()["token"] > first["token"]
+        [response] = responses
+        assert (response.status_code, response.json()["held"]) == (200, True)
+        assert response.json()["token"] > first["token"]
     finally:
         node.close()
 
@@ -133,8 +135,8 @@ def test_a_disconnect_removes_a_lock_waiter(node: NodeProcess) -> None:
 def test_an_expired_lease_releases_its_lock(node: NodeProcess) -> None:
     node.request("POST", "/locks/n", json={"ttlSeconds": 1})
     body = {"ttlSeconds": 60, "waitSeconds": 30}
-    answer = httpx.post(url(node, "/locks/n"), json=body, timeout=60)
-    assert answer.json()["held"] is True
+    response = httpx.post(url(node, "/locks/n"), json=body, timeout=60)
+    assert response.json()["held"] is True
 
 
 def test_a_backup_holds_the_keys_and_leaves_nothing_on_the_node(
@@ -142,13 +144,13 @@ def test_a_backup_holds_the_keys_and_leaves_nothing_on_the_node(
 ) -> None:
     for number in range(20):
         node.put(f"k{number}", number)
-    answer = node.request("GET", "/snapshot")
-    assert answer.status_code == 200
-    assert len(answer.content) == int(answer.headers["content-length"])
-    assert answer.headers["kvorum-revision"] == "20"
-    name = answer.headers["content-disposition"].partition('filename="')[2].rstrip('"')
+    response = node.request("GET", "/snapshot")
+    assert response.status_code == 200
+    assert len(response.content) == int(response.headers["content-length"])
+    assert response.headers["kvorum-revision"] == "20"
+    name = response.headers["content-disposition"].partition('filename="')[2].rstrip('"')
     file = tmp_path / name
-    file.write_bytes(answer.content)
+    file.write_bytes(response.content)
     machine = load_backup(OsFileSystem(), file, lambda _done, _total: None).machine
     assert (machine.key_count, machine.revision, machine.history_revisions) == (20, 20, 0)
     assert not [left for left in node.directory.rglob("snapshots/*") if left != file]

@@ -150,6 +150,6 @@ def test_responses_match_the_openapi_document(
 @pytest.mark.usefixtures("furnished")
 def test_streams_start_with_the_documented_event(case: AnyCase, base_url: str) -> None:
     """The response is an endless stream, so only its first event is read."""
-    answer = case.call_and_validate(base_url=base_url, checks=CHECKS)
-    if answer.status_code == 200:
-        assert re.match(rb"retry: \d+\n(id: \d+\n)?event: (opened|leader)\n", answer.content)
+    response = case.call_and_validate(base_url=base_url, checks=CHECKS)
+    if response.status_code == 200:
+        assert re.match(rb"retry: \d+\n(id: \d+\n)?event: (opened|leader)\n", response.content)

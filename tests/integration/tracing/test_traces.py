@@ -92,8 +92,8 @@ def check_append(tree: Tree, append: Received, names: Sequence[str]) -> None:
 
 def test_a_write_through_the_leader(leader: NodeProcess, receiver: OtlpReceiver) -> None:
     trace_id, headers = new_trace()
-    answer = leader.request("PUT", "/key/secret-key", json={"value": "secret"}, headers=headers)
-    assert answer.status_code == 200
+    response = leader.request("PUT", "/key/secret-key", json={"value": "secret"}, headers=headers)
+    assert response.status_code == 200
     tree = Tree(receiver.await_trace(trace_id, OF_A_WRITE))
     assert len(tree.spans) == len(OF_A_WRITE)
     server = tree.one("PUT /key/{key}")
@@ -119,8 +119,8 @@ def test_a_write_through_a_follower(
     leader: NodeProcess, follower: NodeProcess, receiver: OtlpReceiver
 ) -> None:
     trace_id, headers = new_trace()
-    answer = follower.request("PUT", "/key/a", json={"value": 1}, headers=headers)
-    assert answer.status_code == 200
+    response = follower.request("PUT", "/key/a", json={"value": 1}, headers=headers)
+    assert response.status_code == 200
     tree = Tree(receiver.await_trace(trace_id, OF_A_WRITE))
     assert len(tree.spans) == len(OF_A_WRITE)
     server, propose = tree.one("PUT /key/{key}"), tree.one("kvorum.propose")
@@ -209,8 +209,8 @@ def concurrent_writes(node: NodeProcess, receiver: OtlpReceiver) -> list[Receive
     def settled() -> list[Received] | None:
         found = spans()
         proposes = sum(s.name == "kvorum.propose" for s in found)
-        told = sum(1 + len(s.links) for s in found if s.name == "kvorum.append")
-        return found if proposes == told == 50 else None
+        reported = sum(1 + len(s.links) for s in found if s.name == "kvorum.append")
+        return found if proposes == reported == 50 else None
 
     return eventually("every write is proposed and in a batch", settled)
 
@@ -218,7 +218,7 @@ def concurrent_writes(node: NodeProcess, receiver: OtlpReceiver) -> list[Receive
 def test_an_unsampled_request_creates_no_span(leader: NodeProcess, receiver: OtlpReceiver) -> None:
     trace_id = secrets.token_hex(16)
     unsampled = {"traceparent": f"00-{trace_id}-{CLIENTS_SPAN}-00"}
-    began_ns = time.time_ns()  # spans of earlier tests may still arrive
+    start_ns = time.time_ns()  # spans of earlier tests may still arrive
     assert leader.request("PUT", "/key/a", json={"value": 1}, headers=unsampled).is_success
     assert leader.put("a", 2).is_success  # by a ratio of 0
     for probe in ("/livez", "/readyz", "/metrics"):
@@ -227,15 +227,15 @@ def test_an_unsampled_request_creates_no_span(leader: NodeProcess, receiver: Otl
     last, headers = new_trace()
     assert leader.request("GET", "/cluster/info", headers=headers).is_success
     receiver.await_trace(last, ["GET /cluster/info"])
-    made = [span.name for span in receiver.spans if span.start_ns >= began_ns]
+    made = [span.name for span in receiver.spans if span.start_ns >= start_ns]
     assert made == ["GET /cluster/info"]
 
 
 def test_a_watch_is_traced_until_it_is_open(leader: NodeProcess, receiver: OtlpReceiver) -> None:
     trace_id, headers = new_trace()
     url = f"http://{leader.environ['REST_ADDRESS']}/watch?prefix=a"
-    with httpx.stream("GET", url, headers=headers, timeout=20) as answer:
-        assert answer.status_code == 200
+    with httpx.stream("GET", url, headers=headers, timeout=20) as response:
+        assert response.status_code == 200
         spans = receiver.await_trace(trace_id, ["GET /watch"])
     [span] = [one for one in spans if one.name == "GET /watch"]
     assert span.attributes["http.response.status_code"] == 200

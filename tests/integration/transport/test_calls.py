@@ -52,7 +52,7 @@ def peer_of(node: Peer) -> str:
 def answer_like_a_core(node: Peer) -> None:
     """Make the node grant every vote and accept every append."""
 
-    def answer(message: Message) -> None:
+    def respond(message: Message) -> None:
         to, me, term = message.sender, NodeId(node.address), message.term
         reply: Message
         match message:
@@ -65,7 +65,7 @@ def answer_like_a_core(node: Peer) -> None:
                 raise AssertionError(message)
         asyncio.get_running_loop().call_soon(node.transport.send, [reply])
 
-    node.on_message = answer
+    node.on_message = respond
 
 
 async def failure(call: Any) -> tuple[grpc.StatusCode, str]:
@@ -165,10 +165,10 @@ async def test_too_many_unary_calls_are_rejected(cluster: PeerGroup) -> None:
         await eventually(lambda: node.inbox)
         code, _ = await failure(stub.RequestForVote(request, metadata=OURS))
         assert code is grpc.StatusCode.RESOURCE_EXHAUSTED
-        answer = VoteResponse(
+        response = VoteResponse(
             to=NodeId(addresses[1]), sender=NodeId(node.address), term=Term(9), granted=False
         )
-        node.transport.send([answer])
+        node.transport.send([response])
         assert await first == pb.RequestForVoteResponse(term=9)
 
 

@@ -55,9 +55,9 @@ async def test_a_replica_with_its_own_certificate_cannot_add_itself(
     )
     await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER] > 1)
     assert one.own_node.asked_to_join == []
-    [told] = [each for each in caplog.messages if each.startswith("refused a peer")]
-    assert "not also valid for 127.0.0.1" in told
-    assert f"run `kvorum member add {places[2]}`" in told
+    [reported] = [each for each in caplog.messages if each.startswith("refused a peer")]
+    assert "not also valid for 127.0.0.1" in reported
+    assert f"run `kvorum member add {places[2]}`" in reported
     assert f"run `kvorum member add {places[2]}`" in reader.own_node.refused[-1]
 
     member = NodeId(f"{places[2]}#9")
@@ -86,10 +86,10 @@ async def test_a_peer_that_only_claims_to_be_a_member_is_rejected(
     """Any accepted peer could claim to lead, since a member may not know its leader yet."""
     places = addresses()
     one, two = await pair(cluster, tls, places)
-    stranger = await cluster.start_one(later_member(places), tls=tls(HOSTS[2]))
-    stranger.set_members(0x10000, one.member, two.member, stranger.member)
+    outsider = await cluster.start_one(later_member(places), tls=tls(HOSTS[2]))
+    outsider.set_members(0x10000, one.member, two.member, outsider.member)
     await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
-    assert stranger.recorder.up == set()
+    assert outsider.recorder.up == set()
     assert one.inbox == []
 
 

@@ -185,12 +185,12 @@ async def test_emptied_nodes_disconnect_once_they_learn_of_another_cluster(
     one.set_members(0, one.member)
     await eventually(lambda: three.transport._known.exclusion)
     two.transport._known.include()  # it may hear of it later
-    heard = len(three.inbox)
+    received = len(three.inbox)
     two.transport.send([ack(two.member, three.member, 2)])
     await eventually(lambda: three.recorder.refusals[RejectionKind.DISOWNED])
     three.transport.send([ack(three.member, two.member, 2)])
     assert three.recorder.drops[("", DropReason.DISOWNED)] == 1
-    assert len(three.inbox) == heard
+    assert len(three.inbox) == received
 
 
 async def test_a_lost_disk_is_detected_and_the_node_replaced(cluster: PeerGroup) -> None:

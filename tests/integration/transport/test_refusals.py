@@ -154,9 +154,9 @@ async def test_a_rejected_peer_is_accepted_once_its_settings_are_fixed(cluster: 
     )
     await refused(one, RejectionKind.OTHER_EXECUTED_KEY, times=1)
     await two.stop()
-    (mended,) = await cluster.start(node_options(addresses, 2))
-    await mended.linked_to(one)
-    await one.linked_to(mended)
+    (fixed,) = await cluster.start(node_options(addresses, 2))
+    await fixed.linked_to(one)
+    await one.linked_to(fixed)
 
 
 async def test_a_restarted_peer_must_keep_its_id(
@@ -196,8 +196,8 @@ async def test_two_processes_with_one_address_and_id(
 
 async def test_a_rejection_ends_the_stream_but_not_the_node(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2)
-    stranger = free_addresses(1)[0]
-    await cluster.start(node_options([one.address, two.address, stranger], 3))
+    outsider = free_addresses(1)[0]
+    await cluster.start(node_options([one.address, two.address, outsider], 3))
     await refused(one, RejectionKind.NOT_A_MEMBER)
     one.transport.send([ack(one.address, two.address, 5)])
     await eventually(lambda: two.inbox)

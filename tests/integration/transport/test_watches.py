@@ -117,7 +117,7 @@ async def test_previous_values(node: Peer, stub: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    ("keys", "kinds", "told"),
+    ("keys", "kinds", "expected"),
     [
         (Request(key=b"b"), [], [2, 5]),
         (Request(prefix=b""), [], [1, 2, 3, 4, 5]),
@@ -129,7 +129,7 @@ async def test_previous_values(node: Peer, stub: Any) -> None:
     ],
 )
 async def test_selectors(
-    node: Peer, stub: Any, keys: Request, kinds: list[pb.EventKind.ValueType], told: list[int]
+    node: Peer, stub: Any, keys: Request, kinds: list[pb.EventKind.ValueType], expected: list[int]
 ) -> None:
     for key in (b"a", b"b", b"c", b"aaa"):
         node.watches.put(key)
@@ -137,7 +137,7 @@ async def test_selectors(
     request = Request(from_revision=1, kinds=kinds)
     request.MergeFrom(keys)
     call = await opened(stub, request)
-    assert [(await read(call)).change.revision for _ in told] == told
+    assert [(await read(call)).change.revision for _ in expected] == expected
 
 
 async def test_a_large_change_comes_in_parts(node: Peer, stub: Any) -> None:

@@ -61,11 +61,11 @@ def _answers(comparison: Comparison, then: Any, now: Any, route: str) -> Iterato
         if status not in now["responses"]:
             yield f"{at} is gone"
             continue
-        answer = comparison.then.resolve(described)
+        response = comparison.then.resolve(described)
         today = comparison.now.resolve(now["responses"][status])
-        for header in answer.get("headers", {}).keys() - today.get("headers", {}).keys():
+        for header in response.get("headers", {}).keys() - today.get("headers", {}).keys():
             yield f"{at} has no header {header}"
-        for media, content in answer.get("content", {}).items():
+        for media, content in response.get("content", {}).items():
             if media not in today.get("content", {}):
                 yield f"{at} is no {media}"
             elif "schema" in content:

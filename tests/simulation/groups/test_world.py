@@ -17,9 +17,9 @@ from kvorum.testing.groups.world import World, WorldOptions
 
 def test_the_table(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--groups", "5", "--nodes", "4"]) == 0
-    told = capsys.readouterr().out
-    assert "until every range has a leader" in told
-    [writes] = re.findall(r"writes acknowledged, and lost +([\d,]+), 0", told)
+    message = capsys.readouterr().out
+    assert "until every range has a leader" in message
+    [writes] = re.findall(r"writes acknowledged, and lost +([\d,]+), 0", message)
     assert int(writes.replace(",", "")) > 10_000
 
 

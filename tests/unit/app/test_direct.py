@@ -327,9 +327,9 @@ async def test_a_request_in_several_reads_is_reassembled() -> None:
 async def test_pipelined_requests_get_responses_in_order() -> None:
     async with served() as node, node.client() as (reader, writer):
         writer.write(put(b"1") + GET + put(b"2") + GET)
-        answers = [await answer(reader) for _ in range(4)]
-        assert b'"value":1,' in answers[1]
-        assert b'"value":2,' in answers[3]
+        responses = [await answer(reader) for _ in range(4)]
+        assert b'"value":1,' in responses[1]
+        assert b'"value":2,' in responses[3]
 
 
 async def test_a_pipelined_request_waits_for_the_previous_one() -> None:

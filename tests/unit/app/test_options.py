@@ -17,7 +17,7 @@ IDENTITY = Identity(
 
 
 @pytest.mark.parametrize(
-    ("setting", "told"),
+    ("setting", "expected"),
     [
         ("", ""),
         ("etcd.example:2379", "etcd.example:2379"),
@@ -25,10 +25,12 @@ IDENTITY = Identity(
         ("[::1]:2379", "[::1]:2379"),
     ],
 )
-def test_the_advertised_etcd_address_uses_the_peer_host(setting: str, told: str) -> None:
+def test_the_advertised_etcd_address_uses_the_peer_host(setting: str, expected: str) -> None:
     environ = {"SELF_ID": "Node-1", "SELF_ADDRESS": "kv-0.kv:8001", "OTHER_NODES": ""}
     settings = load_settings(None, {**environ, "ETCD_ADDRESS": setting})
-    assert transport_options(settings, IDENTITY, (), "0.3.0", descriptors=4).etcd_address == told
+    assert (
+        transport_options(settings, IDENTITY, (), "0.3.0", descriptors=4).etcd_address == expected
+    )
 
 
 @pytest.mark.parametrize(

@@ -44,15 +44,15 @@ def recorded(path: Path) -> Identity:
     return directory.identity
 
 
-@pytest.mark.parametrize("is_told", [False, True])
+@pytest.mark.parametrize("is_reported", [False, True])
 def test_a_stop_signal_cancels_the_restart(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_told: bool
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_reported: bool
 ) -> None:
     """Otherwise a terminating pod would restart, and eventually be killed."""
 
     async def run(self: process._Process) -> int:
         self._on_assigned(JOINED)
-        if is_told:
+        if is_reported:
             self._on_signal()
         return process.STOPPED
 
@@ -68,7 +68,7 @@ def test_a_stop_signal_cancels_the_restart(
             "DATA_DIR": str(tmp_path),
         },
     )
-    assert process._run_once(settings) == (process.STOPPED, None if is_told else JOINED)
+    assert process._run_once(settings) == (process.STOPPED, None if is_reported else JOINED)
     assert recorded(tmp_path).member_id == JOINED.member_id, "the next start goes on as that one"
 
 
@@ -195,23 +195,26 @@ async def take_snapshot(storage: Storage[StateMachine]) -> None:
 async def test_free_and_total_space(
     directory: DataDirectory, storage: Storage[StateMachine]
 ) -> None:
-    told, known = disk_sample(directory, storage), os.statvfs(directory.path)
-    assert told.wal_size_bytes == SEGMENT_BYTES
-    assert told.data_size_bytes == known.f_blocks * known.f_frsize
-    assert told.data_free_bytes is not None
-    assert 0 < told.data_free_bytes < told.data_size_bytes
+    reported, known = disk_sample(directory, storage), os.statvfs(directory.path)
+    assert reported.wal_size_bytes == SEGMENT_BYTES
+    assert reported.data_size_bytes == known.f_blocks * known.f_frsize
+    assert reported.data_free_bytes is not None
+    assert 0 < reported.data_free_bytes < reported.data_size_bytes
 
 
 async def test_the_newest_snapshot(
     directory: DataDirectory, storage: Storage[StateMachine]
 ) -> None:
-    told = disk_sample(directory, storage)
-    assert (told.snapshot_last_index, told.snapshot_last_timestamp_seconds) == (None, None)
+    reported = disk_sample(directory, storage)
+    assert (reported.snapshot_last_index, reported.snapshot_last_timestamp_seconds) == (None, None)
     await take_snapshot(storage)
     [file] = directory.snapshots_path.glob("*.snap")
     os.utime(file, (1_800_000_000, 1_800_000_000))
-    told = disk_sample(directory, storage)
-    assert (told.snapshot_last_index, told.snapshot_last_timestamp_seconds) == (7, 1_800_000_000)
+    reported = disk_sample(directory, storage)
+    assert (reported.snapshot_last_index, reported.snapshot_last_timestamp_seconds) == (
+        7,
+        1_800_000_000,
+    )
 
 
 async def test_missing_files_have_no_metrics(
@@ -225,8 +228,8 @@ async def test_missing_files_have_no_metrics(
         raise OSError(5, "input/output error")
 
     monkeypatch.setattr(os, "statvfs", fail)
-    told = disk_sample(directory, storage)
-    assert told == DiskSample(wal_size_bytes=SEGMENT_BYTES, snapshot_last_index=7)
+    reported = disk_sample(directory, storage)
+    assert reported == DiskSample(wal_size_bytes=SEGMENT_BYTES, snapshot_last_index=7)
 
 
 # --- Returning freed memory -----------------------------------------------------------------------

@@ -123,13 +123,13 @@ def started(fs: MemoryFileSystem, address: str = "a:1") -> tuple[DataDirectory, 
 
 def test_every_member_starts_from_the_same_state_in_the_same_cluster() -> None:
     fs = write_backup(MemoryFileSystem(), a_machine())
-    told = [restored(fs, address) for address in MEMBERS]
+    reported = [restored(fs, address) for address in MEMBERS]
     found = [started(fs, address) for address in MEMBERS]
-    assert {directory.identity.cluster_id for directory, _ in found} == {told[0].cluster_id}
+    assert {directory.identity.cluster_id for directory, _ in found} == {reported[0].cluster_id}
     assert len({machine.state_hash for _, machine in found}) == 1
     assert [directory.identity.member_id for directory, _ in found] == list(MEMBERS)
     assert len({directory.identity.uid for directory, _ in found}) == 3
-    assert told[0].members == MEMBERS
+    assert reported[0].members == MEMBERS
 
 
 def test_users_are_restored_unless_excluded() -> None:
@@ -146,9 +146,9 @@ def test_users_are_restored_unless_excluded() -> None:
 def test_keys_are_kept_and_the_revision_is_raised() -> None:
     before = a_machine()
     fs = write_backup(MemoryFileSystem(), before)
-    told = restored(fs)
-    assert (told.former_revision, told.revision, told.key_count) == (5, FIRST, 5)
-    assert told.former_cluster_id == "old"
+    reported = restored(fs)
+    assert (reported.former_revision, reported.revision, reported.key_count) == (5, FIRST, 5)
+    assert reported.former_cluster_id == "old"
     _, machine = started(fs)
     assert machine.revision == machine.compacted_revision == FIRST
     assert machine.get(b"k3") == before.get(b"k3")
@@ -305,11 +305,11 @@ def test_a_restore_repeated_after_a_crash_gives_the_same_result(step: int) -> No
 
 def test_progress_is_reported() -> None:
     fs = write_backup(MemoryFileSystem(), a_machine())
-    told: list[tuple[int, int]] = []
-    load_backup(fs, BACKUP, lambda done, total: told.append((done, total)))
+    reported: list[tuple[int, int]] = []
+    load_backup(fs, BACKUP, lambda done, total: reported.append((done, total)))
     size = len(fs.read(BACKUP))
-    assert told[-1] == (size, size)
-    assert told == sorted(told)
+    assert reported[-1] == (size, size)
+    assert reported == sorted(reported)
 
 
 # --- Restore ids ----------------------------------------------------------------------------------

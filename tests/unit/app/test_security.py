@@ -45,12 +45,12 @@ def test_an_invalid_user_file_is_named(tmp_path: Path, name: str, content: bytes
     (tmp_path / name).write_bytes(content)
     with pytest.raises(StartError) as refused:
         read_users(tmp_path)
-    told = str(refused.value)
-    assert [part in told for part in (repr(name), why, "remove it")] == [True] * 3
+    message = str(refused.value)
+    assert [part in message for part in (repr(name), why, "remove it")] == [True] * 3
 
 
 @pytest.mark.parametrize(
-    ("is_used", "level", "told"),
+    ("is_used", "level", "expected"),
     [
         (False, logging.INFO, "authentication is enabled"),
         (True, logging.WARNING, "authentication is optional"),
@@ -58,7 +58,7 @@ def test_an_invalid_user_file_is_named(tmp_path: Path, name: str, content: bytes
 )
 @in_virtual_time
 async def test_the_authentication_mode_is_logged(
-    is_used: bool, level: int, told: str, caplog: pytest.LogCaptureFixture
+    is_used: bool, level: int, expected: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "kvorum.node")
     async with cluster_of(1) as cluster:
@@ -68,7 +68,7 @@ async def test_the_authentication_mode_is_logged(
             assert (await member.auth.internal.put("p", b"k", b"1")).success
         await set_up_users(member.auth, lambda: [NewUser("root", roles=("root",))])
     (record,) = [one for one in caplog.records if one.getMessage().startswith("authentication ")]
-    assert (record.levelno, told in record.getMessage()) == (level, True)
+    assert (record.levelno, expected in record.getMessage()) == (level, True)
     assert ("kvorum auth enable" in record.getMessage()) is is_used
 
 

@@ -113,7 +113,7 @@ async def test_a_large_response_is_rejected_while_unread_responses_fill_the_limi
     call_soon = asyncio.get_running_loop().call_soon
     direct = FastPath(auth_disabled(service), OPTIONS, Requests(), call_soon) if is_direct else None
 
-    async def answer(request: bytes) -> tuple[bytes, HttpProtocol]:
+    async def respond(request: bytes) -> tuple[bytes, HttpProtocol]:
         transport = Behind()
         protocol, _ = connected(general(service), direct, limiter=limiter, transport=transport)
         transport.protocol = protocol
@@ -121,15 +121,15 @@ async def test_a_large_response_is_rejected_while_unread_responses_fill_the_limi
         await soon(lambda: b"\r\n\r\n" in transport.written)
         return bytes(transport.written[:12]), protocol
 
-    status, first = await answer(GET)
+    status, first = await respond(GET)
     assert status == b"HTTP/1.1 200"
-    refused, _ = await answer(GET)
+    refused, _ = await respond(GET)
     assert refused == b"HTTP/1.1 429"
-    short, _ = await answer(GET.replace(b"colour", b"none"))
+    short, _ = await respond(GET.replace(b"colour", b"none"))
     assert short == b"HTTP/1.1 404"
     first.connection_lost(None)
     assert unread.bytes == 0
-    again, _ = await answer(GET)
+    again, _ = await respond(GET)
     assert again == b"HTTP/1.1 200"
 
 

@@ -118,8 +118,8 @@ async def test_a_request_in_pieces_and_an_idle_connection_are_left_alone() -> No
                 writer.write(piece)
                 await writer.drain()
                 await asyncio.sleep(0)
-            answer = await reader.readuntil(b"\r\n\r\n")
-            assert answer.startswith(b"HTTP/1.1 200 ")
+            response = await reader.readuntil(b"\r\n\r\n")
+            assert response.startswith(b"HTTP/1.1 200 ")
             assert await reader.readexactly(1) == b"4"
         writer.close()
 

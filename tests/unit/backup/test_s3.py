@@ -43,13 +43,13 @@ def test_trailing_newlines_are_stripped_from_secrets() -> None:
 
 
 def test_access_with_a_role() -> None:
-    told = {"AWS_WEB_IDENTITY_TOKEN_FILE": "/token", "AWS_ENDPOINT_URL_STS": "http://sts"}
-    access = access_of(told)
+    values = {"AWS_WEB_IDENTITY_TOKEN_FILE": "/token", "AWS_ENDPOINT_URL_STS": "http://sts"}
+    access = access_of(values)
     assert (access.keys, access.sts_endpoint) == (None, "http://sts")
     assert (
         access_of({"AWS_CONTAINER_CREDENTIALS_FULL_URI": "http://169.254.170.23/v1"}).keys is None
     )
-    assert access_of({**told, **KEYS}).keys == Keys("id", "secret"), "keys win"
+    assert access_of({**values, **KEYS}).keys == Keys("id", "secret"), "keys win"
 
 
 @pytest.mark.parametrize(

@@ -136,8 +136,8 @@ def test_abandoned_files_are_removed_before_a_backup(fs: MemoryFileSystem) -> No
 
 
 def parts(content: bytes, size: int) -> Iterator[bytes]:
-    for begin in range(0, len(content), size):
-        yield content[begin : begin + size]
+    for start in range(0, len(content), size):
+        yield content[start : start + size]
 
 
 def passed(

@@ -28,9 +28,9 @@ class Answering(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         assert data == GET, "requests arrive one by one"
         assert self._transport is not None, "it is connected"
-        answer = self._answers.pop(0)
-        self._transport.write(answer[:20])
-        asyncio.get_running_loop().call_soon(self._rest, answer[20:])
+        response = self._answers.pop(0)
+        self._transport.write(response[:20])
+        asyncio.get_running_loop().call_soon(self._rest, response[20:])
 
     def _rest(self, answer: bytes) -> None:
         assert self._transport is not None, "it is connected"

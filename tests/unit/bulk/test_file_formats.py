@@ -139,8 +139,8 @@ class TestLines:
         notes: dict[str, object] = {"create_revision": 2, "mod_revision": 3, "version": 1}
         kvs = [{"key": key, "value": value} | notes for key, value in pairs.items()]
         kvs += [{"key": "ZW1wdHk="} | notes, {"key": "bA==", "lease": 7587} | notes]
-        answer = {"header": {"cluster_id": 1, "revision": 3}, "kvs": kvs, "count": 6}
-        found = read(json.dumps(kvs if form == "json" else answer, indent=indent), form)
+        response = {"header": {"cluster_id": 1, "revision": 3}, "kvs": kvs, "count": 6}
+        found = read(json.dumps(kvs if form == "json" else response, indent=indent), form)
         wrong = found.pop(3)
         assert isinstance(wrong, InvalidEntry)
         assert [entry[1:] for entry in found] == [
@@ -153,8 +153,8 @@ class TestLines:
 
     def test_keys_without_values_would_become_empty(self) -> None:
         keys = [{"key": "YQ==", "mod_revision": 2}, {"key": "Yg==", "mod_revision": 3}]
-        answer = {"header": {"cluster_id": 1, "revision": 3}, "kvs": keys, "count": 2}
-        [wrong] = read(json.dumps(answer), "jsonl")
+        response = {"header": {"cluster_id": 1, "revision": 3}, "kvs": keys, "count": 2}
+        [wrong] = read(json.dumps(response), "jsonl")
         assert isinstance(wrong, InvalidEntry)
         assert "--keys-only" in wrong.reason
 
@@ -334,9 +334,11 @@ class TestEnv:
         ],
     )
     def test_an_assignment_without_effect_causes_a_warning(self, text: str, warning: str) -> None:
-        said: list[str] = []
-        list(read_entries(io.StringIO(text), "env", lambda at, what: said.append(f"{at}: {what}")))
-        assert "".join(said).partition(";")[0] == warning
+        output: list[str] = []
+        list(
+            read_entries(io.StringIO(text), "env", lambda at, what: output.append(f"{at}: {what}"))
+        )
+        assert "".join(output).partition(";")[0] == warning
 
 
 def texts(text: str, form: str) -> dict[str, str]:
@@ -381,9 +383,9 @@ class TestYaml:
     def test_a_value_that_pyyaml_reads_differently_is_reported(
         self, value: str, warning: str
     ) -> None:
-        said: list[str] = []
-        list(read_entries(io.StringIO(f"on: {value}"), "yaml", lambda _, text: said.append(text)))
-        assert [text.partition(". ")[0] for text in said] == [warning] * bool(warning)
+        output: list[str] = []
+        list(read_entries(io.StringIO(f"on: {value}"), "yaml", lambda _, text: output.append(text)))
+        assert [text.partition(". ")[0] for text in output] == [warning] * bool(warning)
 
     @pytest.mark.parametrize("end", ["\n", "\r\n"])
     @pytest.mark.parametrize("blank", ["\t", " \t ", "\t# note"])

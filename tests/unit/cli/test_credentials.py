@@ -128,12 +128,12 @@ def test_a_token_file_truncated_by_a_redirection_is_reported(tmp_path: Path) -> 
     """This happens with `kvorum token rotate ID > token`."""
     file = tmp_path / "token"
     words = [sys.executable, "-m", "kvorum.cli.main", "token", "list", "--token-file", str(file)]
-    for output, is_told in ((file, True), (tmp_path / "other", False)):
+    for output, is_reported in ((file, True), (tmp_path / "other", False)):
         file.touch()
         with output.open("wb") as stdout:
             ran = subprocess.run(words, stdout=stdout, stderr=subprocess.PIPE, check=False)
         assert b"token is empty" in ran.stderr
-        assert (b"the shell truncated it" in ran.stderr) is is_told
+        assert (b"the shell truncated it" in ran.stderr) is is_reported
 
 
 # --- Certificate files -----------------------------------------------------------------------

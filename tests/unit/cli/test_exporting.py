@@ -21,7 +21,7 @@ def exported(monkeypatch: pytest.MonkeyPatch, outage_s: float, *options: str, co
     def clock() -> float:
         return time.monotonic() + skipped_s
 
-    def answer(request: httpx.Request) -> httpx.Response:
+    def respond(request: httpx.Request) -> httpx.Response:
         nonlocal skipped_s, back_s
         asked = request.url.params
         if asked.get("countOnly"):
@@ -35,7 +35,7 @@ def exported(monkeypatch: pytest.MonkeyPatch, outage_s: float, *options: str, co
         return ok(items=[{"key": "b", "value": 2}], revision=7)
 
     def client(endpoints: str, **given: object) -> Client:
-        made = Client(endpoints, transport=httpx.MockTransport(answer), **given)  # type: ignore[arg-type]
+        made = Client(endpoints, transport=httpx.MockTransport(respond), **given)  # type: ignore[arg-type]
         made.clock = clock
         return made
 

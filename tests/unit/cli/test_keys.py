@@ -49,8 +49,8 @@ def test_a_range(monkeypatch: pytest.MonkeyPatch, end: httpx.Response, code: int
 def test_a_partly_deleted_range_is_reported_in_json(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(part(6), last=NOBODY))
     err = run("del", "--all", "-o", "json", "--timeout", "1s", code=Exit.FAILED).err
-    told = json.loads(err)
-    assert (told["deleted"], told["firstRevision"], told["revision"]) == (10_000, 6, 6)
+    result = json.loads(err)
+    assert (result["deleted"], result["firstRevision"], result["revision"]) == (10_000, 6, 6)
 
 
 def test_a_range_of_which_nothing_is_deleted(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -75,16 +75,16 @@ def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
     found = iter([part(6)])
 
     def handler(_request: httpx.Request) -> httpx.Response:
-        for answer in found:
-            return answer
+        for response in found:
+            return response
         raise KeyboardInterrupt
 
     arguments = parse(["del", "--all"], run_of(monkeypatch, handler).environ)
     err = io.StringIO()
     with pytest.raises(KeyboardInterrupt):
         run_del(arguments, Console(io.StringIO(), io.StringIO(), err))
-    told = "stopped; deleted 10000 keys at revision 6, and possibly up to 10,000 more"
-    assert err.getvalue() == f"kvorum: {told}\n"
+    message = "stopped; deleted 10000 keys at revision 6, and possibly up to 10,000 more"
+    assert err.getvalue() == f"kvorum: {message}\n"
 
 
 def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -105,7 +105,7 @@ def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_an_unavailable_previous_value_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(last=written(6)))
-    told = run("del", "a", "--previous")
-    assert told.lines == ["deleted a at revision 6"]
-    assert "previous value is no longer available" in told.err
+    reported = run("del", "a", "--previous")
+    assert reported.lines == ["deleted a at revision 6"]
+    assert "previous value is no longer available" in reported.err
     assert "previous" not in run("del", "a", "--previous", "-o", "json").json

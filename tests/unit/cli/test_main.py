@@ -45,10 +45,10 @@ def test_wrong_usage(arguments: list[str], capsys: pytest.CaptureFixture[str]) -
 def test_without_a_command_all_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main([])
-    told = capsys.readouterr()
-    assert told.out == ""
-    assert "    watch " in told.err
-    assert told.err.endswith("a COMMAND is required\n")
+    reported = capsys.readouterr()
+    assert reported.out == ""
+    assert "    watch " in reported.err
+    assert reported.err.endswith("a COMMAND is required\n")
 
 
 @pytest.mark.parametrize(
@@ -128,9 +128,9 @@ def test_wrong_usage_as_json(line: str, error: str, capsys: pytest.CaptureFixtur
     with pytest.raises(SystemExit) as caught:
         main(line.split())
     assert caught.value.code == 2
-    told = json.loads(capsys.readouterr().err)
-    assert told.pop("error").startswith(error)
-    assert told == {"kind": "usage", "exitCode": 2}
+    result = json.loads(capsys.readouterr().err)
+    assert result.pop("error").startswith(error)
+    assert result == {"kind": "usage", "exitCode": 2}
 
 
 @pytest.mark.parametrize(

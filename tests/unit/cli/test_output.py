@@ -287,11 +287,11 @@ def test_an_interrupt_right_before_it_blocks() -> None:
 
         thread = threading.Thread(target=press)
         thread.start()
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         with pytest.raises(KeyboardInterrupt):
             _wait(notice, begins)
         thread.join()
-        assert time.monotonic() - began_s < OVERLOOKED_S, "only the end of the wait showed it"
+        assert time.monotonic() - start_s < OVERLOOKED_S, "only the end of the wait showed it"
 
 
 def _wait(notice: InterruptibleEvent, begins: threading.Event) -> None:

@@ -120,8 +120,8 @@ def test_an_empty_name_is_not_this_directory(
 def test_a_prefix_is_no_file_to_write(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         parse(["export", "config/"], {})
-    told = capsys.readouterr().err
-    assert "expected a file, not a directory; to select keys, use --prefix config/" in told
+    message = capsys.readouterr().err
+    assert "expected a file, not a directory; to select keys, use --prefix config/" in message
 
 
 class TestOptionsAnywhere:

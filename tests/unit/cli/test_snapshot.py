@@ -61,9 +61,9 @@ class TestSave:
         content, target = backup.read_bytes(), tmp_path / "copy"
 
         def parts() -> Iterator[bytes]:
-            for begin in range(0, len(content), 100):
+            for start in range(0, len(content), 100):
                 assert not target.exists()
-                yield content[begin : begin + 100]
+                yield content[start : start + 100]
 
         saved = save(OsFileSystem(), target, parts(), tell)
         assert target.read_bytes() == content
@@ -178,9 +178,9 @@ class TestStatus:
         assert run.out.endswith("verified: every block was read and loaded\n")
 
     def test_json_output(self, backup: Path) -> None:
-        told = json.loads(kvorum(f"-o json snapshot status {backup}").out)
-        assert (told["clusterId"], told["keys"], told["leases"]) == ("old", 5, 1)
-        assert told["sizeBytes"] == backup.stat().st_size
+        result = json.loads(kvorum(f"-o json snapshot status {backup}").out)
+        assert (result["clusterId"], result["keys"], result["leases"]) == ("old", 5, 1)
+        assert result["sizeBytes"] == backup.stat().st_size
 
     def test_damage_is_named(self, backup: Path) -> None:
         backup.write_bytes(flipped(backup.read_bytes(), -40))
@@ -262,9 +262,9 @@ class TestRestore:
     ) -> None:
         with pytest.raises(SystemExit):
             kvorum(f"snapshot restore {backup} --restore-id 00f6d36cc4e07076")
-        told = capsys.readouterr().err
-        assert "'00f6d36cc4e07076' is not a restore id" in told
-        assert "the ID printed by the first node's restore" in told
+        message = capsys.readouterr().err
+        assert "'00f6d36cc4e07076' is not a restore id" in message
+        assert "the ID printed by the first node's restore" in message
 
     def test_an_old_restore_id_causes_a_warning(self, backup: Path, tmp_path: Path) -> None:
         line = f"snapshot restore {backup} --data-dir {tmp_path}/"
@@ -289,13 +289,13 @@ class TestRestore:
         users.enable()
         users.do(SetMode(mode))
         line = f"snapshot restore {write_backup(tmp_path / 'backup', users.machine)} --data-dir"
-        told = (
+        reported = (
             "kvorum: authentication is not enforced, as it was not when the backup was "
             "taken. All clients have full access until you run `kvorum auth enable`"
         )
         run = kvorum(f"{line} {tmp_path}/one")
         assert "Restored 1 user." in run.out
-        assert run.err.startswith(told) == (mode is not Mode.ON)
+        assert run.err.startswith(reported) == (mode is not Mode.ON)
         opened = kvorum(f"{line} {tmp_path}/two --without-users").err
         assert "--without-users disables it" in opened if mode is Mode.ON else opened == ""
 

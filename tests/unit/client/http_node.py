@@ -55,18 +55,18 @@ class _Handler(BaseHTTPRequestHandler):
             return
         body = self.rfile.read(int(self.headers.get("content-length", "0")))
         if self.path.startswith("/key/"):
-            answer = ok(key=self.path[5:], value=self.path[5:], revision=1, version=1)
+            response = ok(key=self.path[5:], value=self.path[5:], revision=1, version=1)
         else:
             asked = {"idempotency-key": self.headers.get("idempotency-key", "")}
-            answer = self.server.cluster(
+            response = self.server.cluster(
                 httpx.Request(self.command, self.path, headers=asked, content=body)
             )
-        self.send_response(answer.status_code)
-        for name in {"content-type", "retry-after"} & answer.headers.keys():
-            self.send_header(name, answer.headers[name])
-        self.send_header("content-length", str(len(answer.content)))
+        self.send_response(response.status_code)
+        for name in {"content-type", "retry-after"} & response.headers.keys():
+            self.send_header(name, response.headers[name])
+        self.send_header("content-length", str(len(response.content)))
         self.end_headers()
-        self.wfile.write(answer.content)
+        self.wfile.write(response.content)
 
     def _watch(self, after: int) -> None:
         """Send two changes, and then wait until the client disconnects."""

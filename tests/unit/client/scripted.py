@@ -147,8 +147,8 @@ EVENT_STREAM = {"content-type": "text/event-stream; charset=utf-8"}
 
 def streamed(*pieces: bytes | Exception, revision: int | None = None) -> httpx.Response:
     """Return an event stream. ``revision`` goes into a header, which older nodes omit."""
-    said = {} if revision is None else {"kvorum-revision": str(revision)}
-    return httpx.Response(200, headers=EVENT_STREAM | said, stream=Pieces(pieces))
+    output = {} if revision is None else {"kvorum-revision": str(revision)}
+    return httpx.Response(200, headers=EVENT_STREAM | output, stream=Pieces(pieces))
 
 
 def frame(event: str, *, last_id: int | None = None, **data: Any) -> bytes:

@@ -62,8 +62,8 @@ async def test_a_value_comes_back_as_it_is_stored(kind: str) -> None:
 
 async def test_raw_values_are_bytes(kind: str) -> None:
     raw = bytes(range(256))
-    said = {"valueBase64": base64.b64encode(raw).decode(), "contentType": "image/png"}
-    async with entered(make_client(kind, lambda _: ok(**said, revision=1))) as client:
+    output = {"valueBase64": base64.b64encode(raw).decode(), "contentType": "image/png"}
+    async with entered(make_client(kind, lambda _: ok(**output, revision=1))) as client:
         found = await settled(client.get("k"))
         assert (found.value, found.raw, found.content_type) == (raw, raw, "image/png")
         assert not found.is_json
@@ -356,10 +356,12 @@ async def test_a_replayed_outcome_is_marked(kind: str) -> None:
     fields = {"revision": 1, "requestId": "r", "changed": 1, "deleted": 1, "succeeded": True}
 
     def handler(request: httpx.Request) -> httpx.Response:
-        answer = refusal(404, "key-not-found") if request.url.path == "/key/none" else ok(**fields)
+        response = (
+            refusal(404, "key-not-found") if request.url.path == "/key/none" else ok(**fields)
+        )
         if request.headers["idempotency-key"] == "again":
-            answer.headers["idempotent-replayed"] = "true"
-        return answer
+            response.headers["idempotent-replayed"] = "true"
+        return response
 
     async with entered(make_client(kind, handler)) as client:
         for request_id in ("again", "new"):

@@ -47,16 +47,16 @@ def in_fork(work: Callable[[], Any]) -> Any:
     child = os.fork()
     if child == 0:
         try:
-            said = work()
+            output = work()
         except BaseException as error:  # noqa: BLE001  # passed to the test, which fails
-            said = repr(error)
-        os.write(writing, json.dumps(said).encode())
+            output = repr(error)
+        os.write(writing, json.dumps(output).encode())
         os._exit(0)
     os.close(writing)
-    with os.fdopen(reading, "rb") as answers:
-        said = json.loads(answers.read())
+    with os.fdopen(reading, "rb") as responses:
+        output = json.loads(responses.read())
     assert os.waitpid(child, 0)[1] == 0
-    return said
+    return output
 
 
 def test_a_fork_has_connections_of_its_own(node: EchoServer) -> None:
@@ -198,28 +198,28 @@ def test_a_lock_made_before_a_fork_can_be_acquired_after_it(node: EchoServer) ->
 
 def test_an_event_loop_has_connections_of_its_own(node: EchoServer) -> None:
     client = AsyncClient(node.url)
-    said = [asyncio.run(client.value(name)) for name in ("one", "two")]
-    assert said == ["one", "two"]
+    output = [asyncio.run(client.value(name)) for name in ("one", "two")]
+    assert output == ["one", "two"]
     first, second = (port for port, _ in node.asked)
     assert first != second
 
 
 def test_event_loops_side_by_side_share_a_client(node: EchoServer) -> None:
     client = AsyncClient(node.url)
-    said: dict[str, set[str]] = {}
+    output: dict[str, set[str]] = {}
 
     async def read(name: str) -> set[str]:
         return set(await asyncio.gather(*(client.value(name) for _ in range(20))))
 
     threads = [
-        threading.Thread(target=lambda name=name: said.update({name: asyncio.run(read(name))}))
+        threading.Thread(target=lambda name=name: output.update({name: asyncio.run(read(name))}))
         for name in ("one", "two")
     ]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    assert said == {"one": {"one"}, "two": {"two"}}
+    assert output == {"one": {"one"}, "two": {"two"}}
 
 
 def test_a_lease_of_a_loop_that_ended_is_lost(node: EchoServer) -> None:

@@ -30,7 +30,7 @@ async def value(client: Any) -> object:
 
 
 @pytest.mark.parametrize(
-    "answer",
+    "response",
     [
         (WHOLE[:5], WHOLE[5:40], WHOLE[40:]),
         (b"HTTP/1.1 103 Early Hints\r\nlink: x\r\n\r\n", WHOLE),
@@ -44,8 +44,8 @@ async def value(client: Any) -> object:
     ],
     ids=["in pieces", "after another head", "in chunks", "up to the end", "of HTTP/1.0"],
 )
-async def test_every_response_framing_is_parsed(kind: str, answer: Any, start: Any) -> None:
-    client = client_of(kind, start(answer).url)
+async def test_every_response_framing_is_parsed(kind: str, response: Any, start: Any) -> None:
+    client = client_of(kind, start(response).url)
     assert await value(client) == "v"
     await settled(client.close())
 
@@ -60,8 +60,8 @@ async def test_a_connection_serves_one_call_after_the_other(kind: str, start: An
 
 
 async def test_a_rejected_token_is_renewed(kind: str, start: Any) -> None:
-    refusal = refusing(401, "unauthenticated")
-    node = start((refusal,), (WHOLE,), (WHOLE,), (refusal,))
+    rejection = refusing(401, "unauthenticated")
+    node = start((rejection,), (WHOLE,), (WHOLE,), (rejection,))
     client = client_of(kind, node.url, token="old", renew_token=lambda: "new")
     assert [await value(client) for _ in range(2)] == ["v"] * 2
     with pytest.raises(NotSignedIn):  # There is no other token.
@@ -137,14 +137,14 @@ async def test_a_call_is_retried_after_a_dropped_connection(kind: str, start: An
 
 
 @pytest.mark.parametrize(
-    "answer",
+    "response",
     [(b"HTTP/1.1 200 OK", b"\r\nb ad: x\r\n"), (b"HTTP/1.1 101 Go\r\nupgrade: x\r\n\r\n",)],
     ids=["malformed", "another protocol"],
 )
 async def test_an_invalid_response_makes_a_write_unknown(
-    kind: str, answer: Any, start: Any
+    kind: str, response: Any, start: Any
 ) -> None:
-    client = client_of(kind, start(*[(*answer, b"")] * 50).url, timeout_s=1)
+    client = client_of(kind, start(*[(*response, b"")] * 50).url, timeout_s=1)
     with pytest.raises(WriteUnconfirmed, match="not valid HTTP"):
         await settled(client.put("k", 1))
     await settled(client.close())
@@ -186,8 +186,8 @@ async def test_a_port_of_something_else_is_named(kind: str, start: Any) -> None:
 
 
 async def test_a_port_without_tls_is_named(kind: str, start: Any) -> None:
-    refusal = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n"
-    node = start(*[(refusal, None)] * 2)
+    rejection = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n"
+    node = start(*[(rejection, None)] * 2)
     client = client_of(kind, node.url.replace("http:", "https:"))
     with pytest.raises(Unavailable, match="does not use TLS: use http://"):
         await value(client)
@@ -264,10 +264,10 @@ async def test_closing_during_a_write_gives_an_unknown_outcome(kind: str, start:
     )
     assert await asyncio.to_thread(node.asked.wait, 10)
     await settled(client.close())
-    with pytest.raises(OutcomeUnknown, match="may or may not be applied") as told:
+    with pytest.raises(OutcomeUnknown, match="may or may not be applied") as caught:
         await asyncio.wait_for(waiting, 5)
-    assert isinstance(told.value, ClientClosed)
-    assert told.value.request_id == "mine"
+    assert isinstance(caught.value, ClientClosed)
+    assert caught.value.request_id == "mine"
 
 
 async def test_an_oversized_response_is_rejected(

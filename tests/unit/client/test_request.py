@@ -30,8 +30,8 @@ def test_threads_may_create_a_decoder_for_one_type_concurrently() -> None:
 
             def decode(outer: type[Struct] = outer, barrier: threading.Barrier = barrier) -> None:
                 barrier.wait()
-                answer: Any = from_json(b'{"y": "told", "inner": {"y": "in"}}', outer)
-                found.append(answer.y)
+                response: Any = from_json(b'{"y": "told", "inner": {"y": "in"}}', outer)
+                found.append(response.y)
 
             threads = [threading.Thread(target=decode) for _ in range(THREADS)]
             for thread in threads:

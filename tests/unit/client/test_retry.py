@@ -64,9 +64,9 @@ def test_another_endpoint_is_asked_at_once(failure: Reply) -> None:
 def test_a_rejection_after_an_unknown_attempt_stays_unknown(status: int, kind: str) -> None:
     """The rejecting node has not looked up the request ID's earlier outcome."""
     call = calls.put("k", 1, request_id="mine")
-    with pytest.raises(OutcomeUnknown, match="An earlier attempt may") as told:
+    with pytest.raises(OutcomeUnknown, match="An earlier attempt may") as caught:
         Course().run(call, in_turn(BROKEN, problem(status, kind)))
-    assert (told.value.request_id, told.value.status) == ("mine", status)
+    assert (caught.value.request_id, caught.value.status) == ("mine", status)
     for before in (REFUSED, NO_LEADER):
         with pytest.raises(Refused):
             Course().run(call, in_turn(before, problem(status, kind)))
@@ -402,8 +402,8 @@ class TestRefusedCertificates:
         """Nodes reload their certificate files while they run."""
         course = Course()
         course.run(calls.get("k"), in_turn(FOUND))
-        refusals = [self.REFUSED] * 5
-        assert course.run(calls.get("k"), in_turn(*refusals, FOUND)).value == 1
+        rejections = [self.REFUSED] * 5
+        assert course.run(calls.get("k"), in_turn(*rejections, FOUND)).value == 1
 
     def test_unreachable_endpoints_are_still_retried(self) -> None:
         course = Course()

@@ -159,8 +159,8 @@ async def test_a_rejected_certificate_is_logged_once(
     ended = error("[SSL] ssl/tls alert certificate expired")
     log = in_turn(streamed(opened(4), change(5)), *[ended] * 7, streamed(opened(6), change(6)))
     assert await revisions(kind, log, 2, key="k") == [5, 6]
-    told = [message for message in caplog.messages if "rejected the client" in message]
-    assert told == [
+    reported = [message for message in caplog.messages if "rejected the client" in message]
+    assert reported == [
         "http://b:2: the node rejected the client certificate: it has expired. Retrying"
     ]
 
@@ -251,9 +251,9 @@ async def test_events_show_puts_deletes_and_what_was_before(kind: str) -> None:
     log = in_turn(streamed(opened(4), both))
     async with entered(make_client(kind, log)) as client, entered(client.watch()) as watch:
         assert watch.revision is None or watch.revision == 4
-        told = await first_of(watch)
+        reported = await first_of(watch)
         assert watch.revision == 5
-    put, delete = told.events
+    put, delete = reported.events
     assert (put.item.value, put.item.content_type, put.is_delete) == (b"\x00\xff", "x/y", False)
     assert (delete.key, delete.item, delete.is_delete) == ("b", None, True)
     assert (delete.previous.value, delete.previous.mod_revision) == (1, 2)
@@ -345,14 +345,14 @@ def quiet() -> Iterator[QuietNode]:
 def test_closing_from_another_thread_ends_a_waiting_watch(quiet: QuietNode, closes: str) -> None:
     with Client(quiet.url) as client:
         watch = client.watch("k").open()
-        told: list[Any] = []
-        reader = threading.Thread(target=lambda: told.extend(watch))
+        reported: list[Any] = []
+        reader = threading.Thread(target=lambda: reported.extend(watch))
         reader.start()
         eventually("the watch is open", lambda: watch.revision == 4)
         (watch if closes == "watch" else client).close()
         reader.join(10)
         assert not reader.is_alive()
-        assert told == []
+        assert reported == []
 
 
 @pytest.mark.parametrize("closes", ["watch", "client"])
@@ -409,8 +409,8 @@ async def test_a_garbage_collected_sync_watch_closes_its_connection() -> None:
     body = Pieces((opened(4), change(5), change(6)))
     log = in_turn(httpx.Response(200, headers=EVENT_STREAM, stream=body))
     with make_client("sync", log) as client:
-        for told in client.watch("k"):
-            assert told.revision == 5
+        for reported in client.watch("k"):
+            assert reported.revision == 5
             break
         gc.collect()
         assert body.closes > 0

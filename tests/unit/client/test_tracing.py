@@ -96,10 +96,10 @@ async def test_opening_a_watch_is_a_span(kind: str, traced: Traced) -> None:
 
 
 async def test_the_span_of_the_caller_is_propagated(kind: str, traced: Traced) -> None:
-    told: list[httpx.Headers] = []
+    reported: list[httpx.Headers] = []
 
     def node(request: httpx.Request) -> httpx.Response:
-        told.append(request.headers)
+        reported.append(request.headers)
         return written()
 
     tracer = traced.provider.get_tracer("caller")
@@ -108,35 +108,37 @@ async def test_the_span_of_the_caller_is_propagated(kind: str, traced: Traced) -
         with tracer.start_as_current_span("caller") as span:
             await settled(client.put("a", 1))
     context = span.get_span_context()
-    assert "traceparent" not in told[0]
-    assert told[1]["traceparent"].startswith(f"00-{context.trace_id:032x}-{context.span_id:016x}-")
+    assert "traceparent" not in reported[0]
+    assert reported[1]["traceparent"].startswith(
+        f"00-{context.trace_id:032x}-{context.span_id:016x}-"
+    )
 
 
 async def test_the_span_of_the_call_is_propagated(kind: str, traced: Traced) -> None:
-    told: list[str] = []
+    reported: list[str] = []
 
     def node(request: httpx.Request) -> httpx.Response:
-        told.append(request.headers["traceparent"])
+        reported.append(request.headers["traceparent"])
         return written()
 
     async with entered(traced.client(kind, node)) as client:
         await settled(client.put("a", 1))
     context = traced.span().context
     assert context
-    assert told[0].startswith(f"00-{context.trace_id:032x}-{context.span_id:016x}-")
+    assert reported[0].startswith(f"00-{context.trace_id:032x}-{context.span_id:016x}-")
 
 
 async def test_a_watch_propagates_the_trace_context(kind: str, traced: Traced) -> None:
-    told: list[httpx.Headers] = []
+    reported: list[httpx.Headers] = []
 
     def node(request: httpx.Request) -> httpx.Response:
-        told.append(request.headers)
+        reported.append(request.headers)
         return streamed(frame("opened", last_id=1, revision=1))
 
     async with entered(traced.client(kind, node)) as client, entered(client.watch("a")):
         pass
-    assert told
-    assert all("traceparent" in headers for headers in told)
+    assert reported
+    assert all("traceparent" in headers for headers in reported)
 
 
 def test_opentelemetry_is_not_imported_without_a_provider() -> None:

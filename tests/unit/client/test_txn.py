@@ -126,15 +126,17 @@ def test_one_or_several() -> None:
 
 
 @pytest.mark.parametrize(
-    ("kind", "given", "told"),
+    ("kind", "given", "expected"),
     [
         (Comparison, False, "not a valid comparison: compare"),  # key("k") == 1
         (Operation, key("k").exists, "not a valid operation: use put"),
         (Write, [put("k", 1), get("k")], "not a valid write: use put"),
     ],
 )
-def test_wrong_argument_types_are_rejected_with_advice(kind: Any, given: Any, told: str) -> None:
-    with pytest.raises(InvalidRequest, match=told):
+def test_wrong_argument_types_are_rejected_with_advice(
+    kind: Any, given: Any, expected: str
+) -> None:
+    with pytest.raises(InvalidRequest, match=expected):
         many_of(kind, given)
 
 

@@ -36,8 +36,8 @@ async def test_roles_and_their_keys(kind: str) -> None:
 
 
 async def test_a_change_is_sent_again_under_the_same_id(kind: str) -> None:
-    answers = iter([httpx.Response(500), ok(requestId="r")])
-    log = Log(lambda _: next(answers))
+    responses = iter([httpx.Response(500), ok(requestId="r")])
+    log = Log(lambda _: next(responses))
     async with entered(make_client(kind, log, "http://a:1")) as client:
         done = await settled(client.users.set_password("ann", "new", current_password="old"))
         assert done == UserChange("r")

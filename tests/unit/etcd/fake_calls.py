@@ -103,5 +103,5 @@ async def ask(
     stream.request(request)
     stream.finish()
     await handlers.stream[path](stream)
-    [answer] = stream.sent(answer_type)
-    return answer
+    [response] = stream.sent(answer_type)
+    return response

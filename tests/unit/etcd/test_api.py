@@ -90,8 +90,8 @@ async def test_steps_are_a_unary_method_that_may_wait() -> None:
         return pb.LeaseGrantResponse(TTL=request.TTL)
 
     handlers = service("p.S", stream={"Grant": async_unary(pb.LeaseGrantRequest, grant)})
-    answer = await ask(handlers, "/p.S/Grant", pb.LeaseGrantRequest(TTL=5), pb.LeaseGrantResponse)
-    assert answer.TTL == 5
+    response = await ask(handlers, "/p.S/Grant", pb.LeaseGrantRequest(TTL=5), pb.LeaseGrantResponse)
+    assert response.TTL == 5
 
 
 async def test_a_stream_receives_until_the_client_has_sent_its_last() -> None:
@@ -106,7 +106,7 @@ async def test_a_stream_receives_until_the_client_has_sent_its_last() -> None:
     call.finish()
     with pytest.raises(CallFailed, match="no leader"):
         await stream(pb.LeaseKeepAliveRequest, keep_alive)(call)
-    assert [answer.ID for answer in call.sent(pb.LeaseKeepAliveResponse)] == [1, 2]
+    assert [response.ID for response in call.sent(pb.LeaseKeepAliveResponse)] == [1, 2]
 
 
 LONG = b"k" * 200

@@ -27,18 +27,18 @@ async def add(node: FakeService, *urls: str, learner: bool = True) -> pb.MemberA
 
 
 async def test_members_are_known_by_numbers_that_every_node_derives() -> None:
-    answer = await listed(FakeService())
-    assert [(member.name, list(member.peerURLs)) for member in answer.members] == [
+    response = await listed(FakeService())
+    assert [(member.name, list(member.peerURLs)) for member in response.members] == [
         ("Node-1", ["http://localhost:8001"]),
         ("Node-2", ["http://localhost:8002"]),
         ("Node-3", ["http://localhost:8003"]),
     ]
-    urls = [list(member.clientURLs) for member in answer.members]
+    urls = [list(member.clientURLs) for member in response.members]
     assert urls == [[f"http://{ETCD_ADDRESS}"], [], []]
-    assert answer.header.cluster_id == 255
-    assert answer.header.member_id == answer.members[0].ID != 0
-    assert answer.header.revision == 0
-    assert len({member.ID for member in answer.members}) == 3
+    assert response.header.cluster_id == 255
+    assert response.header.member_id == response.members[0].ID != 0
+    assert response.header.revision == 0
+    assert len({member.ID for member in response.members}) == 3
 
 
 async def test_a_linearizable_list_is_one_that_has_caught_up() -> None:

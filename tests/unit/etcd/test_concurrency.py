@@ -273,7 +273,12 @@ async def test_all_leaders_and_their_values_are_observed(clients: Clients) -> No
         await clients.proclaim(first, b"x")
     await clients.resign(first)
     await turns()
-    assert [answer.kv.value for answer in call.sent(pb.LeaderResponse)] == [b"a", b"c", b"b", b"d"]
+    assert [response.kv.value for response in call.sent(pb.LeaderResponse)] == [
+        b"a",
+        b"c",
+        b"b",
+        b"d",
+    ]
     observing.cancel()
     await turns()
 

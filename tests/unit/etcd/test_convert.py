@@ -94,8 +94,8 @@ def test_a_range_is_split_at_the_bounds_of_other_ranges(
     whole: KeyRange, some: list[KeyRange]
 ) -> None:
     parts = list(split(whole, union(some)))
-    told = [key for part, _ in parts for key in sorted(met(part))]
-    assert told == sorted(met(whole)), "in order, each once"
+    reported = [key for part, _ in parts for key in sorted(met(part))]
+    assert reported == sorted(met(whole)), "in order, each once"
     assert met(*(part for part, is_inside in parts if is_inside)) == met(whole) & met(*some)
 
 

@@ -49,8 +49,8 @@ async def ask(node: FakeService, method: str, path: str, **options: bytes) -> Cl
 
 @pytest.mark.parametrize("body", [b"{", b"[]", b'{"key": 5}', b"\xff", b'{"ID": "x"}'])
 async def test_an_invalid_body_is_rejected(body: bytes) -> None:
-    answer = await ask(FakeService(), "POST", "/v3/cluster/member/remove", body=body)
-    assert (answer.status, answer.json["code"]) in ((400, 3), (404, 5))
+    response = await ask(FakeService(), "POST", "/v3/cluster/member/remove", body=body)
+    assert (response.status, response.json["code"]) in ((400, 3), (404, 5))
 
 
 async def test_routes_are_posted_to() -> None:
@@ -71,15 +71,15 @@ async def test_routes_are_posted_to() -> None:
 async def test_unknown_routes_get_etcds_responses(
     method: str, path: str, status: int, body: bytes
 ) -> None:
-    answer = await ask(FakeService(), method, path)
-    assert (answer.status, answer.body) == (status, body)
+    response = await ask(FakeService(), method, path)
+    assert (response.status, response.body) == (status, body)
 
 
 async def test_errors_have_the_fields_of_all_releases() -> None:
-    answer = await ask(FakeService(), "POST", "/v3/kv/put", body=b"{}")
+    response = await ask(FakeService(), "POST", "/v3/kv/put", body=b"{}")
     text = "etcdserver: key is not provided"
-    assert answer.status == 400
-    assert answer.json == {"error": text, "code": 3, "message": text}
+    assert response.status == 400
+    assert response.json == {"error": text, "code": 3, "message": text}
 
 
 @pytest.mark.parametrize(
@@ -122,9 +122,9 @@ async def test_bytes_that_are_no_base64_are_not_guessed(body: bytes) -> None:
     node.append(Put("p", b"g1", b"1"), Put("q", b"a", b"1"))
     revision = node.revision
     for path in ("/v3/kv/put", "/v3/kv/deleterange"):
-        answer = await ask(node, "POST", path, body=body)
-        assert answer.status == 400
-        assert "invalid value for bytes field" in answer.json["message"]
+        response = await ask(node, "POST", path, body=body)
+        assert response.status == 400
+        assert "invalid value for bytes field" in response.json["message"]
     inner = b'{"success": [{"requestDeleteRange": %b}]}' % body
     assert (await ask(node, "POST", "/v3/kv/txn", body=inner)).status == 400
     assert node.revision == revision
@@ -211,8 +211,8 @@ async def test_health_needs_a_leader_free_space_and_a_read() -> None:
     node = FakeService()
     assert (await ask(node, "GET", "/health")).json == {"health": "true", "reason": ""}
     node.failure = NoLeader("nobody answers")
-    answer = await ask(node, "GET", "/health")
-    assert (answer.status, answer.json["reason"]) == (503, "RANGE ERROR:nobody answers")
+    response = await ask(node, "GET", "/health")
+    assert (response.status, response.json["reason"]) == (503, "RANGE ERROR:nobody answers")
     assert (await ask(node, "GET", "/health", query=b"serializable=true")).status == 200
     node.leads, node.leader_id = False, ""
     assert (await ask(node, "GET", "/health")).json["reason"] == "RAFT NO LEADER"
@@ -240,9 +240,9 @@ async def test_probes() -> None:
     assert (await ask(node, "GET", "/readyz")).body == b"ok\n"
     assert (await ask(node, "GET", "/version")).json["etcdserver"] == "3.6.0"
     node.ready = (False, "catching up")
-    answer = await ask(node, "GET", "/readyz")
-    assert answer.status == 503
-    assert b"[+]serializable_read ok\n[-]linearizable_read failed: catching up\n" in answer.body
+    response = await ask(node, "GET", "/readyz")
+    assert response.status == 503
+    assert b"[+]serializable_read ok\n[-]linearizable_read failed: catching up\n" in response.body
     assert (await ask(node, "GET", "/readyz", query=b"exclude=linearizable_read")).status == 200
     assert (await ask(node, "GET", "/readyz/serializable_read")).status == 200
 
@@ -297,17 +297,17 @@ async def test_a_request_is_carried_out_before_the_next_one_is_read() -> None:
 
 
 async def test_a_body_with_too_many_objects_is_rejected() -> None:
-    answer = await ask(FakeService(), "POST", "/v3/kv/range", body=b"{}" * 1_000_000)
-    assert (answer.status, answer.json["code"]) == (400, 3)
-    assert "too many operations" in answer.json["message"]
+    response = await ask(FakeService(), "POST", "/v3/kv/range", body=b"{}" * 1_000_000)
+    assert (response.status, response.json["code"]) == (400, 3)
+    assert "too many operations" in response.json["message"]
 
 
 async def test_a_transaction_within_its_limits_is_read_however_many_objects_it_has() -> None:
     reads = [{"requestRange": {"key": "YQ=="}}] * 60
     nested = [{"requestTxn": {"success": reads}}] * 60
     body = json.dumps({"success": nested}).encode()
-    answer = await ask(FakeService(), "POST", "/v3/kv/txn", body=body)
-    assert (answer.status, len(answer.json["responses"])) == (200, 60)
+    response = await ask(FakeService(), "POST", "/v3/kv/txn", body=body)
+    assert (response.status, len(response.json["responses"])) == (200, 60)
 
 
 @in_virtual_time
@@ -336,7 +336,7 @@ _RANGE = pb.RangeResponse(
 
 
 @pytest.mark.parametrize(
-    "answer",
+    "response",
     [
         _RANGE,
         pb.TxnResponse(succeeded=True, responses=[pb.ResponseOp(response_range=_RANGE)] * 2),
@@ -346,16 +346,16 @@ _RANGE = pb.RangeResponse(
         pb.LeaseTimeToLiveResponse(ID=1, keys=[b"[%d]" % number for number in range(3000)]),
         pb.AuthRoleListResponse(roles=[f"role-{number}" for number in range(1000)]),
     ],
-    ids=lambda answer: type(answer).__name__,
+    ids=lambda response: type(response).__name__,
 )
 async def test_a_large_response_is_converted_in_slices(
-    answer: Message, monkeypatch: pytest.MonkeyPatch
+    response: Message, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("kvorum.etcd.gateway.TIME_SLICE_S", 0)
-    writing = asyncio.ensure_future(to_json(type(answer), answer.SerializeToString()))
+    writing = asyncio.ensure_future(to_json(type(response), response.SerializeToString()))
     await asyncio.sleep(0)
     assert not writing.done()
-    assert json.loads(await writing) == MessageToDict(answer, preserving_proto_field_name=True)
+    assert json.loads(await writing) == MessageToDict(response, preserving_proto_field_name=True)
 
 
 class Unsized:

@@ -98,14 +98,14 @@ async def test_a_large_response_is_complete_and_from_one_revision(
         await asyncio.sleep(0)
         turns += 1
         node.append(Put(f"w{turns}", b"k%d" % turns, b"1"), Put(f"x{turns}", name(MANY - 1), b"x"))
-    answer = pb.RangeResponse.FromString(await call.result)
+    response = pb.RangeResponse.FromString(await call.result)
     assert turns > 3, "others had their turns"
-    revision, keys = answer.header.revision, KeyRange(b"k", b"l")
+    revision, keys = response.header.revision, KeyRange(b"k", b"l")
     page = node.machine.range(keys, revision=revision, limit=2 * MANY, bytes_max=1 << 30)
-    found = [(each.key, each.value, each.mod_revision) for each in answer.kvs]
+    found = [(each.key, each.value, each.mod_revision) for each in response.kvs]
     assert found == [(key, record.value, record.mod_revision) for key, record in page.items]
-    assert answer.count == len(found) >= MANY
-    assert not answer.more
+    assert response.count == len(found) >= MANY
+    assert not response.more
     assert revision < node.revision
 
 
@@ -123,14 +123,14 @@ async def test_pages_of_a_list_count_what_is_left_of_it(node: FakeService, clien
     fill(node)
     first = await client.get(b"k", b"l", limit=1000)
     node.append(Put("new", b"k5", b"1"))
-    told, answer = keys_of(first.kvs), first
-    while answer.more:
-        assert answer.count == MANY - len(told) + len(answer.kvs)
-        after = told[-1] + b"\0"
-        answer = await client.get(after, b"l", limit=1000, revision=first.header.revision)
-        told += keys_of(answer.kvs)
-    assert answer.count == len(answer.kvs)
-    assert told == [name(n) for n in range(MANY)]
+    reported, response = keys_of(first.kvs), first
+    while response.more:
+        assert response.count == MANY - len(reported) + len(response.kvs)
+        after = reported[-1] + b"\0"
+        response = await client.get(after, b"l", limit=1000, revision=first.header.revision)
+        reported += keys_of(response.kvs)
+    assert response.count == len(response.kvs)
+    assert reported == [name(n) for n in range(MANY)]
 
 
 @pytest.mark.parametrize("limit", [0, 1, RANGE_SLICE_KEYS, RANGE_SLICE_KEYS + 1, MANY, MANY + 1])
@@ -146,19 +146,19 @@ async def test_every_order_with_every_limit(node: FakeService, client: Client, l
         (Range.MOD, Range.DESCEND, present[::-1]),
         (Range.VALUE, Range.NONE, by_value),
     ):
-        answer = await client.get(b"k", b"l", limit=limit, sort_target=target, sort_order=order)
-        assert keys_of(answer.kvs) == expected[cut]
-        assert answer.more is (0 < limit < MANY)
-        assert answer.count == MANY
+        response = await client.get(b"k", b"l", limit=limit, sort_target=target, sort_order=order)
+        assert keys_of(response.kvs) == expected[cut]
+        assert response.more is (0 < limit < MANY)
+        assert response.count == MANY
 
 
 async def test_filters_reach_over_slices(node: FakeService, client: Client) -> None:
     fill(node)
     last = MANY - 3
-    answer = await client.get(b"k", b"l", min_mod_revision=last + 1, limit=2)
-    assert keys_of(answer.kvs) == [name(last), name(last + 1)]
-    assert answer.more
-    assert answer.count == MANY
+    response = await client.get(b"k", b"l", min_mod_revision=last + 1, limit=2)
+    assert keys_of(response.kvs) == [name(last), name(last + 1)]
+    assert response.more
+    assert response.count == MANY
 
 
 async def test_compaction_during_a_large_response(node: FakeService, client: Client) -> None:
@@ -194,8 +194,8 @@ async def test_keys_of_the_past_are_counted_in_slices(
             node.append(Delete(f"d{number}", key))
     keys = KeyRange(b"1", b"4")
     for revision in range(2, node.revision + 1):
-        answer = await client.get(b"1", b"4", revision=revision, count_only=True)
-        assert answer.count == node.machine.count(keys, revision)
+        response = await client.get(b"1", b"4", revision=revision, count_only=True)
+        assert response.count == node.machine.count(keys, revision)
 
 
 async def test_a_transaction_can_read_the_stores_own_key(node: FakeService, client: Client) -> None:
@@ -273,9 +273,9 @@ async def test_an_unknown_outcome_is_never_called_no_leader(
 
 async def test_many_keys_are_deleted_and_returned(node: FakeService, client: Client) -> None:
     fill(node)
-    answer = await client.delete(name(1), b"l")
-    assert answer.deleted == MANY - 1
-    assert keys_of(answer.prev_kvs) == [name(n) for n in range(1, MANY)]
+    response = await client.delete(name(1), b"l")
+    assert response.deleted == MANY - 1
+    assert keys_of(response.prev_kvs) == [name(n) for n in range(1, MANY)]
     assert node.machine.key_count == 1
 
 
@@ -362,9 +362,9 @@ async def test_a_serializable_transaction_needs_no_read_index(
 
 async def test_a_lease_of_another_front_end_has_a_number(node: FakeService, client: Client) -> None:
     node.append(Put("1", b"a", b"1", ttl_ms=60_000))
-    [told] = (await client.get(b"a")).kvs
-    assert told.lease > 0
-    compare = pb.Compare(key=b"a", target=pb.Compare.LEASE, lease=told.lease)
+    [reported] = (await client.get(b"a")).kvs
+    assert reported.lease > 0
+    compare = pb.Compare(key=b"a", target=pb.Compare.LEASE, lease=reported.lease)
     assert (await client.txn(pb.TxnRequest(compare=[compare]))).succeeded
 
 
@@ -403,7 +403,7 @@ async def test_reads_see_the_writes_before_them_and_no_others(
     for key in (b"a", b"b", b"c", b"d"):
         await client.put(key, b"old")
     everything, before = range_op(b"\0", b"\0"), node.revision
-    answer = await client.txn(
+    response = await client.txn(
         pb.TxnRequest(
             success=[
                 put_op(b"a", b"new"),
@@ -415,7 +415,7 @@ async def test_reads_see_the_writes_before_them_and_no_others(
             ]
         )
     )
-    responses = answer.responses
+    responses = response.responses
     assert [(each.key, each.value) for each in responses[1].response_range.kvs] == [
         (b"a", b"new"),
         (b"b", b"old"),
@@ -427,7 +427,7 @@ async def test_reads_see_the_writes_before_them_and_no_others(
     assert keys_of(responses[4].response_range.kvs) == [b"a"]
     assert responses[4].response_range.count == 1
     assert node.value(b"e") == b"new"
-    assert node.revision == answer.header.revision == before + 1
+    assert node.revision == response.header.revision == before + 1
 
 
 @pytest.mark.parametrize("keys", [(b"a", b""), (b"a", b"b")])
@@ -457,9 +457,9 @@ async def test_a_read_only_transaction_adds_no_log_entry(node: FakeService, clie
     await client.put(b"a", b"1")
     entries = len(node.log)
     inner = pb.TxnRequest(success=[range_op(b"a")], failure=[range_op(b"b")])
-    answer = await client.txn(pb.TxnRequest(success=[pb.RequestOp(request_txn=inner)]))
-    [told] = answer.responses[0].response_txn.responses
-    assert keys_of(told.response_range.kvs) == [b"a"]
+    response = await client.txn(pb.TxnRequest(success=[pb.RequestOp(request_txn=inner)]))
+    [reported] = response.responses[0].response_txn.responses
+    assert keys_of(reported.response_range.kvs) == [b"a"]
     assert len(node.log) == entries
 
 
@@ -469,8 +469,8 @@ async def test_a_new_store_can_be_compacted_to_its_first_revision(
     node.append(Begin("begin"))
     compaction = pb.CompactionRequest(revision=1)
     path = "/etcdserverpb.KV/Compact"
-    answer = await ask(node_services(node), path, compaction, pb.HeaderResponse)
-    assert answer.header.revision == 1
+    response = await ask(node_services(node), path, compaction, pb.HeaderResponse)
+    assert response.header.revision == 1
     assert (await client.put(b"a", b"1")).header.revision == 2
     assert not (await client.get(b"a", revision=1)).kvs
 
@@ -513,19 +513,19 @@ async def test_a_concurrent_change_to_a_compared_key_is_seen(level: int) -> None
     node = at_level(Contended(Put("r", b"a", b"2")), level)
     node.append(Put("1", b"a", b"1"))
     request = pb.TxnRequest(compare=[by_value()], success=[put(b"a")], failure=[get(b"a")])
-    answer = await carried_out(node, request)
-    assert not answer.succeeded
-    assert answer.responses[0].response_range.kvs[0].value == b"2"
+    response = await carried_out(node, request)
+    assert not response.succeeded
+    assert response.responses[0].response_range.kvs[0].value == b"2"
     assert node.value(b"a") == b"2"
-    assert node.revision == answer.header.revision == 2
+    assert node.revision == response.header.revision == 2
 
 
 async def test_a_concurrent_change_to_another_key_causes_no_retry(level: int) -> None:
     node = at_level(Contended(Put("r", b"b", b"2")), level)
     node.append(Put("1", b"a", b"1"))
     entries = len(node.log)
-    answer = await carried_out(node, pb.TxnRequest(compare=[by_value()], success=[put(b"a")]))
-    assert answer.succeeded
+    response = await carried_out(node, pb.TxnRequest(compare=[by_value()], success=[put(b"a")]))
+    assert response.succeeded
     assert len(node.log) == entries + 2, "the rival's and one of its own"
 
 
@@ -554,9 +554,9 @@ async def test_a_put_keeps_the_value_that_is_there_when_it_is_applied(level: int
     node = at_level(Contended(Put("r", b"a", b"newer", content_type="text/plain")), level)
     node.append(Put("1", b"a", b"1"))
     request = pb.PutRequest(key=b"a", ignore_value=True, prev_kv=True)
-    answer = await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
-    assert answer.prev_kv.value == b"newer"
-    assert answer.header.revision == 3
+    response = await ask(node_services(node), "/etcdserverpb.KV/Put", request, pb.PutResponse)
+    assert response.prev_kv.value == b"newer"
+    assert response.header.revision == 3
     record = node.machine.get(b"a")
     assert record is not None
     assert (record.value, record.content_type, record.lease) == (b"newer", "text/plain", "")

@@ -39,9 +39,9 @@ async def renew(node: FakeService, *numbers: int) -> list[int]:
         call.request(pb.LeaseKeepAliveRequest(ID=number))
     call.finish()
     await node_services(node).stream[f"{PATH}LeaseKeepAlive"](call)
-    answers = call.sent(pb.LeaseKeepAliveResponse)
-    assert [answer.ID for answer in answers] == list(numbers)
-    return [answer.TTL for answer in answers]
+    responses = call.sent(pb.LeaseKeepAliveResponse)
+    assert [response.ID for response in responses] == list(numbers)
+    return [response.TTL for response in responses]
 
 
 async def test_a_chosen_id_is_positive_and_new() -> None:
@@ -83,7 +83,7 @@ async def test_a_malformed_keepalive_ends_the_stream_after_earlier_ones() -> Non
     call.request_bytes(b"\xff")
     with pytest.raises(CallFailed, match="cannot decode LeaseKeepAliveRequest"):
         await node_services(node).stream[f"{PATH}LeaseKeepAlive"](call)
-    assert [answer.TTL for answer in call.sent(pb.LeaseKeepAliveResponse)] == [60]
+    assert [response.TTL for response in call.sent(pb.LeaseKeepAliveResponse)] == [60]
 
 
 async def test_a_lease_that_ended_cannot_be_renewed() -> None:
@@ -127,12 +127,12 @@ async def test_keys_may_have_leases_of_other_front_ends() -> None:
     held = await ask(node_services(node), "/v3lockpb.Lock/Lock", lock, pb.LockResponse)
     assert set((await look(node, number)).keys) == {b"k", b"t", held.key}
     node.append(LeaseRevoke("b", "worker"))
-    for request, path, answer in (
+    for request, path, response in (
         (put, "KV/Put", pb.PutResponse),
         (txn, "KV/Txn", pb.TxnResponse),
     ):
         with pytest.raises(CallFailed, match="requested lease not found"):
-            await ask(services, f"/etcdserverpb.{path}", request, answer)
+            await ask(services, f"/etcdserverpb.{path}", request, response)
     assert node.value(b"k") is None
 
 
@@ -184,10 +184,12 @@ async def test_an_expired_lease_is_not_scanned_for_on_every_write() -> None:
         ("/etcdserverpb.KV/Txn", txn, pb.TxnResponse),
     ]
     for again in range(5):
-        answers = await asyncio.gather(
+        responses = await asyncio.gather(
             *(ask(services, *request) for request in requests), return_exceptions=True
         )
-        assert ["requested lease not found" in str(answer) for answer in answers] == [True] * 3
+        assert ["requested lease not found" in str(response) for response in responses] == [
+            True
+        ] * 3
         node.append(LeaseGrant(f"another-{again}", f"another-{again}", 60_000))
     assert node.looked_at <= 2 * len(names)
     node.append(LeaseGrant("late", "late", 60_000))

@@ -24,8 +24,8 @@ async def status(node: FakeService) -> pb.StatusResponse:
 
 
 async def alarms(node: FakeService) -> list[int]:
-    answer = await ask(node_services(node), f"{PATH}Alarm", pb.AlarmRequest(), pb.AlarmResponse)
-    return [alarm.alarm for alarm in answer.alarms]
+    response = await ask(node_services(node), f"{PATH}Alarm", pb.AlarmRequest(), pb.AlarmResponse)
+    return [alarm.alarm for alarm in response.alarms]
 
 
 async def move(node: FakeService, number: int) -> None:
@@ -35,14 +35,14 @@ async def move(node: FakeService, number: int) -> None:
 
 async def test_the_status_names_the_leader_by_its_number() -> None:
     node = FakeService()
-    answer = await status(node)
-    assert answer.leader == answer.header.member_id == member_number("localhost:8001")
-    assert answer.version == "3.6.0"
-    assert not answer.errors
+    response = await status(node)
+    assert response.leader == response.header.member_id == member_number("localhost:8001")
+    assert response.version == "3.6.0"
+    assert not response.errors
     node.leader_id = ""
-    answer = await status(node)
-    assert answer.leader == 0
-    assert answer.errors == ["etcdserver: no leader"]
+    response = await status(node)
+    assert response.leader == 0
+    assert response.errors == ["etcdserver: no leader"]
 
 
 async def test_a_full_store_is_an_alarm() -> None:
@@ -123,8 +123,8 @@ async def test_the_compacted_revision_is_the_one_that_a_client_named() -> None:
 
     async def compacted() -> int:
         request = pb.HashKVRequest()
-        answer = await ask(node_services(node), f"{PATH}HashKV", request, pb.HashKVResponse)
-        return answer.compact_revision
+        response = await ask(node_services(node), f"{PATH}HashKV", request, pb.HashKVResponse)
+        return response.compact_revision
 
     assert await compacted() == -1
     for revision in (3, 5):
@@ -168,13 +168,13 @@ async def test_a_node_serves_while_it_is_ready() -> None:
     node = FakeService()
 
     async def status() -> pb.HealthCheckResponse.ServingStatus.ValueType:
-        answer = await ask(
+        response = await ask(
             Health(node).handlers(),
             "/grpc.health.v1.Health/Check",
             pb.HealthCheckRequest(service="any"),
             pb.HealthCheckResponse,
         )
-        return answer.status
+        return response.status
 
     assert await status() == pb.HealthCheckResponse.SERVING
     node.ready = (False, "no leader is known")

@@ -50,13 +50,13 @@ class Client:
 
     async def revisions(self, count: int) -> Sequence[int]:
         """Return the revisions of the next events."""
-        told: list[int] = []
-        while len(told) < count:
-            answer = await self.next()
-            assert answer.events
-            told += [event.kv.mod_revision for event in answer.events]
-            assert answer.header.revision >= told[-1]
-        return told
+        reported: list[int] = []
+        while len(reported) < count:
+            response = await self.next()
+            assert response.events
+            reported += [event.kv.mod_revision for event in response.events]
+            assert response.header.revision >= reported[-1]
+        return reported
 
 
 @pytest.fixture
@@ -179,10 +179,10 @@ async def test_a_slow_watch_is_cancelled_when_its_events_are_compacted() -> None
         await turns()
     node.append(Compact("c", 45))
     call.reads.set()
-    answer = await client.next()
-    while answer.events:
-        answer = await client.next()
-    assert (answer.watch_id, answer.canceled, answer.compact_revision) == (0, True, 46)
+    response = await client.next()
+    while response.events:
+        response = await client.next()
+    assert (response.watch_id, response.canceled, response.compact_revision) == (0, True, 46)
     assert (await client.create(start_revision=46)).created
     assert await client.revisions(6) == list(range(46, 52))
     client.task.cancel()
@@ -194,8 +194,8 @@ async def test_a_watch_from_a_compacted_revision_gets_the_oldest_one(
     put(node, 5)
     node.append(Compact("c", 3))
     assert not (await client.create(start_revision=2)).canceled
-    answer = await client.next()
-    assert (answer.canceled, answer.compact_revision) == (True, 4)
+    response = await client.next()
+    assert (response.canceled, response.compact_revision) == (True, 4)
 
 
 async def test_a_stopping_node_fails_watches_with_unavailable(
@@ -259,13 +259,13 @@ async def test_progress_does_not_overtake_events(node: FakeService, client: Clie
         put(node, 3)
         client.ask_for_progress()
     await turns()
-    told = 0
-    for answer in client.call.sent(pb.WatchResponse):
-        assert all(event.kv.mod_revision > told for event in answer.events)
-        if not answer.events:
-            assert answer.watch_id == -1
-            told = answer.header.revision
-    assert told == 61
+    reported = 0
+    for response in client.call.sent(pb.WatchResponse):
+        assert all(event.kv.mod_revision > reported for event in response.events)
+        if not response.events:
+            assert response.watch_id == -1
+            reported = response.header.revision
+    assert reported == 61
 
 
 async def test_a_stream_without_watches_makes_no_progress(client: Client) -> None:
@@ -281,7 +281,7 @@ async def test_a_watch_at_a_future_revision_delays_progress_notifications(
     put(node)
     client.ask_for_progress()
     await turns()
-    assert [answer.watch_id for answer in client.call.sent(pb.WatchResponse)] == [1]
+    assert [response.watch_id for response in client.call.sent(pb.WatchResponse)] == [1]
     put(node, 2)
     client.ask_for_progress()
     await turns()
@@ -295,29 +295,29 @@ async def test_the_last_historical_response_has_the_progress_revision(
     put(node)
     put(node, 5, b"other")
     await client.create(start_revision=1)
-    answer = await client.next()
-    assert [event.kv.mod_revision for event in answer.events] == [1, 2]
-    assert answer.header.revision == 7
+    response = await client.next()
+    assert [event.kv.mod_revision for event in response.events] == [1, 2]
+    assert response.header.revision == 7
 
 
-@pytest.mark.parametrize(("gathered_max", "answers"), [(1000, 1), (300, 2)])
+@pytest.mark.parametrize(("gathered_max", "responses"), [(1000, 1), (300, 2)])
 async def test_history_is_batched_for_clients_that_accept_fragments(
     node: FakeService,
     client: Client,
     monkeypatch: pytest.MonkeyPatch,
     *,
     gathered_max: int,
-    answers: int,
+    responses: int,
 ) -> None:
     monkeypatch.setattr("kvorum.etcd.watch._BATCH_MAX", gathered_max)
     put(node, 900)
     put(node, 50, b"other")
     await client.create(start_revision=2, fragment=True)
-    told: list[list[int]] = []
-    while sum(map(len, told)) < 900:
-        told.append([event.kv.mod_revision for event in (await client.next()).events])
-    assert [revision for each in told for revision in each] == list(range(2, 902))
-    assert len(told) == answers
+    reported: list[list[int]] = []
+    while sum(map(len, reported)) < 900:
+        reported.append([event.kv.mod_revision for event in (await client.next()).events])
+    assert [revision for each in reported for revision in each] == list(range(2, 902))
+    assert len(reported) == responses
     put(node)
     assert await client.revisions(1) == [952]
 
@@ -357,9 +357,9 @@ async def test_a_quiet_watch_with_progress_notify_can_be_resumed_after_any_time(
     for _ in range(8):
         let_time_pass(node, 0.4)
         await asyncio.sleep(60)
-        for answer in client.call.sent(pb.WatchResponse):
-            assert (answer.watch_id, len(answer.events)) == (0, 0)
-            resume_revision = answer.header.revision + 1
+        for response in client.call.sent(pb.WatchResponse):
+            assert (response.watch_id, len(response.events)) == (0, 0)
+            resume_revision = response.header.revision + 1
         assert node.machine.compacted_revision < resume_revision
     assert node.machine.compacted_revision > 2
     put(node)
@@ -428,8 +428,8 @@ async def test_progress_notify_gets_progress_by_id_before_compaction() -> None:
     await client.create(progress_notify=True)
     let_time_pass(node, 0.6)
     await asyncio.sleep(60)
-    [answer] = client.call.sent(pb.WatchResponse)
-    assert (answer.watch_id, answer.header.revision) == (0, node.revision)
+    [response] = client.call.sent(pb.WatchResponse)
+    assert (response.watch_id, response.header.revision) == (0, node.revision)
     client.task.cancel()
 
 
@@ -481,13 +481,13 @@ async def test_a_large_deletion_is_sent_in_slices(
 
     node.append(Txn("t", (), tuple(map(DeleteOp, keys))))
     running = asyncio.create_task(others())
-    answers = [await client.next()]
-    while answers[-1].fragment:
-        answers.append(await client.next())
+    responses = [await client.next()]
+    while responses[-1].fragment:
+        responses.append(await client.next())
     running.cancel()
     assert next(turns) >= len(keys)
-    assert (len(answers) > 5) == takes_parts
-    events = [event for answer in answers for event in answer.events]
+    assert (len(responses) > 5) == takes_parts
+    events = [event for response in responses for event in response.events]
     assert [event.kv.key for event in events] == keys
     assert {len(event.prev_kv.value) for event in events} == {20_000}
 
@@ -496,5 +496,5 @@ async def test_cancelling_the_progress_watch_id_gets_a_response(client: Client) 
     """The Erlang client does this, and waits for a response."""
     await client.create()
     client.call.request(pb.WatchRequest(cancel_request=pb.WatchCancelRequest(watch_id=NO_WATCH)))
-    answer = await client.next()
-    assert (answer.watch_id, answer.canceled) == (NO_WATCH, True)
+    response = await client.next()
+    assert (response.watch_id, response.canceled) == (NO_WATCH, True)

@@ -102,10 +102,10 @@ def test_a_client_may_read_a_large_response_in_many_steps() -> None:
     wire = Wire(effort_max=10)
     wire.send(headers(path="/test/wait"), data(b""))
     wire.calls[0].respond(bytes(10 << 20))
-    answer = wire.read()
+    response = wire.read()
     while wire.outgoing.waiting_bytes:
-        answer += wire.ask(frames.window_update(0, 16_384), frames.window_update(1, 16_384))
-    assert message(answer) == bytes(10 << 20)
+        response += wire.ask(frames.window_update(0, 16_384), frames.window_update(1, 16_384))
+    assert message(response) == bytes(10 << 20)
 
 
 def test_streams_above_the_limit_are_refused() -> None:
@@ -192,8 +192,8 @@ class TestHeaderBlocks:
 
     def test_large_blocks_are_released_with_the_response(self) -> None:
         wire = Wire()
-        answer = wire.ask(headers(more=[("token", "x" * 4000)]), data(b"fine"))
-        assert message(answer) == b"fine"
+        response = wire.ask(headers(more=[("token", "x" * 4000)]), data(b"fine"))
+        assert message(response) == b"fine"
         assert wire.connection.held_bytes == 0
 
 
@@ -238,8 +238,8 @@ class TestAnswers:
         wire.connection.is_reading = False
         refused = wire.ask(headers(5), data(b"", 5))
         assert trailers(refused)["grpc-status"] == "8"
-        answer = wire.ask(settings(INITIAL_WINDOW_SIZE=65535))
-        assert message(answer, 1) == message(answer, 3) == bytes(500)
+        response = wire.ask(settings(INITIAL_WINDOW_SIZE=65535))
+        assert message(response, 1) == message(response, 3) == bytes(500)
         assert message(wire.ask(headers(7), data(b"", 7)), 7) == b""
 
     def test_a_reading_client_can_make_calls_during_a_large_response(self) -> None:
@@ -251,18 +251,20 @@ class TestAnswers:
         wide = frames.window_update(0, 1 << 30), settings(INITIAL_WINDOW_SIZE=1 << 30)
         wire.ask(*wide, headers(1, path="/test/long"), data(b"", 1))
         assert wire.outgoing.waiting_bytes > 200_000
-        answer = wire.ask(headers(3), data(b"x", 3))
-        assert message(answer, 3) == b"x"
+        response = wire.ask(headers(3), data(b"x", 3))
+        assert message(response, 3) == b"x"
 
     def test_buffered_responses_are_bounded_for_reading_clients_too(self) -> None:
         wire = Wire(waiting_bytes_max=2000)
         wire.ask(settings(INITIAL_WINDOW_SIZE=0))
         for stream_id in (1, 3, 5):
             wire.ask(headers(stream_id, path="/test/wait"), data(b"", stream_id))
-        for call, answer in zip(wire.calls, (bytes(20_000), bytes(20_000), b"short"), strict=True):
-            call.respond(answer)
-        answers = wire.ask(headers(7), data(b"", 7))
-        ends = {n: trailers(f for f in answers if f.stream_id == n) for n in (3, 7)}
+        for call, response in zip(
+            wire.calls, (bytes(20_000), bytes(20_000), b"short"), strict=True
+        ):
+            call.respond(response)
+        responses = wire.ask(headers(7), data(b"", 7))
+        ends = {n: trailers(f for f in responses if f.stream_id == n) for n in (3, 7)}
         assert [end["grpc-status"] for end in ends.values()] == ["14", "8"]
         rest = wire.ask(settings(INITIAL_WINDOW_SIZE=65535))
         assert (message(rest, 1), message(rest, 5)) == (bytes(20_000), b"short")

@@ -147,8 +147,8 @@ def test_a_ping_comes_back() -> None:
 def test_the_server_sends_its_settings_and_acknowledges_those_of_the_client() -> None:
     wire = Wire(streams_max=7)
     assert [frame.kind for frame in wire.greeting] == [frames.SETTINGS, frames.WINDOW_UPDATE]
-    told = frames.read_settings(wire.greeting[0].payload)
-    assert told[frames.Setting.MAX_CONCURRENT_STREAMS] == 7
+    reported = frames.read_settings(wire.greeting[0].payload)
+    assert reported[frames.Setting.MAX_CONCURRENT_STREAMS] == 7
     acknowledged = wire.ask(settings(ENABLE_PUSH=0), frame(frames.SETTINGS, frames.ACK, 0))
     assert acknowledged == [(frames.SETTINGS, frames.ACK, 0, b"")]
 
@@ -171,6 +171,6 @@ def test_priority_and_padding_of_headers_are_skipped() -> None:
 
 def test_trailers_may_end_a_request() -> None:
     end = frame(frames.HEADERS, ALL, 1, hpack.encode([("checksum", "1")]))
-    answer = Wire().ask(headers(), data(b"fine", end=False), end)
-    assert message(answer) == b"fine"
-    assert trailers(answer) == {"grpc-status": "0"}
+    response = Wire().ask(headers(), data(b"fine", end=False), end)
+    assert message(response) == b"fine"
+    assert trailers(response) == {"grpc-status": "0"}

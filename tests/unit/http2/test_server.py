@@ -32,8 +32,8 @@ from tests.unit.http2.wire import (
 
 
 def test_a_call_gets_headers_its_message_and_trailers() -> None:
-    answer = Wire().ask(headers(), data(b"hello"))
-    opening, body, end = answer
+    response = Wire().ask(headers(), data(b"hello"))
+    opening, body, end = response
     assert fields(opening.payload) == {":status": "200", "content-type": "application/grpc"}
     assert opening.flags == frames.END_HEADERS
     assert body == Frame(frames.DATA, 0, 1, framed(b"hello"))
@@ -49,8 +49,8 @@ def test_responses_of_one_iteration_are_written_together() -> None:
     for call in wire.calls:
         call.respond(b"late")
     assert wire.wakes == 1
-    answer = wire.read()
-    assert [message(answer, stream_id) for stream_id in (1, 3)] == [b"late"] * 2
+    response = wire.read()
+    assert [message(response, stream_id) for stream_id in (1, 3)] == [b"late"] * 2
 
 
 @pytest.mark.parametrize("piece_bytes", [1, 7, 100])
@@ -64,24 +64,24 @@ def test_pieces_may_be_cut_anywhere(piece_bytes: int) -> None:
 
 def test_a_request_may_take_several_frames_with_padding_and_an_empty_end() -> None:
     body = framed(b"hello")
-    answer = Wire().ask(
+    response = Wire().ask(
         headers(),
         frames.frame(frames.DATA, 0, 1, body[:3]),
         frames.frame(frames.DATA, frames.PADDED, 1, b"\x04" + body[3:] + bytes(4)),
         frames.frame(frames.DATA, frames.END_STREAM, 1),
     )
-    assert message(answer) == b"hello"
+    assert message(response) == b"hello"
 
 
 def test_headers_may_span_continuation_frames() -> None:
     whole = headers()[frames.HEAD_BYTES :]
-    answer = Wire().ask(
+    response = Wire().ask(
         frames.frame(frames.HEADERS, 0, 1, whole[:5]),
         frames.frame(frames.CONTINUATION, 0, 1, whole[5:9]),
         frames.frame(frames.CONTINUATION, frames.END_HEADERS, 1, whole[9:]),
         data(b"hello"),
     )
-    assert message(answer) == b"hello"
+    assert message(response) == b"hello"
 
 
 def test_a_handler_sees_path_metadata_and_peer() -> None:
@@ -147,16 +147,16 @@ def test_only_the_first_response_counts() -> None:
     call.respond(b"first")
     call.respond(b"second")
     call.fail(Status.INTERNAL, "third")
-    answer = wire.read()
-    assert message(answer) == b"first"
-    assert len(answer) == 3
+    response = wire.read()
+    assert message(response) == b"first"
+    assert len(response) == 3
 
 
 def test_an_unknown_method_is_unimplemented() -> None:
-    answer = Wire().ask(headers(path="/test/nothing"), data(b""))
-    end = trailers(answer)
+    response = Wire().ask(headers(path="/test/nothing"), data(b""))
+    end = trailers(response)
     assert (end["grpc-status"], end["grpc-message"]) == ("12", "unknown method /test/nothing")
-    assert resets(answer) == {1: ErrorCode.NO_ERROR}, "what the client still sends is in vain"
+    assert resets(response) == {1: ErrorCode.NO_ERROR}, "what the client still sends is in vain"
 
 
 def test_a_message_may_be_packed_by_gzip() -> None:
@@ -207,17 +207,17 @@ def test_other_compressed_messages_are_rejected(encoding: str, status: str, text
 
 
 def test_an_encoding_that_is_not_used_does_not_matter() -> None:
-    answer = Wire().ask(headers(more=[("grpc-encoding", "gzip")]), data(b"plain"))
-    assert message(answer) == b"plain"
+    response = Wire().ask(headers(more=[("grpc-encoding", "gzip")]), data(b"plain"))
+    assert message(response) == b"plain"
 
 
 def test_an_oversized_message_is_rejected_by_its_prefix() -> None:
     wire = Wire(message_bytes_max=1000)
-    answer = wire.ask(headers(), data(bytes(1001), end=False))
-    end = trailers(answer)
+    response = wire.ask(headers(), data(bytes(1001), end=False))
+    end = trailers(response)
     assert end["grpc-status"] == "8"
     assert end["grpc-message"] == "grpc: received message larger than max (1001 vs. 1000)"
-    assert resets(answer) == {1: ErrorCode.NO_ERROR}
+    assert resets(response) == {1: ErrorCode.NO_ERROR}
     assert wire.ask(data(b"more", end=False)) == [], "it was under way"
     assert message(wire.ask(headers(3), data(bytes(1000), 3)), 3) == bytes(1000)
 
@@ -244,9 +244,9 @@ def test_headers_that_end_the_stream_are_no_call() -> None:
 def test_a_request_that_is_not_grpc_gets_an_http_error(name: str, value: str, status: str) -> None:
     block = hpack.encode([(each, value if each == name else own) for each, own in HEADERS])
     flags = frames.END_HEADERS | frames.END_STREAM
-    (answer,) = Wire().ask(frames.frame(frames.HEADERS, flags, 1, block))
-    assert fields(answer.payload)[":status"] == status
-    assert answer.flags == flags
+    (response,) = Wire().ask(frames.frame(frames.HEADERS, flags, 1, block))
+    assert fields(response.payload)[":status"] == status
+    assert response.flags == flags
 
 
 class TestGivingUp:
@@ -254,28 +254,28 @@ class TestGivingUp:
         wire = Wire()
         wire.send(headers(path="/test/wait"), data(b""))
         (call,) = wire.calls
-        told: list[str] = []
-        call.on_end(lambda: told.append("first"))
-        call.on_end(lambda: told.append("second"))
+        reported: list[str] = []
+        call.on_end(lambda: reported.append("first"))
+        call.on_end(lambda: reported.append("second"))
         wire.send(frames.reset(1, ErrorCode.CANCEL))
-        assert told == ["first", "second"]
-        call.on_end(lambda: told.append("late"))
-        assert told == ["first", "second", "late"]
+        assert reported == ["first", "second"]
+        call.on_end(lambda: reported.append("late"))
+        assert reported == ["first", "second", "late"]
         call.respond(b"")
         wire.connection.lost()
         assert wire.read() == []
-        assert len(told) == 3
+        assert len(reported) == 3
 
     def test_a_completed_call_is_not_cancelled(self) -> None:
         wire = Wire()
         wire.send(headers(path="/test/wait"), data(b""))
         (call,) = wire.calls
-        told: list[str] = []
-        call.on_end(lambda: told.append("given up"))
+        reported: list[str] = []
+        call.on_end(lambda: reported.append("given up"))
         call.respond(b"")
         wire.send(frames.reset(1, ErrorCode.CANCEL))
         wire.connection.lost()
-        assert told == []
+        assert reported == []
 
     def test_a_failing_callback_does_not_stop_the_others(
         self, caplog: pytest.LogCaptureFixture
@@ -283,11 +283,11 @@ class TestGivingUp:
         wire = Wire()
         wire.send(headers(1, path="/test/wait"), data(b"", 1))
         wire.send(headers(3, path="/test/wait"), data(b"", 3))
-        told: list[str] = []
-        wire.calls[0].on_end(lambda: told.remove("nothing"))
-        wire.calls[1].on_end(lambda: told.append("told"))
+        reported: list[str] = []
+        wire.calls[0].on_end(lambda: reported.remove("nothing"))
+        wire.calls[1].on_end(lambda: reported.append("told"))
         wire.connection.lost()
-        assert told == ["told"]
+        assert reported == ["told"]
         assert len(caplog.records) == 1
 
     @pytest.mark.parametrize(
@@ -297,8 +297,8 @@ class TestGivingUp:
     def test_a_call_ends_at_its_deadline(self, timeout: str, seconds: float) -> None:
         wire = Wire()
         wire.send(headers(path="/test/wait", more=[("grpc-timeout", timeout)]), data(b""))
-        told: list[str] = []
-        wire.calls[0].on_end(lambda: told.append("given up"))
+        reported: list[str] = []
+        wire.calls[0].on_end(lambda: reported.append("given up"))
         assert wire.connection.next_deadline_s == pytest.approx(1000 + seconds)
         wire.now_s += seconds * 0.9
         wire.connection.expire()
@@ -306,7 +306,7 @@ class TestGivingUp:
         wire.now_s = 1000 + seconds * 1.1
         wire.connection.expire()
         assert trailers(wire.read())["grpc-status"] == "4"
-        assert told == ["given up"]
+        assert reported == ["given up"]
         assert wire.connection.next_deadline_s == float("inf")
 
     def test_the_next_deadline_is_the_earliest(self) -> None:
@@ -325,14 +325,14 @@ class TestWindowsOfTheClient:
         wire = Wire()
         wire.send(headers(path="/test/wait"), data(b""))
         wire.calls[0].respond(bytes(100_000))
-        answer = wire.read()
-        assert sum(len(f.payload) for f in answer if f.kind == frames.DATA) == 65535
+        response = wire.read()
+        assert sum(len(f.payload) for f in response if f.kind == frames.DATA) == 65535
         assert wire.ask(frames.window_update(0, 10_000)) == [], "the stream's own is closed"
-        answer += wire.ask(frames.window_update(1, 100_000))
-        answer += wire.ask(frames.window_update(0, 100_000))
-        assert message(answer) == bytes(100_000)
-        assert trailers(answer) == {"grpc-status": "0"}
-        assert answer[-1].flags & frames.END_STREAM
+        response += wire.ask(frames.window_update(1, 100_000))
+        response += wire.ask(frames.window_update(0, 100_000))
+        assert message(response) == bytes(100_000)
+        assert trailers(response) == {"grpc-status": "0"}
+        assert response[-1].flags & frames.END_STREAM
         assert wire.outgoing.waiting_bytes == 0
         assert not wire.connection.streams
 
@@ -342,13 +342,13 @@ class TestWindowsOfTheClient:
         wire.calls[0].respond(b"12345")
         opening = [frame.kind for frame in wire.read()]
         assert opening == [frames.SETTINGS, frames.HEADERS]
-        answer = wire.ask(settings(INITIAL_WINDOW_SIZE=6))
-        assert [f.payload for f in answer if f.kind == frames.DATA] == [framed(b"12345")[:6]]
+        response = wire.ask(settings(INITIAL_WINDOW_SIZE=6))
+        assert [f.payload for f in response if f.kind == frames.DATA] == [framed(b"12345")[:6]]
         wire.ask(settings(INITIAL_WINDOW_SIZE=0))
         assert wire.ask(frames.window_update(1, 6))[:1] == [], "6 less 6 is nothing"
-        answer = wire.ask(frames.window_update(1, 4))
-        assert [f.payload for f in answer if f.kind == frames.DATA] == [b"2345"]
-        assert trailers(answer) == {"grpc-status": "0"}
+        response = wire.ask(frames.window_update(1, 4))
+        assert [f.payload for f in response if f.kind == frames.DATA] == [b"2345"]
+        assert trailers(response) == {"grpc-status": "0"}
 
     def test_an_empty_response_waits_only_for_its_prefix(self) -> None:
         wire = Wire()
@@ -356,9 +356,9 @@ class TestWindowsOfTheClient:
         assert message(wire.ask(headers(), data(b""))) == b""
         wire.ask(settings(INITIAL_WINDOW_SIZE=0))
         wire.ask(headers(3), data(b"", 3))
-        answer = wire.ask(settings(INITIAL_WINDOW_SIZE=5))
-        assert message(answer, 3) == b""
-        assert trailers(answer) == {"grpc-status": "0"}
+        response = wire.ask(settings(INITIAL_WINDOW_SIZE=5))
+        assert message(response, 3) == b""
+        assert trailers(response) == {"grpc-status": "0"}
 
     def test_streams_are_served_round_robin(self) -> None:
         wire = Wire()
@@ -368,10 +368,10 @@ class TestWindowsOfTheClient:
         wire.read()
         for call in wire.calls:
             call.respond(bytes(40_000))
-        answer = wire.read() + wire.ask(frames.window_update(0, 100_000))
-        order = [frame.stream_id for frame in answer if frame.kind == frames.DATA]
+        response = wire.read() + wire.ask(frames.window_update(0, 100_000))
+        order = [frame.stream_id for frame in response if frame.kind == frames.DATA]
         assert order[:4] == [1, 3, 1, 3]
-        assert message(answer, 1) == message(answer, 3) == bytes(40_000)
+        assert message(response, 1) == message(response, 3) == bytes(40_000)
 
     def test_a_cancelled_response_leaves_room_for_others(self) -> None:
         wire = Wire()

@@ -112,10 +112,10 @@ async def _break(_call: StreamCall) -> None:
 async def test_a_handler_ends_the_stream_by_an_error(caplog: pytest.LogCaptureFixture) -> None:
     wire = _wire(_fail)
     wire.send(headers())
-    answer = await _all(wire)
-    assert message(answer) == b"first"
-    assert trailers(answer) == {"grpc-status": "10", "grpc-message": "enough"}
-    assert resets(answer) == {1: ErrorCode.NO_ERROR}, "the client had not ended"
+    response = await _all(wire)
+    assert message(response) == b"first"
+    assert trailers(response) == {"grpc-status": "10", "grpc-message": "enough"}
+    assert resets(response) == {1: ErrorCode.NO_ERROR}, "the client had not ended"
     assert not caplog.records
     wire = _wire(_break)
     wire.send(headers())
@@ -137,10 +137,10 @@ async def test_sending_waits_for_the_client_and_ends_with_it() -> None:
     wire = _wire(send_two)
     wire.send(settings(INITIAL_WINDOW_SIZE=5), headers())
     await soon(lambda: wire.outgoing.waiting_bytes)
-    answer = wire.read()
+    response = wire.read()
     assert (steps, wire.outgoing.waiting_bytes) == ([], 3)
-    answer += wire.ask(frames.window_update(1, 3))
-    assert message(answer) == b"one"
+    response += wire.ask(frames.window_update(1, 3))
+    assert message(response) == b"one"
     await soon(lambda: wire.outgoing.waiting_bytes == 8)
     assert steps == ["sent"]
     wire.send(frames.reset(1, ErrorCode.CANCEL))
@@ -203,6 +203,6 @@ async def test_spared_streams_survive_goaway() -> None:
     wire.connection.stop("going", spared=("/test/echo",))
     assert wire.read() == [], "a later GOAWAY must not name a later call"
     wire.send(data(b"one", 1), data(b"two", 3))
-    answers = await _all(wire)
-    assert (message(answers, 1), message(answers, 3)) == (b"one", b"two")
+    responses = await _all(wire)
+    assert (message(responses, 1), message(responses, 3)) == (b"one", b"two")
     assert not wire.connection.streams

@@ -10,16 +10,16 @@ from tests.unit.client.scripted import make_client, refusal
 
 
 @pytest.mark.parametrize(
-    ("answer", "error"),
+    ("response", "error"),
     [
         (refusal(403, "permission-denied"), WriteRejected),  # It may concern only one key.
         (refusal(401, "unauthenticated"), NotSignedIn),
     ],
 )
 async def test_a_failed_login_is_not_blamed_on_a_key(
-    answer: httpx.Response, error: type[Exception]
+    response: httpx.Response, error: type[Exception]
 ) -> None:
-    async with make_client("async", lambda _request: answer) as client:
+    async with make_client("async", lambda _request: response) as client:
         with pytest.raises(error):
             await KvorumStore(client, "").write([Entry(b"a", b"1")], Mark(b"_moves/x", b"", 0))
 

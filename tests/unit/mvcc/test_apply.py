@@ -150,8 +150,8 @@ def test_times_to_live_are_leases_of_their_own(machine: StateMachine, apply: App
         PutOp(b"d", b"1", ttl_ms=1_000),
     )
     apply(Txn("t", (), ops))
-    told = [(lease.id, lease.ttl_ms, lease.keys(9)) for lease in machine.leases("", 9)]
-    assert told == [
+    reported = [(lease.id, lease.ttl_ms, lease.keys(9)) for lease in machine.leases("", 9)]
+    assert reported == [
         ("ttl-1", 1_000, (b"a",)),
         ("ttl-1-1", 3_000, (b"c",)),
         ("ttl-1-2", 1_000, (b"d",)),

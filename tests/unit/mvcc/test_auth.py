@@ -62,7 +62,7 @@ def test_a_new_password_makes_a_new_generation(bench: UsersBench) -> None:
 
 
 @pytest.mark.parametrize(
-    ("change", "refusal"),
+    ("change", "rejection"),
     [
         (AddUser(""), "user name is empty"),
         (AddUser("ann"), "user name already exists"),
@@ -85,10 +85,12 @@ def test_a_new_password_makes_a_new_generation(bench: UsersBench) -> None:
         (SetMode(Mode.OPTIONAL), "root user does not exist"),
     ],
 )
-def test_what_is_rejected_changes_nothing(bench: UsersBench, change: Change, refusal: str) -> None:
+def test_what_is_rejected_changes_nothing(
+    bench: UsersBench, change: Change, rejection: str
+) -> None:
     bench.do(AddRole("reader"), GrantPermission("reader", READ_A), AddUser("ann", "", ("reader",)))
     before = bench.table.digest
-    assert bench.change(change) == refusal
+    assert bench.change(change) == rejection
     assert bench.table.digest == before
 
 

@@ -150,8 +150,8 @@ def test_the_hash_is_sent_when_log_time_crosses_the_interval() -> None:
     bench = CheckBench()
     for time_ms in (100, 900, 1000, 1999, 5000):
         bench.apply(time_ms)
-    told = [message for message in bench.peers.take() if isinstance(message, StateHash)]
-    assert [(message.to, message.index) for message in told] == [
+    reported = [message for message in bench.peers.take() if isinstance(message, StateHash)]
+    assert [(message.to, message.index) for message in reported] == [
         (OTHER, 3),
         (THIRD, 3),
         (OTHER, 5),
@@ -276,7 +276,11 @@ def test_a_voter_that_comes_back_late_decides_who_is_wrong(hash_of_others: int) 
 def test_a_difference_is_over_once_all_voters_agree_on_a_later_entry() -> None:
     bench = CheckBench()
     before, wrong, after = (bench.apply(time_ms) for time_ms in (1000, 2000, 3000))
-    hashes = {told.index: told.hash for told in bench.peers.take() if isinstance(told, StateHash)}
+    hashes = {
+        reported.index: reported.hash
+        for reported in bench.peers.take()
+        if isinstance(reported, StateHash)
+    }
     bench.hear(OTHER, wrong, hashes[wrong])
     bench.hear(THIRD, wrong, 7)
     for sender in (OTHER, THIRD):
@@ -299,8 +303,8 @@ def test_the_number_of_kept_checks_is_bounded() -> None:
 
 
 def test_the_first_reason_to_stop_serving_stays() -> None:
-    fence, told = Fence(), []
-    fence.when_raised(lambda: told.append(fence.reason))
+    fence, reported = Fence(), []
+    fence.when_raised(lambda: reported.append(fence.reason))
     fence.raise_for("first")
     fence.raise_for("second")
-    assert told == ["first"]
+    assert reported == ["first"]

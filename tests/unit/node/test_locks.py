@@ -419,9 +419,9 @@ async def test_new_candidates_do_not_delay_the_heartbeat() -> None:
             await elections.acquire(NAME, lease, wait_s=0)
 
     following = asyncio.create_task(follow())
-    begin_s = asyncio.get_running_loop().time()
+    start_s = asyncio.get_running_loop().time()
     assert await watch.next(2) == []
-    assert asyncio.get_running_loop().time() - begin_s == pytest.approx(2, abs=0.1)
+    assert asyncio.get_running_loop().time() - start_s == pytest.approx(2, abs=0.1)
     await following
     watch.close()
 
@@ -531,10 +531,10 @@ async def test_a_stopping_node_leaves_no_unknown_entry(
     waiting = asyncio.create_task(acquire(service, wait_s=60, is_repeatable=is_repeatable))
     await service.watched()
     service.hub.close()
-    with pytest.raises(OutcomeUnknown if is_repeatable else Stopped) as told:
+    with pytest.raises(OutcomeUnknown if is_repeatable else Stopped) as caught:
         await waiting
-    if isinstance(told.value, OutcomeUnknown):
-        assert told.value.request_id == "mine"
+    if isinstance(caught.value, OutcomeUnknown):
+        assert caught.value.request_id == "mine"
     assert len(await service.locks.queue("n")) == (2 if is_repeatable else 1)
 
 
@@ -547,10 +547,10 @@ async def test_an_unconfirmed_renewal_leaves_no_orphaned_entry(
     service.append(LeaseGrant("grant", "holder", 10_000))
     await service.locks.acquire("n", "holder", wait_s=0)
     monkeypatch.setattr(service, "keep_alive", leave_in_doubt)
-    with pytest.raises(OutcomeUnknown if is_repeatable else NoLeader) as told:
+    with pytest.raises(OutcomeUnknown if is_repeatable else NoLeader) as caught:
         await acquire(service, wait_s=60, is_repeatable=is_repeatable)
-    if isinstance(told.value, OutcomeUnknown):
-        assert told.value.request_id == "mine"
+    if isinstance(caught.value, OutcomeUnknown):
+        assert caught.value.request_id == "mine"
     assert len(await service.locks.queue("n")) == (2 if is_repeatable else 1)
 
 
@@ -566,9 +566,9 @@ async def test_a_queued_entry_is_not_reported_as_rejected(service: FakeService) 
     )
     await service.watched()
     service.hub.close()
-    with pytest.raises(OutcomeUnknown, match="keep its place") as told:
+    with pytest.raises(OutcomeUnknown, match="keep its place") as caught:
         await waiting
-    assert told.value.request_id == "mine"
+    assert caught.value.request_id == "mine"
 
 
 async def test_an_abandoned_lease_is_revoked(service: FakeService) -> None:

@@ -110,9 +110,9 @@ async def test_a_request_gets_a_report() -> None:
         await cluster.tick(10)
         cluster.notes()
         await cluster.answer(OTHER, b"")
-        [answer] = cluster.notes()
-        assert answer.to == OTHER
-        report = msgspec.json.decode(answer.report, type=MemberReport)
+        [response] = cluster.notes()
+        assert response.to == OTHER
+        report = msgspec.json.decode(response.report, type=MemberReport)
         assert (report.state, report.up_ms) == ("follower", 100)
 
 

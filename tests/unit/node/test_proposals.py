@@ -567,9 +567,9 @@ async def test_without_a_receipt_a_batch_is_repeated_less_and_less_often() -> No
             sent_s.append(bench.clock.monotonic_s())
         bench.clock.advance(bench.options.tick_s)
         bench.proposals.expire()
-    patience_s = bench.options.election_timeout_s_max
+    timeout_s = bench.options.election_timeout_s_max
     pauses_s = [later - sooner for sooner, later in pairwise(sent_s)]
-    expected_s = [patience_s, 2 * patience_s, bench.options.request_timeout_s / 2]
+    expected_s = [timeout_s, 2 * timeout_s, bench.options.request_timeout_s / 2]
     assert pauses_s == pytest.approx(expected_s, abs=2 * bench.options.tick_s)
 
 
@@ -577,24 +577,24 @@ async def test_the_retry_interval_of_a_batch_is_capped() -> None:
     """No other batch is sent meanwhile, even if the leader is reachable again."""
     bench = Bench(options(request_timeout_s=60.0))
     _ = bench.submit("a", put_command("a"))
-    patience_s = 4 * bench.options.election_timeout_s_max + 0.001
+    timeout_s = 4 * bench.options.election_timeout_s_max + 0.001
     for _ in range(9):
         send(bench)
-        bench.clock.advance(patience_s)
+        bench.clock.advance(timeout_s)
         bench.proposals.expire()
 
 
 @pytest.mark.parametrize(("took", "is_repeated"), [(0.0, True), (0.9, False)])
 async def test_slow_receipts_raise_the_retry_timeout(took: float, is_repeated: bool) -> None:
     bench = Bench()
-    patience_s = bench.options.election_timeout_s_max
+    timeout_s = bench.options.election_timeout_s_max
     _ = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
-    bench.clock.advance(took * patience_s)
+    bench.clock.advance(took * timeout_s)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
     _ = bench.submit("b", put_command("b"))
     send(bench)
-    bench.clock.advance(1.5 * patience_s)
+    bench.clock.advance(1.5 * timeout_s)
     bench.proposals.expire()
     assert bool(bench.proposals.take_batches(STAMP)) is is_repeated
 

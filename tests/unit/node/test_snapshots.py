@@ -159,7 +159,7 @@ class Bench:
 
     async def send(self, snapshot: Snapshot, content: bytes) -> list[int]:
         """Send the chunks that the receiver asks for, and return the offsets in its responses."""
-        offset, answers = 0, []
+        offset, responses = 0, []
         while True:
             data = content[offset : offset + SNAPSHOT_CHUNK_BYTES]
             await self.collector._store_chunk(
@@ -167,13 +167,13 @@ class Bench:
                     to=SELF, sender=OTHER, term=Term(1), snapshot=snapshot, offset=offset, data=data
                 )
             )
-            told = [
+            reported = [
                 one.offset for one in self.peers.take() if isinstance(one, InstallSnapshotResponse)
             ]
-            answers += told
-            if not told or told[-1] in {0, len(content)}:
-                return answers
-            offset = told[-1]
+            responses += reported
+            if not reported or reported[-1] in {0, len(content)}:
+                return responses
+            offset = reported[-1]
 
 
 async def test_an_unreadable_snapshot_replaces_no_local_one() -> None:
@@ -340,8 +340,8 @@ async def test_a_full_disk_is_always_counted_but_rarely_logged(
             assert await bench.send(*READABLE) == []
             bench.clock.advance(RETRY_S / 8)
     assert bench.failures == 10
-    told = [record for record in caplog.records if record.name == "kvorum.node"]
-    assert len(told) == 2
+    reported = [record for record in caplog.records if record.name == "kvorum.node"]
+    assert len(reported) == 2
     fs.fault = no_fault
     await bench.send(*READABLE)
     assert [snapshot for snapshot, _ in bench.installed] == [READABLE[0]]

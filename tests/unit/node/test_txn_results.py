@@ -72,11 +72,11 @@ async def test_oversized_results_are_omitted(keys: KeyRange) -> None:
     value = b'"%s"' % (b"x" * (1 << 20))
     apply(bench, [Put("large", b"large", value), Txn("txn", (), (PutOp(b"a", b"1"),))])
     most = RESULTS_BYTES_MAX // len(value)
-    told = await bench.service.txn("txn", (), [Get(keys, 1)] * most, ())
-    assert told.results is not None
-    assert len(told.results) == most
+    reported = await bench.service.txn("txn", (), [Get(keys, 1)] * most, ())
+    assert reported.results is not None
+    assert len(reported.results) == most
     untold = await bench.service.txn("txn", (), [Get(keys, 1)] * (most + 1), ())
-    assert (untold.outcome, untold.results) == (told.outcome, None)
+    assert (untold.outcome, untold.results) == (reported.outcome, None)
 
 
 async def test_a_late_retry_gets_the_original_results() -> None:

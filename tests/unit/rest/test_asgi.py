@@ -88,8 +88,8 @@ def change(revision: int, *keys: bytes) -> Change:
 
 def read(stream: bytes) -> list[tuple[str, str, str]]:
     """Parse the stream with an SSE client library, omitting events without data."""
-    answer = httpx.Response(200, headers={"content-type": "text/event-stream"}, content=stream)
-    events = EventSource(answer).iter_sse()
+    response = httpx.Response(200, headers={"content-type": "text/event-stream"}, content=stream)
+    events = EventSource(response).iter_sse()
     return [(event.event, event.data, event.id) for event in events if event.data]
 
 
@@ -112,8 +112,8 @@ def test_a_client_library_reads_the_frames() -> None:
 @pytest.mark.parametrize("line_break", ["\n", "\r", "\r\n"])
 def test_a_line_break_within_json_ends_no_field(line_break: str) -> None:
     data = f'{{"a":{line_break}1,{line_break}"b":"x\\ny"}}'.encode()
-    [(_, told, _)] = read(sse_event(b"change", Raw(data)))
-    assert told.replace(" ", "") == '{"a":1,"b":"x\\ny"}'
+    [(_, reported, _)] = read(sse_event(b"change", Raw(data)))
+    assert reported.replace(" ", "") == '{"a":1,"b":"x\\ny"}'
 
 
 class Maker:
@@ -178,8 +178,8 @@ def test_values_that_were_replaced_count_too() -> None:
         frames.of(one)
     assert maker.made == [2, 3, 2]
     large = Change(4, (Event(4, b"k", None, Record(bytes(1000), 1, 1, 1)),))
-    told = (large,)
-    assert [*frames.parts(told), *frames.parts(told)] == [b"x" * 10] * 2
+    reported = (large,)
+    assert [*frames.parts(reported), *frames.parts(reported)] == [b"x" * 10] * 2
     assert maker.made == [2, 3, 2, 4, 4]
 
 

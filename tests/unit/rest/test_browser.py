@@ -68,8 +68,8 @@ async def test_a_page_of_another_site_changes_nothing(method: str, path: str, bo
             {"sec-fetch-site": "cross-site"},
             {"origin": "http://evil.test:8081", "host": "evil.test:8081"},  # DNS rebinding
         ):
-            answer = await http.request(method, path, content=body, headers=headers)
-            assert (answer.status_code, kind(answer)) == (403, "foreign-page"), headers
+            response = await http.request(method, path, content=body, headers=headers)
+            assert (response.status_code, kind(response)) == (403, "foreign-page"), headers
 
 
 @pytest.mark.parametrize(
@@ -101,15 +101,15 @@ async def test_a_page_has_one_origin() -> None:
     async with client(OPEN) as http:
         own, foreign = (b"origin", b"http://localhost:8081"), (b"origin", b"http://evil.test")
         for headers in ([own, foreign], [foreign, own]):
-            answer = await http.put("/key/k", json={"value": 1}, headers=headers)
-            assert (answer.status_code, kind(answer)) == (403, "foreign-page")
+            response = await http.put("/key/k", json={"value": 1}, headers=headers)
+            assert (response.status_code, kind(response)) == (403, "foreign-page")
 
 
 async def test_a_foreign_origin_gets_no_cors_headers() -> None:
     async with client(OPEN) as http:
-        answer = await http.get("/livez", headers={"origin": "http://evil.test"})
-        assert answer.status_code == 200
-        assert not [name for name in answer.headers if name.startswith("access-control")]
+        response = await http.get("/livez", headers={"origin": "http://evil.test"})
+        assert response.status_code == 200
+        assert not [name for name in response.headers if name.startswith("access-control")]
 
 
 async def test_a_site_that_was_named_may_read_and_write() -> None:
@@ -123,9 +123,9 @@ async def test_a_site_that_was_named_may_read_and_write() -> None:
         assert leave.status_code == 204
         assert "PUT" in leave.headers["access-control-allow-methods"]
         assert leave.headers["access-control-allow-headers"] == "content-type,if-match"
-        answer = await http.put("/key/k", json={"value": 1}, headers=headers)
-        assert answer.status_code == 200
-        for one in (leave, answer):
+        response = await http.put("/key/k", json={"value": 1}, headers=headers)
+        assert response.status_code == 200
+        for one in (leave, response):
             assert one.headers["access-control-allow-origin"] == "https://console.example"
             assert "origin" in one.headers["vary"]
             assert "access-control-allow-credentials" not in one.headers
@@ -137,9 +137,9 @@ async def test_a_local_node_serves_only_its_own_host_names() -> None:
             assert (await http.get("/livez", headers={"host": host})).status_code == 200, host
         for host in ("[fe80::1%eth0]:8081", "[fe80::1%25eth0]"):
             assert (await http.get("/livez", headers={"host": host})).status_code == 200, host
-        answer = await http.get("/keys", headers={"host": "evil.test:8081"})
-        assert (answer.status_code, kind(answer)) == (403, "unknown-host")
-        assert "ALLOWED_HOSTS" in answer.json()["error"]
+        response = await http.get("/keys", headers={"host": "evil.test:8081"})
+        assert (response.status_code, kind(response)) == (403, "unknown-host")
+        assert "ALLOWED_HOSTS" in response.json()["error"]
 
 
 @pytest.mark.parametrize("version", ["1.0", "1.1"])

@@ -294,47 +294,47 @@ def queue(bench: Bench, waiting: FastRequest) -> None:
 
 
 async def test_a_completed_write_is_not_failed_by_its_timeout() -> None:
-    bench, answers = Bench(), list[FastRequest]()
-    waiting = waiting_at(answers)
+    bench, responses = Bench(), list[FastRequest]()
+    waiting = waiting_at(responses)
     queue(bench, waiting)
     bench.proposals.on_applied(entry(1, 2, batch("r")), [outcome("r")])
     bench.clock.advance(2 * bench.options.request_timeout_s)
     bench.proposals.expire()
-    assert answers == [waiting]
+    assert responses == [waiting]
     assert waiting.result == outcome("r")
     assert waiting.error is None
 
 
 async def test_a_timed_out_write_is_reported_as_unknown_once() -> None:
-    bench, answers = Bench(), list[FastRequest]()
-    waiting = waiting_at(answers)
+    bench, responses = Bench(), list[FastRequest]()
+    waiting = waiting_at(responses)
     queue(bench, waiting)
     for _ in range(2):
         bench.clock.advance(2 * bench.options.request_timeout_s)
         bench.proposals.expire()
     bench.proposals.on_applied(entry(1, 2, batch("r")), [outcome("r")])
-    assert answers == [waiting]
+    assert responses == [waiting]
     assert isinstance(waiting.error, OutcomeUnknown)
 
 
 async def test_a_rejected_write_completes_with_its_outcome() -> None:
-    answers: list[FastRequest] = []
-    waiting = waiting_at(answers)
+    responses: list[FastRequest] = []
+    waiting = waiting_at(responses)
     assert not waiting.done()
     refused = outcome("r")
     refused = type(refused)("r", Status.FULL, "full", 1, 0)
     waiting.set_result(refused)
     assert waiting.done()
-    assert answers[0].result is refused
+    assert responses[0].result is refused
 
 
 async def test_two_writes_with_the_same_id_both_get_the_outcome() -> None:
     """Both get the outcome, as if they had chosen the same ID, and no pending bytes leak."""
-    bench, answers = Bench(), list[FastRequest]()
+    bench, responses = Bench(), list[FastRequest]()
     guessed = bench.submit("r", put_command("r"))
-    waiting = waiting_at(answers)
+    waiting = waiting_at(responses)
     queue(bench, waiting)
     bench.proposals.on_applied(entry(1, 2, batch("r")), [outcome("r")])
     assert await guessed == outcome("r")
-    assert answers == [waiting]
+    assert responses == [waiting]
     assert bench.proposals.writes.size_bytes == 0

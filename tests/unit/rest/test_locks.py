@@ -113,13 +113,13 @@ async def test_a_waiter_fails_soon_after_its_lease_ends() -> None:
     app = app_of(service)
     await post(app, b"/locks/n", b'{"lease":"a"}')
     loop = asyncio.get_running_loop()
-    begin_s = loop.time()
+    start_s = loop.time()
     client = waiting(app, b"/locks/n", b'{"lease":"b","waitSeconds":60}')
     await service.watched()
     end(service, "b")
     assert b"expired" in await client.end()
     assert (client.status, service.hub.watchers) == (409, 0)
-    assert loop.time() - begin_s < 4
+    assert loop.time() - start_s < 4
 
 
 @in_virtual_time
@@ -129,10 +129,10 @@ async def test_a_waiter_keeps_its_position_after_a_timeout() -> None:
     app = app_of(service)
     await post(app, b"/locks/n", b'{"lease":"a"}')
     loop = asyncio.get_running_loop()
-    begin_s = loop.time()
+    start_s = loop.time()
     client = waiting(app, b"/locks/n", b'{"lease":"b","waitSeconds":2.5}')
     assert b'"held":false' in await client.end()
-    assert loop.time() - begin_s == pytest.approx(2.5, abs=0.2)
+    assert loop.time() - start_s == pytest.approx(2.5, abs=0.2)
     lock = (await call(app, "GET", b"/locks/n")).json
     assert [claim["lease"] for claim in lock["queue"]] == ["b"]
 

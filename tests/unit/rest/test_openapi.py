@@ -125,8 +125,8 @@ def test_every_parameter_and_header_is_described() -> None:
 def test_every_401_documents_www_authenticate(
     path: str, method: str, operation: dict[str, Any]
 ) -> None:
-    refusal = operation["responses"].get("401")
-    assert refusal is None or "WWW-Authenticate" in resolved(refusal)["headers"]
+    rejection = operation["responses"].get("401")
+    assert rejection is None or "WWW-Authenticate" in resolved(rejection)["headers"]
 
 
 @pytest.mark.parametrize("path", ["/auth/login", "/auth/logout"])

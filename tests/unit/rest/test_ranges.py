@@ -300,8 +300,8 @@ async def test_a_range_is_deleted_at_one_revision(
 
 async def test_a_limited_deletion_reports_whether_keys_are_left(app: ASGIApp) -> None:
     await fill(app, "a1", "a2", "a3", "a4", "b")
-    told = [(await delete(app, b"?prefix=a&limit=2")).json for _ in range(3)]
-    assert [(answer["deleted"], answer["more"]) for answer in told] == [
+    reported = [(await delete(app, b"?prefix=a&limit=2")).json for _ in range(3)]
+    assert [(response["deleted"], response["more"]) for response in reported] == [
         (2, True),
         (2, False),
         (0, False),
@@ -471,8 +471,10 @@ async def test_changes_come_with_deletions(app: ASGIApp, service: FakeService) -
     write(service, b"1", b"[2]", None, b"3")
     reply = (await history(app)).json
     assert (reply["more"], reply["revision"]) == (False, 4)
-    told = [(item["revision"], item.get("value"), item.get("version")) for item in reply["items"]]
-    assert told == [(4, 3, 1), (3, None, None), (2, [2], 2), (1, 1, 1)]
+    reported = [
+        (item["revision"], item.get("value"), item.get("version")) for item in reply["items"]
+    ]
+    assert reported == [(4, 3, 1), (3, None, None), (2, [2], 2), (1, 1, 1)]
     assert [item["deleted"] for item in reply["items"]] == [False, True, False, False]
     ages = [item["ageMs"] for item in reply["items"]]
     assert [age - ages[0] for age in ages] == [0, 10_000, 20_000, 30_000]
@@ -713,13 +715,13 @@ async def test_a_watch_can_send_previews(app: ASGIApp, service: FakeService) -> 
         for value in ("first", "second"):
             body = msgspec.json.encode({"value": value})
             await call(app, "PUT", b"/key/a", headers=[JSON], body=body)
-        told = [
+        reported = [
             [(await client.event()).data["events"][0] for _ in "12"] for client in (short, longer)
         ]
-        assert [event["preview"] for event in told[0]] == ['"f', '"s']
-        assert [event["sizeBytes"] for event in told[0]] == [7, 8]
-        assert told[0][0]["previous"] is None
-        assert told[0][1]["previous"]["preview"] == '"f'
-        assert [event["preview"] for event in told[1]] == ['"fi', '"se']
-        assert "value" not in told[1][0]
+        assert [event["preview"] for event in reported[0]] == ['"f', '"s']
+        assert [event["sizeBytes"] for event in reported[0]] == [7, 8]
+        assert reported[0][0]["previous"] is None
+        assert reported[0][1]["previous"]["preview"] == '"f'
+        assert [event["preview"] for event in reported[1]] == ['"fi', '"se']
+        assert "value" not in reported[1][0]
         assert (await whole.event()).data["events"][0]["value"] == "first"

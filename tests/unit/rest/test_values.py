@@ -284,7 +284,7 @@ async def test_a_parameter_of_another_method_is_not_ignored(
 
 
 @pytest.mark.parametrize(
-    ("method", "query", "told"),
+    ("method", "query", "expected"),
     [
         (
             "GET",
@@ -303,13 +303,13 @@ async def test_a_parameter_of_another_method_is_not_ignored(
     ],
 )
 async def test_an_unknown_query_parameter_is_rejected(
-    app: ASGIApp, method: str, query: bytes, told: str
+    app: ASGIApp, method: str, query: bytes, expected: str
 ) -> None:
     await put(app, b'{"value":1}')
     body = b'{"oldValue":1,"newValue":2}' if method == "PATCH" else b'{"value":2}'
     reply = await call(app, method, b"/key/k?" + query, headers=[JSON], body=body)
     assert reply.status == 400
-    assert method == "HEAD" or told in reply.json["detail"]
+    assert method == "HEAD" or expected in reply.json["detail"]
     assert (await call(app, "GET", b"/key/k")).json["value"] == 1
 
 
@@ -380,7 +380,7 @@ async def test_a_full_store_says_how_much_must_go(app: ASGIApp, service: FakeSer
 
 
 @pytest.mark.parametrize(
-    ("size_bytes", "quota_bytes", "told"),
+    ("size_bytes", "quota_bytes", "expected"),
     [
         (150_257, 200_000, "147 of 195 KiB"),
         (3 << 20, 100 << 20, "3 of 100 MiB"),
@@ -389,12 +389,12 @@ async def test_a_full_store_says_how_much_must_go(app: ASGIApp, service: FakeSer
     ],
 )
 async def test_the_numbers_are_in_the_quotas_unit(
-    service: FakeService, size_bytes: int, quota_bytes: int, told: str
+    service: FakeService, size_bytes: int, quota_bytes: int, expected: str
 ) -> None:
     store = replace(service.store_info(), size_bytes=size_bytes, quota_bytes=quota_bytes)
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
     detail = quota_detail(outcome.message, store)
-    assert detail.startswith(f"the write does not fit: {told} are used (QUOTA_BYTES)")
+    assert detail.startswith(f"the write does not fit: {expected} are used (QUOTA_BYTES)")
 
 
 @pytest.mark.parametrize(("is_full", "value_bytes"), [(True, None), (True, 9), (False, 5 << 20)])

@@ -122,8 +122,8 @@ async def test_what_one_revision_did_comes_in_one_event(app: ASGIApp, service: F
         await client.event()
         writes = PutOp(b"x/a", b"1"), PutOp(b"y", b"2"), DeleteOp(b"x/gone"), PutOp(b"x/b", b"3")
         service.append(Txn("t", (), writes))
-        told = await client.event()
-    assert [(event["type"], event["key"]) for event in told.data["events"]] == [
+        reported = await client.event()
+    assert [(event["type"], event["key"]) for event in reported.data["events"]] == [
         ("put", "x/a"),
         ("delete", "x/gone"),
         ("put", "x/b"),
@@ -146,8 +146,8 @@ async def test_types_are_filtered(
         put(service, "k")
         delete(service, "k")
         put(service, "k")
-        told = [(await client.event()).data["events"][0]["type"] for _ in kinds]
-    assert told == kinds
+        reported = [(await client.event()).data["events"][0]["type"] for _ in kinds]
+    assert reported == kinds
 
 
 @pytest.mark.parametrize(
@@ -230,9 +230,9 @@ async def test_heartbeats_show_that_the_stream_lives() -> None:
     loop = asyncio.get_running_loop()
     async with streaming(app, b"/watch?key=k&heartbeatSeconds=2") as client:
         await client.event()
-        begin_s = loop.time()
+        start_s = loop.time()
         assert await client.event() == StreamEvent("", None, None, "heartbeat")
-        assert loop.time() - begin_s == pytest.approx(2, abs=0.1)
+        assert loop.time() - start_s == pytest.approx(2, abs=0.1)
 
 
 @in_virtual_time
@@ -305,13 +305,13 @@ async def test_a_slow_reader_is_cancelled_with_a_resume_revision() -> None:
             put(service, f"k{number}")
             await asyncio.sleep(0)
         client.read_on()
-        told = 0
+        reported = 0
         while (event := await client.event()).event == "change":
-            told += 1
-            assert event.data["revision"] == told
+            reported += 1
+            assert event.data["revision"] == reported
         assert (event.event, event.data["reason"]) == ("cancelled", "lagging")
-        assert (event.data["resumeRevision"], event.last_id) == (told + 1, str(told))
-        assert told < 1000
+        assert (event.data["resumeRevision"], event.last_id) == (reported + 1, str(reported))
+        assert reported < 1000
         await client.end()
 
 

@@ -291,10 +291,10 @@ def release_all(writer: LogWriter, index: Index) -> None:
 
 async def test_a_start_does_what_the_verdict_says() -> None:
     fs = await with_entries(until=12)
-    told = verdict(fs).recovered
+    reported = verdict(fs).recovered
     storage = await opened(fs)
-    assert told is not None
-    assert told.entries == storage.recovered.entries
-    assert told.hard_state == storage.recovered.hard_state
+    assert reported is not None
+    assert reported.entries == storage.recovered.entries
+    assert reported.hard_state == storage.recovered.hard_state
     await storage.close()
     assert fs.exists(DATA)

@@ -245,38 +245,38 @@ def test_garbage_behind_the_records_of_an_older_segment_is_ignored() -> None:
 
 def test_zeroed_record_before_the_last_is_rejected() -> None:
     batches = [*THREE, LONG, batch(entry(5))]
-    begin, end = offsets(batches)[3:5]
+    start, end = offsets(batches)[3:5]
     fs = new_log(batches, segment_bytes=8192)
-    fs.replace(FIRST, overwritten(fs.read(FIRST), begin, bytes(end - begin)))
-    assert refused(fs).offset == begin
+    fs.replace(FIRST, overwritten(fs.read(FIRST), start, bytes(end - start)))
+    assert refused(fs).offset == start
 
 
 def test_zeroed_records_of_the_smallest_size_are_detected() -> None:
     """The zeroed gap holds the maximum number of records that can precede the later one."""
     batches = [*THREE, *[batch(state=state(2, "n"))] * 30, batch(entry(4, term=2))]
-    begin, end = offsets(batches)[3], offsets(batches)[-2]
-    assert end - begin == 30 * RECORD_BYTES_MIN
+    start, end = offsets(batches)[3], offsets(batches)[-2]
+    assert end - start == 30 * RECORD_BYTES_MIN
     fs = new_log(batches, segment_bytes=8192)
-    fs.replace(FIRST, overwritten(fs.read(FIRST), begin, bytes(end - begin)))
+    fs.replace(FIRST, overwritten(fs.read(FIRST), start, bytes(end - start)))
     assert "record 4 is missing, but a later one exists" in refused(fs).reason
 
 
 def test_unwritten_sector_before_the_last_record_is_rejected() -> None:
     batches = [*THREE, LONG, batch(entry(5))]
-    begin = offsets(batches)[3]
-    sector = begin - begin % SECTOR_BYTES + SECTOR_BYTES
+    start = offsets(batches)[3]
+    sector = start - start % SECTOR_BYTES + SECTOR_BYTES
     fs = new_log(batches, segment_bytes=8192)
     fs.replace(FIRST, overwritten(fs.read(FIRST), sector, bytes(SECTOR_BYTES)))
     caught = refused(fs)
-    assert (caught.offset, "not the last" in caught.reason) == (begin, True)
+    assert (caught.offset, "not the last" in caught.reason) == (start, True)
 
 
 def test_stale_record_is_rejected() -> None:
     """An intact older record lies where the next one should be."""
     fs = new_log(THREE)
-    begin, second, *_, end = offsets(THREE)
+    start, second, *_, end = offsets(THREE)
     data = fs.read(FIRST)
-    fs.replace(FIRST, overwritten(data, end, data[begin:second]))
+    fs.replace(FIRST, overwritten(data, end, data[start:second]))
     assert "expected record 4, found 1" in refused(fs).reason
 
 
@@ -307,23 +307,23 @@ def torn(
 ) -> tuple[MemoryFileSystem, int]:
     """Return a log whose fourth record has only the sectors ``keep``, and the record's offset."""
     fs = new_log(THREE, segment_bytes=segment_bytes)
-    begin = offsets(THREE)[-1]
+    start = offsets(THREE)[-1]
     frame = frames([last], sequence=4, checksum=frames(THREE)[-1].checksum)[0]
-    full = overwritten(fs.read(FIRST), begin, frame.header + frame.payload)
-    cut = begin - begin % SECTOR_BYTES
-    end = begin + frame.size_bytes
+    full = overwritten(fs.read(FIRST), start, frame.header + frame.payload)
+    cut = start - start % SECTOR_BYTES
+    end = start + frame.size_bytes
     data = bytearray(fs.read(FIRST))
     for sector in range(cut, end, SECTOR_BYTES)[keep]:
         data[sector : sector + SECTOR_BYTES] = full[sector : sector + SECTOR_BYTES]
     fs.replace(FIRST, overwritten(bytes(data), end, tail) if tail else bytes(data))
-    return fs, begin
+    return fs, start
 
 
 @pytest.mark.parametrize("keep", [slice(0, 1), slice(1, 2), slice(1, None)])
 def test_torn_last_record_is_cut_with_a_warning(keep: slice) -> None:
-    fs, begin = torn(keep)
+    fs, start = torn(keep)
     [warning] = goes_on(fs, contents(THREE)[-1])
-    assert f"cut record 4 at byte {begin}" in warning
+    assert f"cut record 4 at byte {start}" in warning
     assert str(FIRST) in warning
 
 
@@ -339,9 +339,9 @@ ALIGNED = b"-" * 11
 )
 def test_record_like_values_do_not_turn_a_torn_tail_into_damage(copied: bytes) -> None:
     """Clients may store copies of log files."""
-    fs, begin = torn(slice(1, None), last=batch(entry(4, data=ALIGNED + copied * 20)))
+    fs, start = torn(slice(1, None), last=batch(entry(4, data=ALIGNED + copied * 20)))
     [warning] = goes_on(fs, contents(THREE)[-1])
-    assert f"cut record 4 at byte {begin}" in warning
+    assert f"cut record 4 at byte {start}" in warning
 
 
 class CountedContent(bytes):
@@ -368,26 +368,26 @@ def test_data_that_look_like_many_large_records_are_read_a_few_times() -> None:
 
 
 def test_torn_record_with_something_behind_it_is_rejected() -> None:
-    fs, begin = torn(slice(0, 1), tail=b"!")
-    assert refused(fs).offset == begin
+    fs, start = torn(slice(0, 1), tail=b"!")
+    assert refused(fs).offset == start
 
 
 def test_every_flip_in_the_last_record_is_rejected() -> None:
     """The record was written completely, so it may have been acknowledged."""
     batches = [*THREE, LONG]
-    begin, end = offsets(batches)[-2:]
+    start, end = offsets(batches)[-2:]
     fs = new_log(batches, segment_bytes=8192)
     good = fs.read(FIRST)
-    for offset in range(begin, end):
+    for offset in range(start, end):
         fs.replace(FIRST, flipped(good, offset, bit=offset % 8))
-        assert refused(fs).offset == begin
+        assert refused(fs).offset == start
 
 
 def test_something_in_the_sector_of_a_missing_header_is_rejected() -> None:
     fs = new_log(THREE)
-    begin = offsets(THREE)[-1]
-    fs.replace(FIRST, overwritten(fs.read(FIRST), begin + 40, b"!"))
-    assert refused(fs).offset == begin
+    start = offsets(THREE)[-1]
+    fs.replace(FIRST, overwritten(fs.read(FIRST), start + 40, b"!"))
+    assert refused(fs).offset == start
 
 
 def test_shortened_newest_segment_is_rejected() -> None:

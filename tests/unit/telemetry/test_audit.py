@@ -45,7 +45,7 @@ def test_a_line_records_the_user_operation_and_keys(tmp_path: Path) -> None:
 def test_long_texts_are_truncated(tmp_path: Path) -> None:
     file, long = tmp_path / "audit.jsonl", "\x01" * 1_000_000
     log = AuditLog(str(file), "n", AuditMetrics(CollectorRegistry()))
-    refusal = Event(
+    rejection = Event(
         kind=Kind.REFUSALS,
         operation="ask",
         subject=long,
@@ -54,7 +54,7 @@ def test_long_texts_are_truncated(tmp_path: Path) -> None:
         status="refused",
         reason=long,
     )
-    log.tell(refusal)
+    log.tell(rejection)
     log.close()
     [line] = lines(file)
     beginning = "\x01" * TEXT_CHARACTERS_MAX + "…"
@@ -82,15 +82,15 @@ def test_dropped_lines_are_logged_periodically(caplog: pytest.LogCaptureFixture)
     metrics = AuditMetrics(CollectorRegistry())
     log = AuditLog("/dev/full", "n", metrics, now_s=lambda: now_s, waiting_bytes_max=0)
 
-    def told() -> int:
+    def reported() -> int:
         return caplog.text.count("dropping lines")
 
     log.tell(event("a"))
     log.tell(event("b"))
-    assert told() == 1
+    assert reported() == 1
     now_s += 30
     log.tell(event("c"))
-    assert (told(), metrics.lost.value) == (2, 3)
+    assert (reported(), metrics.lost.value) == (2, 3)
     log.close()
 
 

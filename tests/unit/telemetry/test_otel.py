@@ -469,9 +469,9 @@ def test_closing_does_not_wait_for_a_collector_that_hangs() -> None:
         bench.end()
         eventually("the collector hangs", lambda: bench.collector.batches)
         bench.end(4)
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         bench.queue.close(0.05)
-        assert time.monotonic() - began_s < 10
+        assert time.monotonic() - start_s < 10
         assert bench.counts["dropped"] == 4
 
 
@@ -483,6 +483,6 @@ def test_closing_does_not_wait_at_all_for_a_collector_that_is_away() -> None:
         bench.collector.hangs = True
         bench.end()
         eventually("it hangs now", lambda: len(bench.collector.batches) == 2)
-        began_s = time.monotonic()
+        start_s = time.monotonic()
         bench.queue.close(30)
-        assert time.monotonic() - began_s < 15
+        assert time.monotonic() - start_s < 15

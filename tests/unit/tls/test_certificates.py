@@ -36,8 +36,8 @@ def test_errors_name_the_variable_and_the_file(tmp_path: Path) -> None:
     strangers = PairFiles(one.certificate, other.key)
     assert f"TLS_KEY_FILE {other.key} does not match" in refusal(files(strangers))
     missing = tmp_path / "missing"
-    told = f"TLS_CERT_FILE {missing} cannot be read: No such file"
-    assert told in refusal(files(PairFiles(missing, one.key)))
+    message = f"TLS_CERT_FILE {missing} cannot be read: No such file"
+    assert message in refusal(files(PairFiles(missing, one.key)))
     assert f"TLS_KEY_FILE {missing} cannot be read" in refusal(files(PairFiles(one[0], missing)))
     swapped = files(PairFiles(one.key, one.certificate))
     assert f"TLS_CERT_FILE {one.key} holds no certificate in PEM format" in refusal(swapped)
@@ -77,18 +77,18 @@ async def test_a_new_pair_is_in_force_for_connections_from_then_on(tmp_path: Pat
 def test_a_certificate_expires_with_the_ca_that_signed_it(tmp_path: Path) -> None:
     """Unrelated CAs in the bundle and older certificates of the same CA do not count."""
     own, other = Authority(tmp_path, "own"), Authority(tmp_path, "other")
-    authorities = tmp_path / "authorities.crt"
-    named = files(own.node(days=365), authorities)._replace(mutual=True)
+    ca_bundle = tmp_path / "authorities.crt"
+    named = files(own.node(days=365), ca_bundle)._replace(mutual=True)
 
     def days_left() -> tuple[int, int]:
         found = Certificates(named, [("h2",)])
         return round(found.left_s / DAY_S), round(found.lifetime_s / DAY_S)
 
-    authorities.write_bytes(own.valid_for(100) + other.valid_for(10))
+    ca_bundle.write_bytes(own.valid_for(100) + other.valid_for(10))
     assert days_left() == (100, 100)
-    authorities.write_bytes(own.valid_for(100) + own.valid_for(200))
+    ca_bundle.write_bytes(own.valid_for(100) + own.valid_for(200))
     assert days_left() == (200, 200)
-    authorities.write_bytes(own.valid_for(1000))
+    ca_bundle.write_bytes(own.valid_for(1000))
     assert days_left() == (365, 365)
 
 
@@ -170,10 +170,12 @@ async def test_a_certificate_for_another_use_warns_and_replaces_none(
         (files(servers, authority.ca)._replace(mutual=True), "is not valid for client use"),
         (files(servers), ""),
     )
-    for named, told in cases:
+    for named, reported in cases:
         caplog.clear()
         Certificates(named, [("h2",)])
-        assert [record.getMessage().count(told) for record in caplog.records] == [1] * bool(told)
+        assert [record.getMessage().count(reported) for record in caplog.records] == [1] * bool(
+            reported
+        )
     found = certificates(pair)
     context = found.context(0)
     for new, old in zip(users, pair, strict=True):
@@ -196,9 +198,9 @@ async def test_a_valid_certificate_is_not_replaced_by_an_invalid_one(
     await found.reload()
     assert found.context(0) is context
     assert found.failures == 2
-    told = [record.getMessage() for record in caplog.records]
-    assert [" expired on " in told[0], " is not valid before " in told[1]] == [True, True]
-    assert "keeping the previous certificate" in told[0]
+    reported = [record.getMessage() for record in caplog.records]
+    assert [" expired on " in reported[0], " is not valid before " in reported[1]] == [True, True]
+    assert "keeping the previous certificate" in reported[0]
 
 
 async def test_an_expired_certificate_in_the_chain_does_not_block_a_reload(tmp_path: Path) -> None:
@@ -241,12 +243,12 @@ async def test_a_nodes_own_certificate_has_to_be_for_its_address(
     authority.node(hosts=["node2.kv.example"])
     await found.reload()
     assert (found.context(0) is context, found.failures) == (True, 1)
-    told = "is not valid for node1.kv.example, the host of SELF_ADDRESS"
-    assert told in caplog.messages[0]
+    message = "is not valid for node1.kv.example, the host of SELF_ADDRESS"
+    assert message in caplog.messages[0]
 
     caplog.clear()
     misnamed = Certificates(of("node1.kv.example"), [("h2",)])
-    assert told in caplog.messages[0]
+    assert message in caplog.messages[0]
     assert "it names node2.kv.example" in caplog.messages[0]
     context = misnamed.context(0)
     authority.node(hosts=["node3.kv.example"])
@@ -259,23 +261,23 @@ async def test_a_node_certificate_must_be_signed_by_a_peer_ca(
 ) -> None:
     """This includes a CA rotation, during which two CAs are trusted."""
     old, new = Authority(tmp_path, "old"), Authority(tmp_path, "new")
-    authorities = tmp_path / "ca.crt"
-    authorities.write_bytes(old.ca.read_bytes())
-    named = files(old.node(), authorities)._replace(mutual=True)
+    ca_bundle = tmp_path / "ca.crt"
+    ca_bundle.write_bytes(old.ca.read_bytes())
+    named = files(old.node(), ca_bundle)._replace(mutual=True)
     found = Certificates(named, [("h2",)])
     assert caplog.messages == []
     context = found.context(0)
     new.node()
     await found.reload()
     assert (found.context(0) is context, found.failures) == (True, 1)
-    told = f"is not signed by a CA in TLS_CLIENT_CA_FILE {authorities}"
-    assert told in caplog.messages[0]
+    message = f"is not signed by a CA in TLS_CLIENT_CA_FILE {ca_bundle}"
+    assert message in caplog.messages[0]
 
     caplog.clear()
-    authorities.write_bytes(old.ca.read_bytes() + new.ca.read_bytes())
+    ca_bundle.write_bytes(old.ca.read_bytes() + new.ca.read_bytes())
     await found.reload()
     assert found.context(0) is not context
-    authorities.write_bytes(new.ca.read_bytes())
+    ca_bundle.write_bytes(new.ca.read_bytes())
     await found.reload()
     assert (found.failures, caplog.messages) == (1, [])
 
@@ -297,7 +299,7 @@ def test_an_intermediate_ca_must_be_in_the_certificate_file(
     pair = between.node()
     named = files(pair, root.ca)._replace(mutual=True)
     Certificates(named, [("h2",)])
-    assert ["is not signed by a CA" in told for told in caplog.messages] == [True]
+    assert ["is not signed by a CA" in reported for reported in caplog.messages] == [True]
     pair.certificate.write_bytes(pair.certificate.read_bytes() + between.ca.read_bytes())
     caplog.clear()
     Certificates(named, [("h2",)])
@@ -322,7 +324,7 @@ async def test_a_certificate_from_another_ca_only_causes_a_warning(
     """The peers' CA files decide then, and this node cannot see them."""
     own, others = Authority(tmp_path, "own"), Authority(tmp_path, "others")
     found = Certificates(files(own.node(), others.ca)._replace(mutual=True), [("h2",)])
-    assert ["is not signed by a CA" in told for told in caplog.messages] == [True]
+    assert ["is not signed by a CA" in reported for reported in caplog.messages] == [True]
     context = found.context(0)
     own.node()
     await found.reload()
@@ -333,11 +335,11 @@ async def test_a_ca_can_be_removed_although_it_signed_the_own_certificate(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     old, new = Authority(tmp_path, "old"), Authority(tmp_path, "new")
-    authorities = tmp_path / "ca.crt"
-    authorities.write_bytes(old.ca.read_bytes() + new.ca.read_bytes())
-    found = Certificates(files(old.node(), authorities)._replace(mutual=True), [("h2",)])
+    ca_bundle = tmp_path / "ca.crt"
+    ca_bundle.write_bytes(old.ca.read_bytes() + new.ca.read_bytes())
+    found = Certificates(files(old.node(), ca_bundle)._replace(mutual=True), [("h2",)])
     context = found.context(0)
-    authorities.write_bytes(new.ca.read_bytes())
+    ca_bundle.write_bytes(new.ca.read_bytes())
     await found.reload()
     assert (found.context(0) is context, found.failures) == (False, 0)
-    assert ["is not signed by a CA" in told for told in caplog.messages] == [True]
+    assert ["is not signed by a CA" in reported for reported in caplog.messages] == [True]

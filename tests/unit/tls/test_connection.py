@@ -98,8 +98,8 @@ async def listening(
     made: list[Echo] = []
     counted: list[bool] = []
     loop = asyncio.get_running_loop()
-    refusal = None if takes_plain else REFUSAL
-    rules = Rules(lambda: certificates.context(0), refusal, counted.append, close_on_expiry=True)
+    rejection = None if takes_plain else REFUSAL
+    rules = Rules(lambda: certificates.context(0), rejection, counted.append, close_on_expiry=True)
     gate = Gate(rules, Handshakes(loop.call_later, perf_counter), free, date=date)
     server = await loop.create_server(lambda: gate.before(lambda: Echo(made)), "127.0.0.1", 0)
     try:
@@ -227,11 +227,11 @@ async def test_a_node_that_dials_checks_the_name(authority: Authority) -> None:
 
 
 async def test_dialling_a_plain_text_server_raises_an_ssl_error(authority: Authority) -> None:
-    def answer(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    def respond(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
         writer.close()
 
-    server = await asyncio.start_server(answer, "127.0.0.1", 0)
+    server = await asyncio.start_server(respond, "127.0.0.1", 0)
     number = server.sockets[0].getsockname()[1]
     context = trusting(authority)
     with pytest.raises(ssl.SSLError, match="WRONG_VERSION_NUMBER"):

@@ -65,11 +65,11 @@ async def test_all_addresses_of_a_name_are_tried(names: Names) -> None:
 
 
 async def test_an_abandoned_lookup_failure_is_not_logged(names: Names) -> None:
-    told: list[dict[str, Any]] = []
-    asyncio.get_running_loop().set_exception_handler(lambda _, context: told.append(context))
+    reported: list[dict[str, Any]] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: reported.append(context))
     await _give_up_before_it_fails(names)
     gc.collect()
-    assert not told
+    assert not reported
 
 
 async def _give_up_before_it_fails(names: Names) -> None:

@@ -118,9 +118,9 @@ def test_a_rejection_carries_its_reason(one: Party, hello: Hello) -> None:
     assert reply.reason == rejection.text
     assert reply.refusal == "other-cluster"
     assert one.handshake.reply(None).accepted
-    told = Party(TWO, cluster_id="cluster-b").handshake.check_reply(ONE, reply)
-    assert told is not None
-    assert told.text == f"peer {ONE} refuses this node: {rejection.text}"
+    reported = Party(TWO, cluster_id="cluster-b").handshake.check_reply(ONE, reply)
+    assert reported is not None
+    assert reported.text == f"peer {ONE} refuses this node: {rejection.text}"
 
 
 def test_an_unknown_rejection_kind_still_rejects(one: Party) -> None:
@@ -244,8 +244,8 @@ def test_a_node_left_out_of_a_restore_must_be_removed_first() -> None:
     rejection = three.handshake.check_reply(ONE, one.answer(three.hello(ONE)))
     assert rejection is not None
     assert rejection.kind == RejectionKind.OTHER_CLUSTER
-    (told,) = three.own_node.refused
-    for text in (rejection.text, told, three.known.exclusion):
+    (reported,) = three.own_node.refused
+    for text in (rejection.text, reported, three.known.exclusion):
         assert f"run `kvorum member remove {THREE}`, then `kvorum member add {THREE}`" in text
         assert "with the same `--restore-id`" in text
     one.known.set(Index(0xA), (ONE, TWO))

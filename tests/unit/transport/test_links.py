@@ -79,7 +79,7 @@ async def test_a_retired_link_gets_a_bounded_time_to_finish(bench: Bench) -> Non
     await bench.until(f"run {THREE}")
     two, three = bench.made
     two.is_up = three.is_up = True
-    began_s = asyncio.get_running_loop().time()
+    start_s = asyncio.get_running_loop().time()
     bench.links.keep([])
     await asyncio.sleep(0)
     assert bench.log == [f"retire {TWO}", f"retire {THREE}"]
@@ -87,7 +87,7 @@ async def test_a_retired_link_gets_a_bounded_time_to_finish(bench: Bench) -> Non
     three.done_talking.set()
     await bench.until(f"end {THREE}")
     await bench.until(f"end {TWO}")
-    assert asyncio.get_running_loop().time() - began_s >= FAREWELL_S
+    assert asyncio.get_running_loop().time() - start_s >= FAREWELL_S
 
 
 async def test_a_second_link_to_a_member_waits_for_the_end_of_the_first(bench: Bench) -> None:

@@ -186,9 +186,9 @@ def test_a_newcomer_without_peers_learns_its_later_id_from_a_call() -> None:
     assert rejection.kind == RejectionKind.RENAMED
     assert rejection.assigned == later
     assert four.own_node.is_excluded, "before the answer has left"
-    told = one.handshake.check_reply(later, four.handshake.reply(rejection))
-    assert told is not None
-    assert told.kind == RejectionKind.RENAMED
+    reported = one.handshake.check_reply(later, four.handshake.reply(rejection))
+    assert reported is not None
+    assert reported.kind == RejectionKind.RENAMED
     four.handshake.take_id(one.hello(later), rejection)
     assert four.own_node.assigned == [Assignment(later, "cluster-a")]
     assert four.own_node.is_excluded
@@ -250,9 +250,9 @@ def test_a_call_from_another_cluster_is_reported() -> None:
         members=(ONE, lost), index=0x2A, cluster_id="cluster-b", uids={lost: "uid-4"}, voters=[lost]
     )
     assert kind_of(four.check(one.hello(lost))) == RejectionKind.OTHER_CLUSTER
-    (told,) = four.own_node.refused
-    assert f"expects its member {lost} here" in told
-    assert f"OTHER_NODES to members of that cluster ({ONE}, {FOUR})" in told
+    (reported,) = four.own_node.refused
+    assert f"expects its member {lost} here" in reported
+    assert f"OTHER_NODES to members of that cluster ({ONE}, {FOUR})" in reported
     assert not four.known.exclusion, "an address may be used again"
 
 
@@ -678,11 +678,11 @@ def test_transient_rejections_are_not_reported() -> None:
 def test_not_ready_is_reported_if_it_persists() -> None:
     """Certificates prove only an address here, and neither node has a leader."""
     four, one = Party(FOUR_17, FIVE, index=0x17, commit=0x18), member_one()
-    for waited_s, told in ((1.0, 0), (11.0, 1)):
+    for waited_s, reported in ((1.0, 0), (11.0, 1)):
         four.own_node.has_waited_s = waited_s
         rejection = one.handshake.check_unverified_caller(four.hello(ONE), streaming_as=None)
         four.handshake.check_reply(ONE, one.handshake.reply(rejection))
-        assert len(four.own_node.refused) == told
+        assert len(four.own_node.refused) == reported
     assert "its OTHER_NODES" in four.own_node.refused[0]
 
 

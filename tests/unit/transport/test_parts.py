@@ -132,12 +132,12 @@ def ack() -> AppendResponse:
 async def test_a_call_gets_only_its_own_kind_of_response() -> None:
     calls = UnaryCalls(calls_max=8)
     real, pre, append = vote_request(), vote_request(pre=True), append_request()
-    answers = {id(each): calls.expect(each) for each in (real, pre, append)}
+    responses = {id(each): calls.expect(each) for each in (real, pre, append)}
     assert not calls.resolve(vote(to=THREE))
     assert calls.resolve(vote(pre=True))
     assert calls.resolve(ack())
     assert not calls.resolve(append)
-    first = answers[id(real)]
+    first = responses[id(real)]
     assert first is not None
     assert not first.done()
     assert calls.resolve(vote())
@@ -159,10 +159,10 @@ async def test_calls_complete_oldest_first_and_once() -> None:
 async def test_waiting_calls_are_bounded_and_forgotten() -> None:
     calls = UnaryCalls(calls_max=1)
     request = vote_request()
-    answer = calls.expect(request)
-    assert answer is not None
+    response = calls.expect(request)
+    assert response is not None
     assert calls.expect(request) is None
-    calls.forget(answer)
+    calls.forget(response)
     assert not calls.waiting
     assert not calls.resolve(vote())
     assert calls.expect(request) is not None

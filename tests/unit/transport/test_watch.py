@@ -54,24 +54,24 @@ def test_all_record_fields_are_encoded() -> None:
 )
 def test_large_changes_are_split_between_events(sizes: list[int], parts: list[int]) -> None:
     events = tuple(Event(7, b"%d" % at, record(b"x" * size), None) for at, size in enumerate(sizes))
-    told = [decoded(raw) for raw in encode_change(Change(7, events), previous=False)]
-    assert [len(part.events) for part in told] == parts
-    assert [part.continued for part in told] == [True] * (len(parts) - 1) + [False]
+    reported = [decoded(raw) for raw in encode_change(Change(7, events), previous=False)]
+    assert [len(part.events) for part in reported] == parts
+    assert [part.continued for part in reported] == [True] * (len(parts) - 1) + [False]
 
 
 class TestChangeEncoder:
     def test_encodes_once(self) -> None:
-        encoder, told = ChangeEncoder(), change()
-        (first,) = encoder.encode(told, previous=False)
-        (second,) = encoder.encode(told, previous=False)
+        encoder, reported = ChangeEncoder(), change()
+        (first,) = encoder.encode(reported, previous=False)
+        (second,) = encoder.encode(reported, previous=False)
         assert first is second
-        assert [first] == list(encode_change(told, previous=False))
+        assert [first] == list(encode_change(reported, previous=False))
 
     def test_with_and_without_previous_values(self) -> None:
-        encoder, told = ChangeEncoder(), change()
-        plain, full = (encoder.encode(told, previous=each) for each in (False, True))
-        assert list(plain) == list(encode_change(told, previous=False))
-        assert list(full) == list(encode_change(told, previous=True))
+        encoder, reported = ChangeEncoder(), change()
+        plain, full = (encoder.encode(reported, previous=each) for each in (False, True))
+        assert list(plain) == list(encode_change(reported, previous=False))
+        assert list(full) == list(encode_change(reported, previous=True))
 
     def test_encodes_a_large_change_lazily(self, monkeypatch: pytest.MonkeyPatch) -> None:
         made = 0

@@ -94,8 +94,8 @@ def check_alone(podman: Podman, image: str) -> Iterator[str]:
         podman.remove([name])
         podman("volume", "rm", "--force", volume)
     yield "alone (OTHER_NODES=): serves, and again from its volume in a new container"
-    refusal = podman.refused("run", "--rm", "--network=none", *hardening(), image)
-    assert "For a single node: OTHER_NODES=" in refusal, refusal
+    rejection = podman.refused("run", "--rm", "--network=none", *hardening(), image)
+    assert "For a single node: OTHER_NODES=" in rejection, rejection
     yield "without any setting: refuses, and says how to run one node"
 
 

@@ -18,8 +18,8 @@ def run(command: Sequence[str], *, env: Mapping[str, str] | None = None) -> str:
     environ = {**os.environ, **(env or {})}
     done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
     if done.returncode != 0:
-        said = (done.stdout + done.stderr)[-4000:]
-        raise AssertionError(f"{' '.join(command)} exits with {done.returncode}:\n{said}")
+        output = (done.stdout + done.stderr)[-4000:]
+        raise AssertionError(f"{' '.join(command)} exits with {done.returncode}:\n{output}")
     return done.stdout.strip()
 
 

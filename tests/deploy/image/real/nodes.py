@@ -86,15 +86,15 @@ class Nodes:
 
     def wait_ready(self, *nodes: int) -> None:
         def is_ready(node: int) -> bool:
-            answer = self.get(node, "/readyz")
-            return answer is not None and answer.status_code == 200
+            response = self.get(node, "/readyz")
+            return response is not None and response.status_code == 200
 
         for node in nodes:
             eventually(f"node {node} is ready", partial(is_ready, node))
 
     def leader(self) -> int:
-        answer = next(filter(None, (self.get(node, "/cluster/info") for node in NODES)))
-        return int(str(answer.json()["leaderId"]).removeprefix("node-"))
+        response = next(filter(None, (self.get(node, "/cluster/info") for node in NODES)))
+        return int(str(response.json()["leaderId"]).removeprefix("node-"))
 
     def log(self, node: int) -> str:
         return said(["podman", "logs", self.name(node)], env=self._podman.environ)

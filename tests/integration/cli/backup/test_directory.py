@@ -21,16 +21,16 @@ def old(place: Path, *names: str) -> list[Path]:
 def test_a_backup_is_a_private_valid_file_with_the_standard_name(
     kvorum: CommandLine, place: Path
 ) -> None:
-    told = kvorum("backup", str(place), "-o", "json").json
+    result = kvorum("backup", str(place), "-o", "json").json
     (file,) = place.iterdir()
     assert SHAPE.fullmatch(file.name)
-    assert (told["name"], told["location"]) == (file.name, str(file))
-    assert file.name.endswith(f"-r{told['revision']}.snapshot")
-    assert told["sizeBytes"] == file.stat().st_size
+    assert (result["name"], result["location"]) == (file.name, str(file))
+    assert file.name.endswith(f"-r{result['revision']}.snapshot")
+    assert result["sizeBytes"] == file.stat().st_size
     assert file.stat().st_mode & 0o777 == 0o600
-    assert (told["readBack"], told["warnings"], told["removed"]) == (True, [], [])
+    assert (result["readBack"], result["warnings"], result["removed"]) == (True, [], [])
     looked = kvorum("snapshot", "status", str(file), "-o", "json").json
-    assert (looked["revision"], looked["keys"]) == (told["revision"], told["keys"])
+    assert (looked["revision"], looked["keys"]) == (result["revision"], result["keys"])
 
 
 def test_text_output_is_a_summary_and_raw_output_the_path(kvorum: CommandLine, place: Path) -> None:
@@ -46,13 +46,13 @@ def test_text_output_is_a_summary_and_raw_output_the_path(kvorum: CommandLine, p
 
 def test_a_backup_is_recorded_for_metrics(kvorum: CommandLine, place: Path) -> None:
     before_s = int(time.time())
-    told = kvorum("backup", str(place), "-o", "json").json
+    result = kvorum("backup", str(place), "-o", "json").json
     record = json.loads(kvorum("get", "_backups/last").out)
     assert record == {
         "time": record["time"],
-        "revision": told["revision"],
-        "bytes": told["sizeBytes"],
-        "name": told["name"],
+        "revision": result["revision"],
+        "bytes": result["sizeBytes"],
+        "name": result["name"],
     }
     assert before_s <= record["time"] <= time.time()
 
@@ -74,18 +74,18 @@ def test_the_newest_are_kept_and_nothing_else_is_touched(kvorum: CommandLine, pl
         "kvorum-20201301T000000Z-r1.snapshot",
         "kvorum.snapshot",
     )
-    told = kvorum("backup", str(place), "--keep", "3", "-o", "json").json
+    result = kvorum("backup", str(place), "--keep", "3", "-o", "json").json
     assert [path for path in gone if path.exists()] == []
     assert [path for path in stays if not path.exists()] == []
-    assert told["removed"] == [gone[0].name, gone[1].name]
-    assert told["kept"] == 3
+    assert result["removed"] == [gone[0].name, gone[1].name]
+    assert result["kept"] == 3
 
 
 def test_all_backups_are_kept_without_the_keep_option(kvorum: CommandLine, place: Path) -> None:
     (former,) = old(place, "kvorum-20200101T000000Z-r1.snapshot")
-    told = kvorum("backup", str(place), "-o", "json").json
+    result = kvorum("backup", str(place), "-o", "json").json
     assert former.exists()
-    assert told["kept"] is None
+    assert result["kept"] is None
 
 
 def test_a_failure_to_remove_an_old_backup_is_a_warning(kvorum: CommandLine, place: Path) -> None:

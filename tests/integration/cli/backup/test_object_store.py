@@ -20,23 +20,23 @@ TOKEN = "a-token-of-kubernetes"
 
 
 def test_a_backup_is_uploaded_and_loads(kvorum: CommandLine, bucket: TestBucket) -> None:
-    told = kvorum("backup", f"{bucket.url}/nightly/", "-o", "json").json
+    result = kvorum("backup", f"{bucket.url}/nightly/", "-o", "json").json
     (name,) = bucket.names()
-    assert name == f"nightly/{told['name']}"
-    assert told["location"] == f"{bucket.url}/{name}"
+    assert name == f"nightly/{result['name']}"
+    assert result["location"] == f"{bucket.url}/{name}"
     content = bucket.content(name)
-    assert told["sizeBytes"] == len(content)
-    assert told["sha256"] == hashlib.sha256(content).hexdigest()
-    looked = kvorum("snapshot", "status", told["location"], "-o", "json").json
-    assert (looked["file"], looked["revision"]) == (told["location"], told["revision"])
-    assert json.loads(kvorum("get", "_backups/last").out)["name"] == told["name"]
+    assert result["sizeBytes"] == len(content)
+    assert result["sha256"] == hashlib.sha256(content).hexdigest()
+    looked = kvorum("snapshot", "status", result["location"], "-o", "json").json
+    assert (looked["file"], looked["revision"]) == (result["location"], result["revision"])
+    assert json.loads(kvorum("get", "_backups/last").out)["name"] == result["name"]
 
 
 @pytest.mark.usefixtures("small_parts")
 def test_a_large_one_goes_up_in_parts(large: CommandLine, bucket: TestBucket) -> None:
-    told = large("backup", bucket.url, "-o", "json").json
+    result = large("backup", bucket.url, "-o", "json").json
     (name,) = bucket.names()
-    assert told["sizeBytes"] == len(bucket.content(name)) > 2 * (5 << 20)
+    assert result["sizeBytes"] == len(bucket.content(name)) > 2 * (5 << 20)
     assert any("partNumber=3" in request for request in bucket.server.seen)
     assert bucket.unfinished_uploads() == []
 
@@ -65,10 +65,10 @@ def test_with_kms_encryption_there_is_no_checksum(kvorum: CommandLine, bucket: T
 def test_retention(kvorum: CommandLine, bucket: TestBucket) -> None:
     for name in ("kvorum-20200101T000000Z-r1.snapshot", "kvorum-x.snapshot", "a/kvorum-1"):
         bucket.put(f"deep/{name}")
-    told = kvorum("backup", f"{bucket.url}/deep", "--keep", "1", "-o", "json").json
-    assert told["removed"] == ["kvorum-20200101T000000Z-r1.snapshot"]
+    result = kvorum("backup", f"{bucket.url}/deep", "--keep", "1", "-o", "json").json
+    assert result["removed"] == ["kvorum-20200101T000000Z-r1.snapshot"]
     assert bucket.names() == sorted(
-        ["deep/a/kvorum-1", "deep/kvorum-x.snapshot", f"deep/{told['name']}"]
+        ["deep/a/kvorum-1", "deep/kvorum-x.snapshot", f"deep/{result['name']}"]
     )
 
 
@@ -305,10 +305,10 @@ def test_an_endpoint_that_is_no_object_store_is_reported(
 def test_a_node_is_restored_from_the_store(
     kvorum: CommandLine, bucket: TestBucket, tmp_path: Path
 ) -> None:
-    told = kvorum("backup", bucket.url, "-o", "json").json
-    restore = ("snapshot", "restore", told["location"], "--data-dir", f"{tmp_path}/new")
+    result = kvorum("backup", bucket.url, "-o", "json").json
+    restore = ("snapshot", "restore", result["location"], "--data-dir", f"{tmp_path}/new")
     restored = kvorum(*restore, "-o", "json").json
-    assert (restored["keys"], restored["formerRevision"]) == (told["keys"], told["revision"])
+    assert (restored["keys"], restored["formerRevision"]) == (result["keys"], result["revision"])
     assert (tmp_path / "new" / "identity.json").exists()
     others = (
         "--self-id",
@@ -321,7 +321,7 @@ def test_a_node_is_restored_from_the_store(
         f"{tmp_path}/other",
     )
     shown = kvorum(*restore[:3], *others).out
-    assert f"kvorum snapshot restore {told['location']} --restore-id" in shown
+    assert f"kvorum snapshot restore {result['location']} --restore-id" in shown
 
 
 def test_a_missing_or_empty_object_is_reported(kvorum: CommandLine, bucket: TestBucket) -> None:
@@ -335,8 +335,8 @@ def test_a_missing_or_empty_object_is_reported(kvorum: CommandLine, bucket: Test
 def test_a_damaged_object_fails_without_a_traceback(
     kvorum: CommandLine, bucket: TestBucket
 ) -> None:
-    told = kvorum("backup", bucket.url, "-o", "json").json
-    bucket.server.faults = [Fault("GET", told["name"], change=lambda body: body[:-20])]
+    result = kvorum("backup", bucket.url, "-o", "json").json
+    bucket.server.faults = [Fault("GET", result["name"], change=lambda body: body[:-20])]
     for command in (("status",), ("restore", "--data-dir", "/nowhere/at/all")):
-        ran = kvorum("snapshot", command[0], told["location"], *command[1:], code=1)
+        ran = kvorum("snapshot", command[0], result["location"], *command[1:], code=1)
         assert "Traceback" not in ran.err

@@ -52,8 +52,8 @@ class TestLock:
         with kvorum.started("lock", name, *python(SAY_ENVIRONMENT)) as lock:
             code, out, err = ended(lock)
         assert (code, err) == (0, "")
-        told, token, lease = out.split()
-        assert (told, int(token) > 0, bool(lease)) == (name, True, True)
+        reported, token, lease = out.split()
+        assert (reported, int(token) > 0, bool(lease)) == (name, True, True)
         assert holder_of(kvorum, "locks", name) is None
 
     def test_exits_as_the_command(self, kvorum: CommandLine, name: str) -> None:
@@ -98,10 +98,10 @@ class TestLock:
         self, kvorum: CommandLine, name: str, number: signal.Signals, code: int
     ) -> None:
         with kvorum.started("lock", name, "-o", "json") as lock:
-            told = json.loads(line_of(lock))
-            assert (told["name"], told["lease"]) == (name, holder_of(kvorum, "locks", name))
+            result = json.loads(line_of(lock))
+            assert (result["name"], result["lease"]) == (name, holder_of(kvorum, "locks", name))
             taken = kvorum("lock", name, "--no-wait", *python(""), code=4)
-            assert told["lease"] in taken.err
+            assert result["lease"] in taken.err
             waited = kvorum("lock", name, "--wait", "100ms", *python(""), code=4)
             assert "is still held" in waited.err
             lock.send_signal(number)
@@ -115,8 +115,12 @@ class TestLock:
             shown = kvorum("lock", name, "--show").out
             who = f"{platform.node()}:{process.pid}"
             assert shown == f'held by lease {held["lease"]} with token {held["token"]} ("{who}")\n'
-            told = kvorum("lock", name, "--show", "-o", "json").json
-            assert told["holder"] == {"lease": held["lease"], "token": held["token"], "value": who}
+            result = kvorum("lock", name, "--show", "-o", "json").json
+            assert result["holder"] == {
+                "lease": held["lease"],
+                "token": held["token"],
+                "value": who,
+            }
         assert (
             "cannot be combined with a COMMAND"
             in kvorum("lock", name, "--show", "--", "true", code=2).err
@@ -200,13 +204,13 @@ class TestElection:
         nobody = kvorum("elect", name, "--leader", code=3)
         assert nobody.err == f"kvorum: election {name} has no leader\n"
         with kvorum.started("elect", name, '{"at": "here"}', "-o", "json") as leader:
-            told = json.loads(line_of(leader))
-            assert (told["name"], told["value"]) == (name, {"at": "here"})
+            result = json.loads(line_of(leader))
+            assert (result["name"], result["value"]) == (name, {"at": "here"})
             assert kvorum("elect", name, "--leader").out == (
-                f'{{"at":"here"}} leads with token {told["token"]}\n'
+                f'{{"at":"here"}} leads with token {result["token"]}\n'
             )
             shown = kvorum("elect", name, "--leader", "-o", "json").json["leader"]
-            assert (shown["lease"], shown["token"]) == (told["lease"], told["token"])
+            assert (shown["lease"], shown["token"]) == (result["lease"], result["token"])
             leader.send_signal(signal.SIGINT)
             assert ended(leader) == (130, "", "")
         kvorum("elect", name, "--leader", code=3)
@@ -222,8 +226,8 @@ class TestElection:
             assert json.loads(line_of(observer)) == {"leader": None}
             with kvorum.started("elect", name, "me", "-o", "raw") as leader:
                 token = int(line_of(leader))
-                told = json.loads(line_of(observer))["leader"]
-                assert (told["value"], told["token"]) == ("me", token)
+                result = json.loads(line_of(observer))["leader"]
+                assert (result["value"], result["token"]) == ("me", token)
                 leader.send_signal(signal.SIGTERM)
                 assert ended(leader)[0] == 143
             assert json.loads(line_of(observer)) == {"leader": None}

@@ -200,8 +200,8 @@ class TestImport:
         ran = kvorum("import", "-", "--prefix", own, stdin=text.encode(), code=1)
         assert keys(kvorum, own) == {"a": 1, "b": 2, "c": 3}
         assert ran.out == "imported 3 keys from -; 3 failed\n"
-        told = {line.split()[2]: line for line in ran.err.splitlines()}
-        assert sorted(told) == ["2:", "3:", "5:"]
+        reported = {line.split()[2]: line for line in ran.err.splitlines()}
+        assert sorted(reported) == ["2:", "3:", "5:"]
         assert max(map(len, ran.err.splitlines())) < 300
         as_json = kvorum("import", "-", "--prefix", own, "-o", "json", stdin=text.encode(), code=1)
         assert sorted(failure["line"] for failure in as_json.json["failures"]) == [2, 3, 5]
@@ -221,8 +221,8 @@ class TestImport:
     ) -> None:
         """The input comes from `curl $NODE/keys`, piped or in a file without an extension."""
         items = [{"key": "a", "value": 1}]
-        answer = {"isLeader": True, "leaderId": "Node-1", "items": items}
-        text = json.dumps(answer, indent=indent).encode()
+        response = {"isLeader": True, "leaderId": "Node-1", "items": items}
+        text = json.dumps(response, indent=indent).encode()
         path = tmp_path / "answer"
         path.write_bytes(text)
         for name in ("-", str(path)):
@@ -288,9 +288,9 @@ class TestInterruptedImport:
             process.send_signal(signal.SIGINT)
             code, out, err = ended(process)
         assert (code, out) == (130, "")
-        told = err.splitlines()[-1]
-        assert told.startswith("kvorum: stopped; the same command continues after the first ")
-        return int(told.split()[-2])
+        reported = err.splitlines()[-1]
+        assert reported.startswith("kvorum: stopped; the same command continues after the first ")
+        return int(reported.split()[-2])
 
     def test_resumes_at_the_saved_position(self, kvorum: CommandLine, own: str, path: Path) -> None:
         done = self.interrupted(kvorum, own, path)
@@ -546,9 +546,9 @@ def test_files_leave_out_what_is_not_utf8(tmp_path: Path) -> None:
         assert [item["key"] for item in ran.json_lines] == ["k/a"]
         assert "kvorum: k/\\x90: the key is not UTF-8\n" in ran.err
         assert ran.err.endswith("; 1 skipped (not UTF-8)\n")
-        told = kvorum("export", str(tmp_path / "a"), "--prefix", "k/", "-o", "json", code=1)
-        assert (told.json["exported"], told.json["leftOut"]) == (1, 1)
-        assert json.loads(told.err) == {"key": "k/\\x90", "error": "the key is not UTF-8"}
+        reported = kvorum("export", str(tmp_path / "a"), "--prefix", "k/", "-o", "json", code=1)
+        assert (reported.json["exported"], reported.json["leftOut"]) == (1, 1)
+        assert json.loads(reported.err) == {"key": "k/\\x90", "error": "the key is not UTF-8"}
         printed = kvorum("ls", "k/", "-o", "json").out.encode()
         ran = kvorum("import", "-", "--prefix", "copy/", stdin=printed, code=1)
         assert "the key is not UTF-8" in ran.err

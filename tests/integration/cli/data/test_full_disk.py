@@ -44,9 +44,9 @@ def large(kvorum: CommandLine, own: str) -> str:
 
 
 def on_small_disk(kvorum: CommandLine, place: Path, line: str) -> Left:
-    told = place.with_name("left")
+    reported = place.with_name("left")
     script = f"{SMALL}{line}{LISTED}"
-    environ = {"PLACE": str(place), "TOLD": str(told), "PYTHON": sys.executable}
+    environ = {"PLACE": str(place), "TOLD": str(reported), "PYTHON": sys.executable}
     ran = subprocess.run(
         ["unshare", "--mount", "bash", "-O", "dotglob", "-O", "nullglob", "-c", script],
         env={**os.environ, **kvorum.environ, **environ},
@@ -55,7 +55,7 @@ def on_small_disk(kvorum: CommandLine, place: Path, line: str) -> Left:
         timeout=TIMEOUT_S,
         check=False,
     )
-    files = (row.rsplit(" ", 1) for row in told.read_text().splitlines())
+    files = (row.rsplit(" ", 1) for row in reported.read_text().splitlines())
     return Left(ran.returncode, ran.stdout, ran.stderr, {name: int(size) for name, size in files})
 
 

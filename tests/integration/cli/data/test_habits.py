@@ -74,8 +74,8 @@ def test_a_value_that_names_a_file(kvorum: CommandLine, own: str, tmp_path: Path
     """Users of ``curl -d @file`` expect the file to be read."""
     file = tmp_path / "value"
     file.write_text("1")
-    said = kvorum("put", own, f"@{file}").err
-    assert f"--file {file} to store the file" in said
+    output = kvorum("put", own, f"@{file}").err
+    assert f"--file {file} to store the file" in output
     for words in ([f"@{file}", "--string"], [f"@{file}x"], ["@"], ["@" + "x" * 5000]):
         assert kvorum("put", own, *words).err == ""
 

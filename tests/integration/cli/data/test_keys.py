@@ -210,9 +210,9 @@ class TestFolders:
         level = [filled + name for name in ("a", "b", "b/", "c")]
         assert kvorum("ls", filled, "--folders").lines == level
         assert kvorum("ls", filled, "--folders", "--limit", "3").lines == level[:3]
-        told = kvorum("ls", filled, "--folders", "-o", "json").json_lines
-        assert told[2] == {"prefix": f"{filled}b/", "keys": 2}
-        assert told[3]["key"] == f"{filled}c"
+        reported = kvorum("ls", filled, "--folders", "-o", "json").json_lines
+        assert reported[2] == {"prefix": f"{filled}b/", "keys": 2}
+        assert reported[3]["key"] == f"{filled}c"
 
     def test_a_listing_can_span_several_pages(self, kvorum: CommandLine, own: str) -> None:
         names = [f"{own}{number:04}{'/x' * (number % 2)}" for number in range(1500)]
@@ -445,10 +445,10 @@ class TestNobodyThere:
         )
 
     def test_fails_before_the_default_timeout(self, nobody: CommandLine) -> None:
-        begun_s = time.monotonic()
+        start_s = time.monotonic()
         ran = nobody("get", "a", code=5)
         assert ran.err.startswith("kvorum: gave up after ")
-        assert time.monotonic() - begun_s < TIMEOUT_S
+        assert time.monotonic() - start_s < TIMEOUT_S
 
     def test_another_port_of_a_node_is_recognised(self, node: NodeProcess) -> None:
         peers = CommandLine(f"http://{node.environ['SELF_ADDRESS']}")

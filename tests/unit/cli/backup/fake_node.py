@@ -28,13 +28,13 @@ class FakeNode(Struct):
         if path == "/snapshot":
             self._send_backup(request)
         elif path == "/keys" and self.has_leader:
-            said = {"revision": self.present, "items": [], "more": False}
-            _send_json(request, 200, {"isLeader": True, "leaderId": "n", **said})
+            output = {"revision": self.present, "items": [], "more": False}
+            _send_json(request, 200, {"isLeader": True, "leaderId": "n", **output})
         elif request.command == "POST":
             length = int(request.headers["content-length"])
             self.records.append(json.loads(request.rfile.read(length))["value"])
-            said = {"requestId": "r", "revision": self.present + 1}
-            _send_json(request, 200, {"isLeader": True, "leaderId": "n", **said})
+            output = {"requestId": "r", "revision": self.present + 1}
+            _send_json(request, 200, {"isLeader": True, "leaderId": "n", **output})
         else:
             _send_json(request, 503, {"type": "urn:kvorum:no-leader", "detail": "no leader"})
 

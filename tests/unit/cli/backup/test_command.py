@@ -24,10 +24,10 @@ def quick(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_a_backup_is_stored_and_recorded(node: FakeNode, tmp_path: Path) -> None:
-    told = CommandLine(node.url)("backup", str(tmp_path), "-o", "json").json
-    assert [path.name for path in tmp_path.iterdir()] == [told["name"]]
+    result = CommandLine(node.url)("backup", str(tmp_path), "-o", "json").json
+    assert [path.name for path in tmp_path.iterdir()] == [result["name"]]
     assert [{**record, "time": 0} for record in node.records] == [
-        {"time": 0, "revision": 5, "bytes": len(node.backup), "name": told["name"]}
+        {"time": 0, "revision": 5, "bytes": len(node.backup), "name": result["name"]}
     ]
 
 
@@ -113,11 +113,11 @@ def test_backups_of_another_cluster_stay(node: FakeNode, tmp_path: Path) -> None
     others = [tmp_path / f"kvorum-2001010{day}T000000Z-r{day}0.snapshot" for day in (1, 2, 3)]
     for path in others:
         path.touch()
-    told = CommandLine(node.url)("backup", str(tmp_path), "--keep", "1", "-o", "json").json
-    assert (told["removed"], told["kept"]) == ([], 4)
-    (warning,) = told["warnings"]
+    result = CommandLine(node.url)("backup", str(tmp_path), "--keep", "1", "-o", "json").json
+    assert (result["removed"], result["kept"]) == ([], 4)
+    (warning,) = result["warnings"]
     assert (
-        f"{told['name']} has a lower revision than its predecessor {others[-1].name}. "
+        f"{result['name']} has a lower revision than its predecessor {others[-1].name}. "
         "They may come from different clusters or overlapping runs,"
     ) in warning
     assert "a clock was wrong" in warning
@@ -131,7 +131,7 @@ def test_a_proxy_that_leaves_the_length_out(node: FakeNode, tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize(
-    ("words", "told"),
+    ("words", "expected"),
     [
         (["s3://"], "has no valid bucket"),
         (["s3:/bucket"], "neither a directory nor s3://bucket/path"),
@@ -151,10 +151,10 @@ def test_a_proxy_that_leaves_the_length_out(node: FakeNode, tmp_path: Path) -> N
         (["x", "--prefix", ""], "is not a valid prefix"),
     ],
 )
-def test_wrong_usage(words: list[str], told: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_wrong_usage(words: list[str], expected: str, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as caught:
         CommandLine("http://localhost")("backup", *words)  # No request is sent.
     assert caught.value.code == 2
     err = capsys.readouterr().err
-    assert told in err
+    assert expected in err
     assert "secret" not in err

@@ -125,7 +125,7 @@ def test_tls_cannot_be_added_to_an_existing_cluster(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "told"),
+    ("line", "expected"),
     [
         ("3 --env-file 1.env", "either a number of nodes or env files"),
         ("--dir dev", "--dir requires a number of nodes: kvorum dev 3 --dir DIR"),
@@ -133,8 +133,8 @@ def test_tls_cannot_be_added_to_an_existing_cluster(tmp_path: Path) -> None:
         ("--users", "--users requires a number of nodes: kvorum dev 3 --users"),
     ],
 )
-def test_conflicting_options_are_a_usage_error(line: str, told: str) -> None:
-    assert told in CommandLine("")("dev", *line.split(), code=2).err
+def test_conflicting_options_are_a_usage_error(line: str, expected: str) -> None:
+    assert expected in CommandLine("")("dev", *line.split(), code=2).err
 
 
 # --- Node plans ------------------------------------------------------------------------------

@@ -39,9 +39,9 @@ def refused(directory: Directory, monkeypatch: pytest.MonkeyPatch) -> Callable[[
     monkeypatch.chdir(directory.path)
 
     def run(code: int) -> str:
-        told = CommandLine("")("dev", code=code).err
+        message = CommandLine("")("dev", code=code).err
         assert not (directory.path / "data").exists()
-        return told
+        return message
 
     return run
 
@@ -162,9 +162,9 @@ def test_port_in_use_is_named_before_anything_starts(
 
 def test_wrong_setting_is_explained(directory: Directory, refused: Callable[[int], str]) -> None:
     directory.write_env(2, BROADCAST_TIME_MS="soon")
-    told = refused(2)
-    assert "2.env: 1 problem" in told
-    assert "BROADCAST_TIME_MS 'soon' is not a whole number" in told
+    reported = refused(2)
+    assert "2.env: 1 problem" in reported
+    assert "BROADCAST_TIME_MS 'soon' is not a whole number" in reported
 
 
 def test_two_nodes_with_one_id_are_rejected(

@@ -245,8 +245,8 @@ class TestCluster:
             "Everything that was measured is fit.\n"
             "Not measured: Node-2, h:3. List every member in --endpoint."
         )
-        told = cluster_fields(partial, ratings_of(partial))
-        assert (told["level"], told["notMeasured"]) == (Level.FIT, ["Node-2", "h:3"])
+        reported = cluster_fields(partial, ratings_of(partial))
+        assert (reported["level"], reported["notMeasured"]) == (Level.FIT, ["Node-2", "h:3"])
 
     def test_an_endpoint_that_was_not_measured_is_not_called_slow(self) -> None:
         silent = report(silent=("http://h:2: refused",))
@@ -292,11 +292,11 @@ class TestCluster:
 
     def test_json_output(self) -> None:
         slow = report(sync_s=INFINITE)
-        told = json.loads(json_block(cluster_fields(slow, ratings_of(slow))))
-        assert told["level"] == "unfit"
-        assert told["nodes"][0]["syncP99Ms"] is None
-        assert told["steps"][READS_STALE]["p50Ms"] == 1.0
-        assert told["thresholds"][0] == {"what": DISK.what, "fitMs": 10.0, "slowMs": 100.0}
+        result = json.loads(json_block(cluster_fields(slow, ratings_of(slow))))
+        assert result["level"] == "unfit"
+        assert result["nodes"][0]["syncP99Ms"] is None
+        assert result["steps"][READS_STALE]["p50Ms"] == 1.0
+        assert result["thresholds"][0] == {"what": DISK.what, "fitMs": 10.0, "slowMs": 100.0}
 
 
 class TestCommand:
@@ -305,9 +305,9 @@ class TestCommand:
     def test_a_real_disk(self, tmp_path: Path) -> None:
         options = ("--disk", str(tmp_path), "--seconds", "100ms", "-o", "json")
         ran = self.kvorum("check", *options, code=None)
-        told = ran.json
-        assert (ran.err, told["directory"]) == ("", str(tmp_path.resolve()))
-        assert told["syncs"]["count"] > 0
+        result = ran.json
+        assert (ran.err, result["directory"]) == ("", str(tmp_path.resolve()))
+        assert result["syncs"]["count"] > 0
         assert list(tmp_path.iterdir()) == []
 
     @pytest.mark.parametrize(

@@ -55,10 +55,14 @@ class TestWell:
         assert len(lines) == 7
 
     def test_json_output(self) -> None:
-        told = fields(Overview.of(three()))
-        assert (told["leaderId"], told["voters"], told["votersWell"]) == ("Node-1", 3, 3)
-        assert told["alarms"] == []
-        nodes = told["nodes"]
+        reported = fields(Overview.of(three()))
+        assert (reported["leaderId"], reported["voters"], reported["votersWell"]) == (
+            "Node-1",
+            3,
+            3,
+        )
+        assert reported["alarms"] == []
+        nodes = reported["nodes"]
         assert isinstance(nodes, list)
         assert nodes[1]["name"] == "Node-2"
         assert nodes[1]["uptimeSeconds"] == 3_600

@@ -47,10 +47,10 @@ def answering(cluster: InterceptedCluster, *answers: httpx.Response) -> None:
     """Respond to keepalives with ``answers`` in order, repeating the last."""
     left: Iterator[httpx.Response] = iter(answers)
 
-    def answer(request: httpx.Request) -> httpx.Response | None:
+    def respond(request: httpx.Request) -> httpx.Response | None:
         return next(left, answers[-1]) if request.url.path.endswith("/keepalive") else None
 
-    cluster.instead = answer
+    cluster.instead = respond
 
 
 @pytest.mark.parametrize("failure", [(REFUSED,), (FAULT,) * 3], ids=["token", "fault"])
@@ -88,12 +88,12 @@ def test_keepalive_retries_through_an_outage_longer_than_the_ttl(
 def test_a_failed_revocation_keeps_the_original_exit_code(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
-    def answer(request: httpx.Request) -> httpx.Response | None:
+    def respond(request: httpx.Request) -> httpx.Response | None:
         if request.method == "DELETE":
             return refusal(403, "permission-denied", "it is not yours")
         return ENDED if waiting.pauses else RENEWED
 
-    cluster.instead = answer
+    cluster.instead = respond
     ran = kvorum(*KEEPALIVE, "--revoke", code=3)
     assert "not revoke the lease, so it will expire after its TTL: it is not yours" in ran.err
 
@@ -101,15 +101,15 @@ def test_a_failed_revocation_keeps_the_original_exit_code(
 # --- lock ------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("answer", [(401, "unauthenticated"), (500, "internal-error")])
+@pytest.mark.parametrize("response", [(401, "unauthenticated"), (500, "internal-error")])
 def test_a_lock_that_cannot_be_released_leaves_the_exit_code_as_it_is(
     kvorum: CommandLine,
     cluster: InterceptedCluster,
     caplog: pytest.LogCaptureFixture,
-    answer: tuple[int, str],
+    response: tuple[int, str],
 ) -> None:
     def refuse(request: httpx.Request) -> httpx.Response | None:
-        return refusal(*answer, "not now") if request.method == "DELETE" else None
+        return refusal(*response, "not now") if request.method == "DELETE" else None
 
     cluster.instead = refuse
     for code in (0, 7):

@@ -161,12 +161,12 @@ def test_a_truncated_log_shows_what_recover_would_keep() -> None:
     run = dumped(fs)
     assert run.code == 1
     (line,) = [line for line in run.out.splitlines() if line.startswith("a node would not")]
-    told = dumped(fs, as_json=True).found("verdict")[0]["recoverable"]
+    reported = dumped(fs, as_json=True).found("verdict")[0]["recoverable"]
     report = force_new_cluster(fs, DATA, cluster_id="c2", uid="u2")
     assert line.endswith(
         f"`kvorum recover` would keep the log up to entry {report.last.index} of term 1"
     )
-    assert told == {"term": 1, "index": report.last.index}
+    assert reported == {"term": 1, "index": report.last.index}
 
 
 def test_snapshots_are_listed_and_verified() -> None:

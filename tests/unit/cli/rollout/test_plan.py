@@ -304,8 +304,8 @@ def test_read_replicas_only_leave() -> None:
 def test_read_replicas_are_not_reported_as_foreign_members() -> None:
     readers = Ordinals.of("read-{}:8001")
     reader = a_learner(9, id="read-0:8001", address="read-0:8001")
-    stranger = a_learner(8, id="vm:8001", address="vm:8001")
-    view = replace(a_view(3, *voters(0, 1, 2), reader, stranger), beside=readers)
+    outsider = a_learner(8, id="vm:8001", address="vm:8001")
+    view = replace(a_view(3, *voters(0, 1, 2), reader, outsider), beside=readers)
     assert [note.split()[0] for note in remarks(view, removes=True)] == ["vm:8001"]
 
 

@@ -84,11 +84,11 @@ class FakeCluster:
         body = json.loads(call.content or "{}")
         subject = next(iter(body.values()), call.path.rpartition("members/")[2])
         self.asked.append(f"{call.method} {subject.partition('.')[0]}")
-        refusal = self.refusals.pop(0) if self.refusals else None
-        if refusal is None or self.happens:
+        rejection = self.refusals.pop(0) if self.refusals else None
+        if rejection is None or self.happens:
             del self.states[0]
-        if refusal is not None:
-            raise refusal
+        if rejection is not None:
+            raise rejection
         return call.read(Response(200, {}, msgspec.json.encode(self.states[0])))
 
 
@@ -354,8 +354,8 @@ def test_by_the_socket_only_the_leader_can_be_asked(
 
     def handler(request: httpx.Request) -> httpx.Response:
         asked.append(request.url.host)
-        told = {"clusterId": "c", "index": 1, "isJoint": False, "members": MEMBERS}
-        return httpx.Response(200, json={**told, "isLeader": leads, "leaderId": "m2"})
+        values = {"clusterId": "c", "index": 1, "isJoint": False, "members": MEMBERS}
+        return httpx.Response(200, json={**values, "isLeader": leads, "leaderId": "m2"})
 
     def client(endpoints: str, **options: object) -> Client:
         return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]

@@ -141,10 +141,10 @@ async def test_closing_the_client_during_acquire_releases_the_lock(cluster: Fake
     """The node has granted the lock, but the client closes before it gets the response."""
 
     def node(request: httpx.Request) -> httpx.Response:
-        answer = cluster(request)
+        response = cluster(request)
         if request.url.path == "/locks/l" and request.method == "POST":
             client.close()
-        return answer
+        return response
 
     with make_client("sync", cluster) as other, other.lease(60) as lent:
         client = make_client("sync", node)
@@ -166,14 +166,14 @@ async def test_a_client_closes_without_the_cluster_too(kind: str, cluster: FakeC
 
 
 async def test_a_lock_is_lost_with_its_lease(kind: str, cluster: FakeCluster) -> None:
-    told: list[str] = []
+    reported: list[str] = []
     async with entered(make_client(kind, cluster)) as client:
-        lock = client.lock("l", ttl_s=0.6, on_lost=lambda: told.append("lost"))
+        lock = client.lock("l", ttl_s=0.6, on_lost=lambda: reported.append("lost"))
         async with entered(lock):
             cluster.end(lock.lease_id)
             assert await is_set(lock.lost)
             assert not lock.is_held
-        await until(lambda: told)
+        await until(lambda: reported)
         async with entered(lock):
             assert lock.is_held
             assert not lock.lost.is_set()
@@ -307,7 +307,7 @@ async def test_a_lease_that_was_lost_does_not_come_back(
 ) -> None:
     """A caller that saw the lease as lost has abandoned it and would never revoke it."""
     seen: list[bool] = []
-    told = threading.Event()
+    notified = threading.Event()
 
     def suspend(request: httpx.Request) -> httpx.Response:
         """Simulate a host suspension during a keepalive that lasts until the lease has expired."""
@@ -318,9 +318,9 @@ async def test_a_lease_that_was_lost_does_not_come_back(
         return cluster(request)
 
     async with entered(make_client(kind, suspend)) as client:
-        lease = client.lease(0.6, on_lost=told.set)
+        lease = client.lease(0.6, on_lost=notified.set)
         await settled(lease.grant())
-        assert await is_set(told)
+        assert await is_set(notified)
         assert seen == [True]
         assert lease.lost.is_set()
 

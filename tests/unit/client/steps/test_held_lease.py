@@ -39,29 +39,29 @@ async def test_a_lease_lives_within_its_block(kind: str, cluster: FakeCluster) -
 
 
 async def test_a_lease_that_ends_is_reported_lost_once(kind: str, cluster: FakeCluster) -> None:
-    told: list[str] = []
+    reported: list[str] = []
     async with (
         entered(make_client(kind, cluster)) as client,
-        entered(client.lease(0.6, on_lost=lambda: told.append("lost"))) as lease,
+        entered(client.lease(0.6, on_lost=lambda: reported.append("lost"))) as lease,
     ):
         cluster.end(lease.id)
         assert await is_set(lease.lost)
-        await until(lambda: told)
+        await until(lambda: reported)
         assert lease.remaining_s == 0
-    assert told == ["lost"]
+    assert reported == ["lost"]
 
 
 async def test_on_lost_may_be_a_coroutine(cluster: FakeCluster) -> None:
-    told = asyncio.Event()
+    notified = asyncio.Event()
 
-    async def tell() -> None:
+    async def notify() -> None:
         await asyncio.sleep(0)
-        told.set()
+        notified.set()
 
     client = make_client("async", cluster)
-    async with client, client.lease(0.6, on_lost=tell) as lease:
+    async with client, client.lease(0.6, on_lost=notify) as lease:
         cluster.end(lease.id)
-        await asyncio.wait_for(told.wait(), 20)
+        await asyncio.wait_for(notified.wait(), 20)
 
 
 async def test_on_lost_may_close_the_lease(cluster: FakeCluster) -> None:
@@ -83,53 +83,53 @@ async def test_on_lost_may_close_the_lease(cluster: FakeCluster) -> None:
 async def test_on_lost_is_called_only_for_locks_still_held_under_a_shared_lease(
     kind: str, cluster: FakeCluster
 ) -> None:
-    told: list[str] = []
+    reported: list[str] = []
     async with (
         entered(make_client(kind, cluster)) as client,
         entered(client.lease(0.6)) as lease,
     ):
         for name in ("a", "b"):
-            lock = client.lock(name, lease=lease, on_lost=lambda name=name: told.append(name))
+            lock = client.lock(name, lease=lease, on_lost=lambda name=name: reported.append(name))
             await settled(lock.acquire())
             if name == "a":
                 await settled(lock.release())
         cluster.end(lease.id)
-        await until(lambda: told)
-    assert told == ["b"]
+        await until(lambda: reported)
+    assert reported == ["b"]
 
 
 async def test_a_failing_on_lost_does_not_skip_other_callbacks(
     kind: str, cluster: FakeCluster
 ) -> None:
-    told: list[str] = []
+    reported: list[str] = []
 
     def fail() -> None:
-        told.append("a")
+        reported.append("a")
         raise ValueError("the caller's own fault")
 
     async with (
         entered(make_client(kind, cluster)) as client,
         entered(client.lease(0.6)) as lease,
     ):
-        for name, on_lost in (("a", fail), ("b", lambda: told.append("b"))):
+        for name, on_lost in (("a", fail), ("b", lambda: reported.append("b"))):
             await settled(client.lock(name, lease=lease, on_lost=on_lost).acquire())
         cluster.end(lease.id)
-        await until(lambda: len(told) == 2)
-    assert sorted(told) == ["a", "b"]
+        await until(lambda: len(reported) == 2)
+    assert sorted(reported) == ["a", "b"]
 
 
 async def test_a_loss_is_detected_soon_after_a_suspend(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next renewal is ten seconds away, on a clock that stopped during the suspension."""
-    now, told = leasing._CLOCK, threading.Event()
+    now, reported = leasing._CLOCK, threading.Event()
     async with (
         entered(make_client(kind, cluster)) as client,
-        entered(client.lease(30, on_lost=told.set)) as lease,
+        entered(client.lease(30, on_lost=reported.set)) as lease,
     ):
         await asyncio.sleep(0)  # Let the renewal task start its sleep.
         monkeypatch.setattr(leasing, "_CLOCK", lambda: now() + 60)
-        assert await is_set(told, 5)
+        assert await is_set(reported, 5)
         assert cluster.leases[lease.id] == 0, "it was renewed after its end"
 
 
@@ -149,12 +149,12 @@ async def test_a_lost_lease_names_a_rejection_only_if_that_was_the_last_response
     log = Log(cluster)
     async with entered(make_client(kind, log, timeout_s=0.3)) as client:
         for outage in (False, True):
-            told = threading.Event()
-            async with entered(client.lease(2, on_lost=told.set)) as lease:
+            notified = threading.Event()
+            async with entered(client.lease(2, on_lost=notified.set)) as lease:
                 log.refuses = True
                 await until(lambda lost=lease.lost: lost.refusal)
                 cluster.is_out, log.refuses = outage, not outage
-                assert await is_set(told)
+                assert await is_set(notified)
                 assert (lease.lost.refusal is None) is outage
             cluster.is_out = log.refuses = False
 
@@ -197,15 +197,15 @@ async def test_a_token_that_cannot_be_read_for_a_moment_loses_no_lease(
 async def test_an_exception_in_the_renewal_marks_the_lease_as_lost(
     kind: str, cluster: FakeCluster, caplog: pytest.LogCaptureFixture
 ) -> None:
-    log, told = Log(cluster), threading.Event()
+    log, reported = Log(cluster), threading.Event()
 
     def renew() -> str:
         raise ValueError("the caller's own fault")
 
     async with entered(make_client(kind, log, token="kvt_a", renew_token=renew)) as client:
-        async with entered(client.lease(3, on_lost=told.set)) as lease:
+        async with entered(client.lease(3, on_lost=reported.set)) as lease:
             log.refuses = True
-            assert await is_set(told)
+            assert await is_set(reported)
             assert lease.lost.is_set()
         assert "the caller's own fault" in caplog.text
 
@@ -238,12 +238,12 @@ def whole(**fields: object) -> bytes:
 async def test_a_failed_cleanup_does_not_mask_the_exception_of_the_block(
     kind: str, cluster: FakeCluster, caplog: pytest.LogCaptureFixture, block: str, failure: str
 ) -> None:
-    def answer(request: httpx.Request) -> httpx.Response:
+    def respond(request: httpx.Request) -> httpx.Response:
         if request.method != "DELETE" or failure == "outage":
             return cluster(request)
         return refusal(401, "unauthenticated") if failure == "token" else refusal(500, "internal")
 
-    async with entered(make_client(kind, answer, timeout_s=0.2)) as client:
+    async with entered(make_client(kind, respond, timeout_s=0.2)) as client:
         await settled(client.leases.grant(30, lease_id="mine"))
         held = {
             "lease": lambda: client.lease(30),
@@ -323,12 +323,12 @@ async def test_a_lease_that_waited_for_the_cluster_is_alive(
     now = leasing._CLOCK
 
     def node(request: httpx.Request) -> httpx.Response:
-        answer = cluster(request)
+        response = cluster(request)
         if request.url.path == "/leases" and leasing._CLOCK is now:
             monkeypatch.setattr(leasing, "_CLOCK", lambda: now() + 7)
             if has_ended:
                 cluster.end(lease.id)
-        return answer
+        return response
 
     async with entered(make_client(kind, node)) as client:
         lease = client.lease(5)

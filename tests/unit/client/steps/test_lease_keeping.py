@@ -201,12 +201,12 @@ def test_a_lost_grant_response_is_retried_with_a_new_lease() -> None:
     assert wanted.lease == cluster.granted[-1]
 
 
-@pytest.mark.parametrize("answer", [HELD, Taken("the claim is gone")])
+@pytest.mark.parametrize("response", [HELD, Taken("the claim is gone")])
 def test_a_response_that_arrives_after_the_lease_expired_is_retried(
-    answer: Claim | Exception,
+    response: Claim | Exception,
 ) -> None:
     """Another client may hold the lock by then."""
-    cluster = ScriptedCluster(answer, HELD)
+    cluster = ScriptedCluster(response, HELD)
     cluster.delays = [10.0]
     wanted = plan(cluster)
     assert cluster.run(wanted, None) == HELD
@@ -311,17 +311,17 @@ def asked_by(step: CallStep | Pause) -> Call[Any]:
 
 
 @pytest.mark.parametrize("wait_s", [0.0, 1.0, 20.0])
-@pytest.mark.parametrize("answers", [0, 1])
+@pytest.mark.parametrize("responses", [0, 1])
 @pytest.mark.parametrize("lease", ["", "mine"])
 def test_an_outage_extends_the_wait_by_at_most_five_seconds(
-    wait_s: float, answers: int, lease: str
+    wait_s: float, responses: int, lease: str
 ) -> None:
-    """After ``answers`` responses, the nodes hang for the whole timeout of each call."""
+    """After ``responses`` responses, the nodes hang for the whole timeout of each call."""
     cluster = ScriptedCluster(WAITS)
     wanted = ClaimPlan(Kind.LOCK, "name", ttl_s=60.0, lease=lease, clock=cluster.clock)
     flow = wanted.acquire(None, wait_s)
     step = next(flow)
-    if answers and not lease:
+    if responses and not lease:
         step = flow.send(LeaseInfo("new", 60.0, 60.0))
     with pytest.raises(Unavailable):
         hang(cluster, flow, step)

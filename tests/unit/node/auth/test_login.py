@@ -211,8 +211,8 @@ async def test_one_password_is_hashed_once_however_many_ask() -> None:
     bench = LoginBench()
     for password, recorded in (("secret", "in"), ("wrong", "Unauthenticated")):
         bench.passwords.hashed = 0
-        answers = await asyncio.gather(*(sign_in(bench, password) for _ in range(99)))
-        assert (set(answers), bench.passwords.hashed) == ({recorded}, 1)
+        responses = await asyncio.gather(*(sign_in(bench, password) for _ in range(99)))
+        assert (set(responses), bench.passwords.hashed) == ({recorded}, 1)
 
 
 def test_one_network_cannot_fill_the_hashing_queue() -> None:

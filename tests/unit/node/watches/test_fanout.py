@@ -134,23 +134,23 @@ class TestLargeRevision:
         monkeypatch.setattr(watch_hub, "EVENTS_PER_STEP", 10)
         if from_revision:
             write_many(kit, 100)
-        told = 0
+        reported = 0
 
         async def read(watch: Watch) -> None:
-            nonlocal told
+            nonlocal reported
             (change,) = await watch.next(LONG_S)
             assert len(change.events) == 100
-            told += 1
+            reported += 1
 
         watches = [kit.hub.open(ALL, from_revision=from_revision) for _ in range(20)]
         readers = [asyncio.create_task(read(watch)) for watch in watches]
         await asyncio.sleep(0)
         if not from_revision:
             write_many(kit, 100)
-        while told < 20:
-            before = told
+        while reported < 20:
+            before = reported
             await asyncio.sleep(0)
-            assert told - before <= 1
+            assert reported - before <= 1
         await asyncio.gather(*readers)
 
 

@@ -53,7 +53,7 @@ class TestDelivery:
 
     @pytest.mark.parametrize("from_revision", [None, 1])
     @pytest.mark.parametrize(
-        ("keys", "told"),
+        ("keys", "expected"),
         [
             (single_key(b"ab"), [2]),
             (single_key(b""), []),
@@ -67,14 +67,14 @@ class TestDelivery:
         ],
     )
     async def test_only_changes_of_the_watched_keys(
-        self, kit: HubKit, keys: KeyRange, told: list[int], from_revision: int | None
+        self, kit: HubKit, keys: KeyRange, expected: list[int], from_revision: int | None
     ) -> None:
         watch = kit.hub.open(keys) if from_revision is None else None
         for key in (b"a", b"ab", b"abc", b"b", b"\xff"):
             kit.put(key)
         watch = watch or kit.hub.open(keys, from_revision=from_revision)
-        changes = await watch.next(LONG_S if told else SOON_S)
-        assert revisions(changes) == told
+        changes = await watch.next(LONG_S if expected else SOON_S)
+        assert revisions(changes) == expected
         assert watch.progress == 5
 
     @pytest.mark.parametrize("from_revision", [None, 1])
@@ -200,9 +200,9 @@ class TestWaiting:
             loop.call_later(woken_s, kit.put, b"a")
             assert revisions(await watch.next(LONG_S)) == [1]
             for _ in range(2):
-                began_s = loop.time()
+                start_s = loop.time()
                 assert await watch.next(then_s) == ()
-                assert loop.time() - began_s == pytest.approx(then_s)
+                assert loop.time() - start_s == pytest.approx(then_s)
 
         waits()
 
@@ -310,11 +310,11 @@ class TestReaderOfMany:
         watch = kit.hub.open(ALL)
         for _ in range(TAKE_CHANGES_MAX + 1):
             kit.put(b"a")
-        told: list[int] = []
-        while len(told) <= TAKE_CHANGES_MAX:
+        reported: list[int] = []
+        while len(reported) <= TAKE_CHANGES_MAX:
             await watch.ready()
-            told += revisions(watch.take())
-        assert told == list(range(1, TAKE_CHANGES_MAX + 2))
+            reported += revisions(watch.take())
+        assert reported == list(range(1, TAKE_CHANGES_MAX + 2))
 
     async def test_the_end_wakes_the_reader(self, kit: HubKit) -> None:
         watch = kit.hub.open(ALL)
