@@ -12,10 +12,11 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: compiled-package programs runtime run-tiers types rules
 
 .PHONY: image image-test kind kind-down kubelet dist installs wheels test-compiled soak
+.PHONY: ci check-workflows release release-image site publish github-release
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean explore mutants pods bench
 
 help: ## show this help
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 setup: ## create or update .venv from requirements.lock (other targets do this automatically)
 	@$(PYTHON) tools/bootstrap.py all
@@ -92,6 +93,30 @@ image-test: setup ## build the image on a fresh Debian and test it with three no
 dist: setup ## build kvorum and kvorum-client into dist/, as wheels and sdists
 	@$(BIN)/uv build --quiet --no-build-isolation --python $(BIN)/python --out-dir dist .
 	@$(BIN)/uv build --quiet --no-build-isolation --python $(BIN)/python --out-dir dist client
+
+RELEASE = $(PYTHON) -m tools.release --registry='$(REGISTRY)' --tag='$(RELEASE_TAG)' \
+  --engine='$(ENGINE)' --build='$(BUILD)' --images='$(IMAGES)'
+
+release: setup ## build a release in dist/: packages, chart, image, SBOM, notes and manual (REGISTRY=host/path)
+	@$(RELEASE) build
+
+release-image: ## build only the image's OCI archive in dist/, for this machine's architecture
+	@$(RELEASE) image
+
+site: ## build the manual as a static site in build/site; fails on broken links
+	@$(RELEASE) site
+
+publish: setup ## push the image and the chart in dist/ to REGISTRY=host/path (SIGN=1, PLAIN_HTTP=1)
+	@$(RELEASE) publish $(if $(filter 1,$(SIGN)),--sign) $(if $(filter 1,$(PLAIN_HTTP)),--plain-http)
+
+github-release: ## create the GitHub release of the version's tag from dist/ (needs gh)
+	@$(RELEASE) github
+
+check-workflows: ## check the GitHub workflows with actionlint and zizmor
+	@$(RELEASE) workflows
+
+ci: ## run everything that CI runs, on Debian as root (25 minutes)
+	@.ci/run
 
 # Tests use the compiled package from here. Next to the source, it would shadow the .py files.
 COMPILED := build/compiled

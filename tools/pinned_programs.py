@@ -79,6 +79,13 @@ COREDNS = Package(
     (f"{CONDA_FORGE}/coredns-1.8.4-ha8f183a_0.tar.bz2",),
     "c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e",
 )
+ACTIONLINT = Package(
+    "actionlint",
+    "1.7.12",
+    ("bin/actionlint",),
+    (f"{CONDA_FORGE}/actionlint-1.7.12-h8bc977c_0.conda",),
+    "1fff5ee0d83045ef90104ca83f52b4c44feb4ab2036fc7903fe9733f50721209",
+)
 
 
 def _of_debian(name: str, program: str, sha256: str) -> Package:

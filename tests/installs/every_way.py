@@ -166,20 +166,29 @@ def test_the_client_alone(
     with DevCluster(newest) as endpoint:
         try_client(environment, endpoint)
     for command in ("serve", "dev", "status", "completion bash"):
-        assert environment.refusal(*command.split()).endswith(
-            "see docs/getting-started/install.md there\n"
-        )
+        assert "needs the full kvorum package" in environment.refusal(*command.split())
     environment.pytest(*USE_OF_THE_CLIENT, checkout=checkout, node=newest)
 
 
-def test_both_in_one_environment(dist: Path, tmp_path: Path) -> None:
+@pytest.mark.parametrize("removed", ["kvorum", "kvorum-client"])
+def test_removing_one_package_leaves_the_modules_of_the_other(
+    removed: str, newest: Environment, dist: Path, tmp_path: Path
+) -> None:
     environment = Environment.new(tmp_path)
-    wheel = one(dist, "kvorum-*.whl")
-    environment.uv("install", wheel, one(dist, "kvorum_client-*.whl"))
+    wheels = {
+        "kvorum": one(dist, "kvorum-*.whl"),
+        "kvorum-client": one(dist, "kvorum_client-*.whl"),
+    }
+    environment.uv("install", *wheels.values())
     try_all(environment)
-    environment.pip("uninstall", "--yes", "kvorum-client")
-    environment.pip("install", "--force-reinstall", "--no-deps", wheel)
-    try_all(environment)
+    environment.pip("uninstall", "--yes", removed)
+    del wheels[removed]
+    with DevCluster(newest) as endpoint:
+        code = SYNC.format(endpoint=endpoint)
+        assert run(environment.python, "-c", code, cwd=tmp_path) == "green\n"
+        # Both packages install the `kvorum` launcher, so pip has removed it.
+        environment.pip("install", "--force-reinstall", "--no-deps", *wheels.values())
+        try_client(environment, endpoint)
 
 
 def test_a_client_generated_from_the_document(newest: Environment, tmp_path: Path) -> None:

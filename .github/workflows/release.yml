@@ -1,0 +1,67 @@
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+
+# make reads these variables from the environment.
+env:
+  RELEASE_TAG: ${{ github.ref_name }}
+  SOURCE: ${{ github.server_url }}/${{ github.repository }}
+  REGISTRY: ${{ vars.REGISTRY_HOST }}/${{ github.repository }}
+
+jobs:
+  image:
+    name: Image on ${{ matrix.runner }}
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm] # Compiling under emulation would be too slow.
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: make release-image
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: image-${{ matrix.runner }}
+          path: dist/*.oci.tar
+          if-no-files-found: error
+
+  publish:
+    name: Publish
+    needs: image
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write # to create the release
+      id-token: write # to sign the images without a key
+      packages: write # to push the images and the chart
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: image-*
+          merge-multiple: true
+          path: build/images
+      # This fails if REGISTRY_HOST is not set, so the login never goes to a default registry.
+      - run: make release IMAGES=build/images
+      - uses: sigstore/cosign-installer@6f9f17788090df1f26f669e9d70d6ae9567deba6 # v4.1.2
+      - uses: docker/login-action@dbcb813823bdd20940b903addbd779551569679f # v4.6.0
+        with:
+          registry: ${{ vars.REGISTRY_HOST }}
+          username: ${{ github.actor }}
+          password: ${{ github.token }}
+      - run: make publish SIGN=1
+      - run: make github-release
+        env:
+          GH_TOKEN: ${{ github.token }}

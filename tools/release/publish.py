@@ -1,0 +1,53 @@
+"""Push the image and the chart of a built release to an OCI registry."""
+
+import shutil
+import tempfile
+import uuid
+from collections.abc import Sequence
+from pathlib import Path
+
+from tools.release.build import verify
+from tools.release.chart import package_chart
+from tools.release.common import BIN, ReleaseError, run, say
+from tools.release.image import find_engine, image_archives
+
+
+def publish(dist: Path, version: str, registry: str, *, plain_http: bool, sign: bool) -> None:
+    """Push the image before the chart, so that a published chart always has its image."""
+    verify(dist, version)
+    archives = image_archives(dist, version)
+    if not archives:
+        raise ReleaseError(f"{dist} has no image; run `make release` with a container engine")
+    if sign and shutil.which("cosign") is None:
+        raise ReleaseError("SIGN=1 needs cosign on the PATH")
+    repository = f"{registry}/kvorum"
+    digest = push_images(archives, f"{repository}:{version}", plain_http=plain_http)
+    if sign:
+        run("cosign", "sign", "--yes", "--recursive", f"{repository}@{digest}")
+    with tempfile.TemporaryDirectory() as scratch:
+        # The release may have been built for another registry, or for none.
+        run("tar", "-xzf", dist / f"kvorum-{version}.tgz", "-C", scratch)
+        chart = package_chart(Path(scratch) / "kvorum", Path(scratch), version, repository)
+        options = ["--plain-http"] if plain_http else []
+        run(BIN / "helm", "push", chart, f"oci://{registry}/charts", *options)
+    say(f"published {repository}:{version} ({digest}) and its chart. To install them:")
+    print(f"helm install kvorum oci://{registry}/charts/kvorum --version {version}", *options)
+
+
+def push_images(archives: Sequence[Path], image: str, *, plain_http: bool) -> str:
+    """Push one archive per architecture under a single tag, and return the index's digest."""
+    engine = find_engine(("buildah", "podman"))
+    if engine is None:
+        raise ReleaseError("pushing OCI archives needs buildah or podman; install one of them")
+    index = f"localhost/kvorum-index:{uuid.uuid4().hex}"
+    run(engine, "manifest", "create", index)
+    try:
+        for archive in archives:
+            run(engine, "manifest", "add", index, f"oci-archive:{archive}")
+        with tempfile.TemporaryDirectory() as scratch:
+            digest = Path(scratch) / "digest"
+            options = ("--all", f"--tls-verify={str(not plain_http).lower()}", "--digestfile")
+            run(engine, "manifest", "push", *options, digest, index, f"docker://{image}")
+            return digest.read_text().strip()
+    finally:
+        run(engine, "manifest", "rm", index)
