@@ -68,7 +68,7 @@ class Issuer(Struct, frozen=True):
     token_file: Path | None = None
 
     async def fetch(self) -> KeySet:
-        """Download the keys, or raise ``FetchFailed``. The files are read anew: they rotate."""
+        """Download the keys, or raise ``FetchFailed``. Rereads the files, which rotate."""
         try:
             context, bearer = await asyncio.to_thread(self._read_files)
         except (OSError, ValueError) as error:
@@ -200,17 +200,18 @@ class IssuerKeys:
         try:
             found = await self._fetch()
             self._use(found)
-        except FetchFailed as error:
-            if str(error) != self._failure:
+        except Exception as error:  # noqa: BLE001 - no response or proxy setting may stop the node
+            failure = str(error) if isinstance(error, FetchFailed) else repr(error)
+            if failure != self._failure:
                 _log.warning(
                     "cannot fetch the OIDC issuer's keys, so only known keys are accepted: %s",
-                    error,
-                    extra={"keys": sorted(self.by_id)},
+                    failure,
+                    extra={"keys": sorted(filter(None, self.by_id))},
                 )
-            self._failure = str(error)
+            self._failure = failure
             return
         if self._failure or found != self._saved:
-            extra = {"issuer": found.issuer, "keys": sorted(self.by_id)}
+            extra = {"issuer": found.issuer, "keys": sorted(filter(None, self.by_id))}
             _log.info("fetched the OIDC issuer's keys", extra=extra)
         self._failure = ""
         if found != self._saved:

@@ -340,9 +340,16 @@ class WatchStream:
         try:
             return request, await owner.gate.retry(call, authenticate)
         except (CallFailed, KvorumError) as error:
-            if isinstance(error, CallFailed) and error.status in _TRANSIENT:
+            if isinstance(error, CallFailed) and self._should_resume(error.status):
                 raise CallFailed(Status.UNAVAILABLE, error.text) from error  # the client resumes
             return request, error
+
+    def _should_resume(self, status: Status) -> bool:
+        """Return whether a create request that failed this way can succeed on a new stream.
+
+        A stream with watches had a valid token, which has just expired.
+        """
+        return status in _TRANSIENT or (status is Status.UNAUTHENTICATED and bool(self._watches))
 
     async def _handle(self, request: pb.WatchRequest, caller: _Caller) -> None:
         match request.WhichOneof("request_union"):

@@ -42,6 +42,9 @@ class Cluster:
         run.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(password)}
         return run("auth", "apply", str(file), *options, code=code)
 
+    def metrics(self) -> str:
+        return self.node.request("GET", "/metrics", auth=("root", PASSWORD)).text
+
     def state(self) -> object:
         return self.root.users.list(), self.root.users.roles.list()
 
@@ -176,9 +179,7 @@ def test_a_watch_and_a_lease_survive_rotations_and_a_restart_during_an_outage(
             cluster.issuer.publish(second)
             file.write_text(second.token())
             assert run("whoami", "-o", "raw", "--timeout", "60s").lines == ["shop"]
-            ended = 'reason="forbidden"} 1'
-            metrics = lambda: cluster.node.request("GET", "/metrics", auth=("root", PASSWORD))  # noqa: E731
-            eventually("the old token's watch ends", lambda: ended in metrics().text)
+            eventually("the old token's watch ends", lambda: '"forbidden"} 1' in cluster.metrics())
             cluster.root.put("shop/after", 1)
             eventually("the watch resumes", lambda: "after" in mirror.current)
             shop.leases.keep_alive(lease)

@@ -79,6 +79,22 @@ async def test_streams_end_retryably_at_expiry_and_resume_with_the_next_token() 
 
 
 @in_virtual_time
+async def test_a_watch_added_just_after_the_expiry_is_not_cancelled_for_good() -> None:
+    async with oidc_node() as (node, first):
+        first.left_s = OIDC_CHECK_S / 10
+        create = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"jobs/1"))
+        watch, watching = node.stream("Watch", "ann")
+        watch.request(create)
+        await watch.answered(pb.WatchResponse)
+        await asyncio.sleep(2 * first.left_s)
+        first.left_s = 0
+        watch.request(create)
+        with pytest.raises(CallFailed) as ended:
+            await asyncio.wait_for(watching, OIDC_CHECK_S / 10)
+        assert ended.value.status is Status.UNAVAILABLE
+
+
+@in_virtual_time
 async def test_an_etcd_client_logs_in_with_the_token_as_its_password() -> None:
     async with oidc_node() as (node, _):
         login = pb.AuthenticateRequest(name="ann", password=FIRST)

@@ -209,6 +209,20 @@ async def test_a_damaged_or_unwritable_cache_is_only_logged(
     assert "cannot save the OIDC keys" in caplog.text
 
 
+@in_virtual_time
+async def test_an_unexpected_error_is_a_failed_fetch(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    class BrokenIssuer(FakeIssuer):
+        async def fetch(self) -> KeySet:
+            raise ImportError("no SOCKS support")
+
+    async with running(BrokenIssuer(), tmp_path) as verifier:
+        with pytest.raises(Rejected):
+            await verifier.verify(OLD.token().encode())
+    assert "no SOCKS support" in caplog.text
+
+
 # --- Fetching -------------------------------------------------------------------------------------
 
 
