@@ -4,9 +4,9 @@ from enum import Enum, auto
 
 from msgspec import Struct
 
-from kvorum.testing.linearizability import Answer as Result
 from kvorum.testing.linearizability import Kind, Operation
-from tests.chaos.rest_client import Answer
+from kvorum.testing.linearizability import RestResponse as Result
+from tests.chaos.rest_client import RestResponse
 
 
 class Outcome(Enum):
@@ -84,7 +84,7 @@ def body(kind: Kind, args: tuple[str, ...]) -> dict[str, str] | None:
             return None
 
 
-def outcome_of(answer: Answer) -> Outcome:
+def outcome_of(answer: RestResponse) -> Outcome:
     """Map an HTTP status to the outcome that docs/reference/rest.md specifies."""
     match answer.status:
         case 200:

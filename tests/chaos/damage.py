@@ -93,7 +93,7 @@ def damaged(what: str, files: Callable[[Path], list[Path]], kind: str) -> Step:
             arena.faults[f"{what}: {kind}"] += 1
             KINDS[kind](found, arena.random)
         processes.start([node])
-        if await _refuses(arena, node):
+        if await _exits_on_start(arena, node):
             _explained(arena, node)
             await asyncio.to_thread(shutil.rmtree, data)
             await asyncio.to_thread(shutil.move, backup, data)
@@ -104,7 +104,7 @@ def damaged(what: str, files: Callable[[Path], list[Path]], kind: str) -> Step:
     return step
 
 
-async def _refuses(arena: Arena, node: int) -> bool:
+async def _exits_on_start(arena: Arena, node: int) -> bool:
     """Wait until the node exits or is ready, and return whether it exited."""
     processes = arena.processes
 

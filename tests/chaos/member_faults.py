@@ -9,7 +9,7 @@ from urllib.parse import quote
 from tests.chaos.arena import Arena, Scenario
 from tests.chaos.places import NODES, SPARE
 from tests.chaos.process_faults import no_failed_requests
-from tests.chaos.rest_client import Answer, Broken, NotSent
+from tests.chaos.rest_client import Broken, NotSent, RestResponse
 from tests.chaos.waiting import eventually
 from tests.chaos.workload import Habits
 
@@ -47,7 +47,7 @@ async def change(
     async def changed() -> bool:
         node = next(nodes)
         try:
-            response: Answer | None = await arena.processes.rest.ask(node, method, path, body)
+            response: RestResponse | None = await arena.processes.rest.ask(node, method, path, body)
         except (NotSent, Broken):
             response = None
         assert response is None or response.status < 500 or response.status in {503, 504}, response
@@ -191,7 +191,7 @@ async def killed_while_installing(arena: Arena) -> None:
     for _ in range(3):
         arena.faults["kill -9 while catching up"] += 1
         arena.processes.start([node])
-        await answers_at_all(arena, node)
+        await wait_until_responding(arena, node)
         arena.processes.kill([node])
     arena.processes.start([node])
 
@@ -222,7 +222,7 @@ async def _log_index(arena: Arena, name: str) -> int:
     return int(response.body[name])
 
 
-async def answers_at_all(arena: Arena, node: int) -> None:
+async def wait_until_responding(arena: Arena, node: int) -> None:
     async def responded() -> bool:
         return await arena.processes.info(node) is not None
 

@@ -34,7 +34,7 @@ class Access(Struct, frozen=True):
     authorization: str = ""
 
 
-class Answer(Struct, frozen=True):
+class RestResponse(Struct, frozen=True):
     status: int
     body: Mapping[str, Any]  # Empty if the response is not a JSON object.
     text: str = ""
@@ -62,7 +62,7 @@ class RestClient:
         *,
         request_id: str = "",
         timeout_s: float = 5.0,
-    ) -> Answer:
+    ) -> RestResponse:
         """Send a request. Raises :class:`NotSent`, or :class:`Broken` if it may have arrived."""
         try:
             async with asyncio.timeout(timeout_s):
@@ -104,7 +104,7 @@ class RestClient:
             head.append(f"Idempotency-Key: {request_id}")
         return "\r\n".join([*head, "", ""]).encode() + content
 
-    async def _answer(self, node: int, reader: asyncio.StreamReader) -> Answer:
+    async def _answer(self, node: int, reader: asyncio.StreamReader) -> RestResponse:
         head = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1").split("\r\n")
         fields = dict(line.lower().split(":", 1) for line in head[1:] if line)
         content = await reader.readexactly(int(fields.get("content-length", "0")))
@@ -112,7 +112,7 @@ class RestClient:
             self._drop(node)
         body = json.loads(content) if "json" in fields.get("content-type", "") else {}
         status = int(head[0].split(" ")[1])
-        return Answer(status, body if isinstance(body, dict) else {}, content.decode())
+        return RestResponse(status, body if isinstance(body, dict) else {}, content.decode())
 
     def _drop(self, node: int) -> None:
         connection = self._connections.pop(node, None)

@@ -116,7 +116,7 @@ def lost_write(history: History) -> None:
     calls(history, "request_put")[0].request.success[0].request_put.value = b"never stored"
 
 
-def write_that_nobody_sent(history: History) -> None:
+def write_without_a_request(history: History) -> None:
     history.calls.remove(calls(history, "request_put")[0])
 
 
@@ -206,7 +206,7 @@ def test_the_recorded_history_is_correct(recorded: History) -> None:
         (stale_read, "a stale call"),
         (wrong_count, "wrong response"),
         (lost_write, "not those of its write"),
-        (write_that_nobody_sent, "no request explains"),
+        (write_without_a_request, "no request explains"),
         (two_writes_at_one_revision, "two writes"),
         (ignored_comparison, "not those of its write"),
         (early_expiry, "expired early"),

@@ -42,7 +42,9 @@ def namespaces(not_run: dict[str, str]) -> Iterator[Namespaces]:
         places.close()
 
 
-def heard(places: Namespaces, receiver: int, senders: tuple[int, ...], times: int = 1) -> list[str]:
+def delivered(
+    places: Namespaces, receiver: int, senders: tuple[int, ...], times: int = 1
+) -> list[str]:
     """Send each sender's number ``times`` times to ``receiver``, and return what arrives."""
     address = (places.peers[receiver][0], str(PEER_PORT))
     listening = subprocess.Popen(
@@ -61,17 +63,17 @@ def heard(places: Namespaces, receiver: int, senders: tuple[int, ...], times: in
 
 
 def test_a_blocked_link_drops_packets_in_one_direction_only(namespaces: Namespaces) -> None:
-    assert heard(namespaces, 2, (1, 3)) == ["1", "3"]
+    assert delivered(namespaces, 2, (1, 3)) == ["1", "3"]
     namespaces.block({(1, 2)})
-    assert heard(namespaces, 2, (1, 3)) == ["3"]
-    assert heard(namespaces, 1, (2, 3)) == ["2", "3"]
+    assert delivered(namespaces, 2, (1, 3)) == ["3"]
+    assert delivered(namespaces, 1, (2, 3)) == ["2", "3"]
     namespaces.heal()
-    assert heard(namespaces, 2, (1, 3)) == ["1", "3"]
+    assert delivered(namespaces, 2, (1, 3)) == ["1", "3"]
 
 
 def test_lossy_links_lose_some(namespaces: Namespaces) -> None:
     namespaces.block((), loss_percent=50)
-    assert 0 < len(heard(namespaces, 2, (1,), times=200)) < 200
+    assert 0 < len(delivered(namespaces, 2, (1,), times=200)) < 200
 
 
 def test_an_unplugged_machine_cannot_reach_its_peers(namespaces: Namespaces) -> None:

@@ -16,14 +16,14 @@ from operator import attrgetter
 from kvorum.testing.linearizability import Kind, check
 from tests.chaos.calls import Call, Outcome, outcome_of
 from tests.chaos.places import NODES
-from tests.chaos.rest_client import Answer, Broken, NotSent, RestClient
+from tests.chaos.rest_client import Broken, NotSent, RestClient, RestResponse
 from tests.chaos.waiting import eventually
 from tests.chaos.workload import Workload
 
 MESSAGES = {"success": Outcome.OK, "old value does not match": Outcome.MISMATCH}
 
 
-async def ask_until_answered(
+async def request_with_retries(
     rest: RestClient,
     node: int,
     method: str,
@@ -31,8 +31,8 @@ async def ask_until_answered(
     *,
     body: object = None,
     request_id: str = "",
-) -> Answer:
-    async def responded() -> Answer | None:
+) -> RestResponse:
+    async def responded() -> RestResponse | None:
         try:
             response = await rest.ask(node, method, path, body, request_id=request_id)
         except (NotSent, Broken):
@@ -44,7 +44,7 @@ async def ask_until_answered(
 
 async def barrier(rest: RestClient, name: str) -> int:
     """Write a marker key and return its revision, which separates earlier from later writes."""
-    response = await ask_until_answered(
+    response = await request_with_retries(
         rest,
         NODES[0],
         "PUT",
@@ -82,7 +82,7 @@ async def _resolve(calls: Sequence[Call], rest: RestClient, nodes: Sequence[int]
         if not call.is_write or call.outcome.is_definite:
             continue
         node = nodes[number % len(nodes)]
-        response = await ask_until_answered(rest, node, "GET", f"/command/{call.request_id}")
+        response = await request_with_retries(rest, node, "GET", f"/command/{call.request_id}")
         info = response.body["info"]
         if not info["found"]:
             call.outcome = Outcome.FAILED
@@ -102,7 +102,7 @@ async def _read_everywhere(
     for key in dict.fromkeys(call.key for call in calls):
         for node in nodes:
             read = Call(f"final-{node}", key, Kind.GET, (), "", loop.time())
-            response = await ask_until_answered(rest, node, "GET", f"/key/{key}")
+            response = await request_with_retries(rest, node, "GET", f"/key/{key}")
             read.end, read.outcome = loop.time(), outcome_of(response)
             read.value, read.revision = response.body.get("value"), response.body.get("revision")
             finals.append(read)

@@ -15,7 +15,7 @@ from msgspec import Struct
 from kvorum.testing.linearizability import Kind
 from tests.chaos.calls import METHODS, Call, Outcome, body, outcome_of
 from tests.chaos.places import Places
-from tests.chaos.rest_client import Answer, Broken, NotSent, RestClient
+from tests.chaos.rest_client import Broken, NotSent, RestClient, RestResponse
 from tests.chaos.waiting import eventually
 
 KINDS = (Kind.GET, Kind.PUT, Kind.CAS, Kind.DELETE)
@@ -162,7 +162,7 @@ class _Client:
 
     async def _at_once(self, call: Call, nodes: Sequence[int]) -> Outcome:
         """Send the same request to two nodes at once, and record it if their responses conflict."""
-        asked: list[Awaitable[Answer | Outcome]] = [
+        asked: list[Awaitable[RestResponse | Outcome]] = [
             self._ask(rest, node, call)
             for rest, node in zip((self._rest, self._second), nodes, strict=True)
         ]
@@ -170,7 +170,7 @@ class _Client:
         definite = {
             (outcome_of(response), response.body.get("revision"))
             for response in responses
-            if isinstance(response, Answer) and outcome_of(response).is_definite
+            if isinstance(response, RestResponse) and outcome_of(response).is_definite
         }
         if len(definite) > 1:
             self._workload.contradictions.append(f"{call}: two answers to one request: {responses}")
@@ -178,7 +178,7 @@ class _Client:
         best = (Outcome.OK, Outcome.MISSING, Outcome.MISMATCH, Outcome.UNKNOWN, Outcome.FAILED)
         return next(outcome for outcome in best if outcome in outcomes)
 
-    async def _ask(self, rest: RestClient, node: int, call: Call) -> Answer | Outcome:
+    async def _ask(self, rest: RestClient, node: int, call: Call) -> RestResponse | Outcome:
         try:
             response = await rest.ask(
                 node,
@@ -199,7 +199,7 @@ class _Client:
         return response
 
     @staticmethod
-    def _learn(call: Call, answer: Answer | Outcome) -> Outcome:
+    def _learn(call: Call, answer: RestResponse | Outcome) -> Outcome:
         if isinstance(answer, Outcome):
             return answer
         outcome = outcome_of(answer)

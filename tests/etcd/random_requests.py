@@ -242,7 +242,9 @@ def _difference(ours: Party, theirs: Party, seed: str) -> Iterator[str]:
         if _DUPLICATE in response:
             return
         expected = theirs.response(place)
-        if response != expected and not (_is_refusal(response) and _is_refusal(expected)):
+        if response != expected and not (
+            _is_operation_error(response) and _is_operation_error(expected)
+        ):
             yield f"{place}: {name}\n{request}etcd:   {expected}\nkvorum: {response}"
             return
         is_compacted = is_compacted or name == "Compact"
@@ -254,7 +256,7 @@ def _difference(ours: Party, theirs: Party, seed: str) -> Iterator[str]:
         yield from _watched_otherwise(ours, theirs, seed)
 
 
-def _is_refusal(response: str) -> bool:
+def _is_operation_error(response: str) -> bool:
     """Return whether this is an operation error, which etcd versions check in different orders."""
     return response.startswith(_IMPOSSIBLE)
 

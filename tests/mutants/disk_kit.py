@@ -26,7 +26,7 @@ from tests.properties.test_wal_storage import (
 )
 from tests.support.raft_invariants import require
 from tests.unit.storage.histories import histories
-from tests.unit.storage.logs import Batch, contents, flipped, new_log, said, segments
+from tests.unit.storage.logs import Batch, content_of, contents, flipped, new_log, segments
 from tests.unit.storage.snaps import SNAPSHOTS, new_fs, opened
 
 EXAMPLES = 6
@@ -72,7 +72,7 @@ def _damage_log(history: list[Batch], number: int) -> None:
     variants = (flipped(data, random.randrange(used), random.randrange(8)) for _ in range(FLIPS))
     for _, outcome in changed_copies(fs, path, variants):
         if not isinstance(outcome, CorruptLog):
-            require(said(outcome) == whole, "a damaged log is refused", path)
+            require(content_of(outcome) == whole, "a damaged log is refused", path)
 
 
 async def _receive(random: Random) -> None:

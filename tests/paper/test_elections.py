@@ -165,14 +165,14 @@ def test_a_lost_campaign_waits_a_whole_timeout() -> None:
     assert core.state.role is Role.FOLLOWER
 
 
-def hasty(low: int, high: int) -> int:
+def shortest_wait(low: int, high: int) -> int:
     """Pick the longest election timeout, and the shortest duration for any other wait."""
     return high if low == ELECTION_TICKS_MIN else low
 
 
 def contested_candidate(*news: Message, ticks: int = 0) -> Core:
     """Return a term 1 candidate that receives ``news`` and saves its vote after ``ticks``."""
-    core = make_core(random_ticks=hasty)
+    core = make_core(random_ticks=shortest_wait)
     time_out(core)
     drain(core)
     core.step(vote_answer(node_id(2), core, term=1, granted=True, pre=True))

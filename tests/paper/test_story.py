@@ -35,16 +35,18 @@ def test_a_campaign_emits_its_events() -> None:
     assert [(e.kind, e.term) for e in out.events] == [(EventKind.LEADER, 5)]
 
 
-def refusal_of(request: RequestVote, **state: int) -> str:
+def rejection_reason(request: RequestVote, **state: int) -> str:
     core = make_core(**state, log=log_of(1, 1))  # type: ignore[arg-type]  # numbers only
     [event] = feed(core, request).told(EventKind.REFUSE_VOTE)
     return event.reason
 
 
 def test_a_rejected_vote_gives_the_right_reason() -> None:
-    assert "voted for 3" in refusal_of(vote_request(2, term=1, last=eid(1, 2)), term=1, vote=3)
-    assert "log is behind" in refusal_of(vote_request(2, term=2, last=eid(1, 1)), term=1)
-    assert "term is old" in refusal_of(vote_request(2, term=1, last=eid(1, 2)), term=2)
+    assert "voted for 3" in rejection_reason(
+        vote_request(2, term=1, last=eid(1, 2)), term=1, vote=3
+    )
+    assert "log is behind" in rejection_reason(vote_request(2, term=2, last=eid(1, 1)), term=1)
+    assert "term is old" in rejection_reason(vote_request(2, term=1, last=eid(1, 2)), term=2)
 
 
 def test_a_pre_vote_for_the_current_term_is_rejected_for_its_term() -> None:

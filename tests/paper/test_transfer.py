@@ -38,7 +38,7 @@ def timeout_now(*, term: int, sender: int = 2) -> TimeoutNow:
     return TimeoutNow(to=node_id(1), sender=node_id(sender), term=Term(term))
 
 
-def leader_heard_by(*numbers: int, match: int = 1) -> Core:
+def leader_acked_by(*numbers: int, match: int = 1) -> Core:
     leader = make_leader()
     feed(leader, *(ack(number, term=1, match=match) for number in numbers))
     return leader
@@ -49,7 +49,7 @@ def leader_heard_by(*numbers: int, match: int = 1) -> Core:
 
 def test_an_up_to_date_target_gets_timeout_now_at_once() -> None:
     """§3.10: TimeoutNow."""
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     assert leader.transfer(node_id(2)) == ""
     out = drain(leader)
     assert [(message.to, message.term) for message in out.of(TimeoutNow)] == [("2", 1)]
@@ -58,7 +58,7 @@ def test_an_up_to_date_target_gets_timeout_now_at_once() -> None:
 
 def test_a_target_first_gets_what_it_lacks() -> None:
     """§3.10: a target that lacks entries could not win the election."""
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     leader.propose(Ticket(1), b"x")
     leader.transfer(node_id(2))
     assert drain(leader).of(TimeoutNow) == []
@@ -68,7 +68,7 @@ def test_a_target_first_gets_what_it_lacks() -> None:
 
 def test_nothing_is_proposed_meanwhile() -> None:
     """§3.10: writes and membership changes are rejected, and can be retried on the next leader."""
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     leader.transfer(node_id(2))
     leader.propose(Ticket(1), b"x")
     leader.propose(Ticket(2), encode_change(AddLearner("4")), EntryKind.MEMBERSHIP)
@@ -78,7 +78,7 @@ def test_nothing_is_proposed_meanwhile() -> None:
 
 def test_reads_are_served_during_a_transfer() -> None:
     """§6.4: while a majority follows this leader, no other can have committed anything."""
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     leader.transfer(node_id(2))
     leader.read_index(Ticket(1))
     drain(leader)
@@ -88,7 +88,7 @@ def test_reads_are_served_during_a_transfer() -> None:
 
 def test_a_lost_message_is_repeated_once() -> None:
     """A third TimeoutNow would find the target already campaigning, or down."""
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     leader.transfer(node_id(2))
     reported = [len(drain(leader).of(TimeoutNow))]
     for _ in range(ELECTION_TICKS_MAX - 1):
@@ -99,7 +99,7 @@ def test_a_lost_message_is_repeated_once() -> None:
 
 def test_a_transfer_times_out_and_the_leader_accepts_writes_again() -> None:
     """§3.10: the transfer is aborted after an election timeout."""
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     leader.transfer(node_id(2))
     for _ in range(ELECTION_TICKS_MAX - 1):
         feed(leader, ack(3, term=1, match=1))
@@ -130,7 +130,7 @@ def test_only_a_voter_can_take_over(target: NodeId, why: str) -> None:
 
 def test_a_silent_target_is_rejected() -> None:
     """The attempt would block writes for an election timeout to no purpose."""
-    leader = leader_heard_by(2)
+    leader = leader_acked_by(2)
     for _ in range(ELECTION_TICKS_MAX):
         feed(leader, ack(2, term=1, match=1))
         leader.tick()
@@ -157,7 +157,7 @@ def test_a_follower_asks_its_leader() -> None:
 
 
 def test_a_leader_does_what_a_follower_asks_it() -> None:
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     request = TransferLeadership(to=node_id(1), sender=node_id(2), term=Term(1))
     assert [message.to for message in feed(leader, request).of(TimeoutNow)] == ["2"]
 
@@ -199,7 +199,7 @@ def test_votes_are_given_although_a_leader_is_alive() -> None:
 
 def test_the_old_leader_gives_its_vote_too() -> None:
     """§3.10: it adopts the later term immediately."""
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     leader.transfer(node_id(2))
     request = RequestVote(
         to=node_id(1), sender=node_id(2), term=Term(2), last=eid(1, 1), transfer=True
@@ -223,7 +223,7 @@ def test_no_timeout_passes() -> None:
 
 def test_a_leader_steps_down_when_it_is_not_fit_to_lead() -> None:
     """If its disk or event loop stalls, the other nodes must not wait for it."""
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     leader.set_eligible(False)
     out = drain(leader)
     assert [event.reason for event in out.told(EventKind.STEP_DOWN)] == [
@@ -247,7 +247,7 @@ def test_a_node_that_is_not_fit_to_lead_does_not_campaign() -> None:
 
 
 def test_a_leader_that_is_no_longer_fit_steps_down() -> None:
-    leader = leader_heard_by(2, 3)
+    leader = leader_acked_by(2, 3)
     leader.set_eligible(False)
     assert leader.state.role is Role.FOLLOWER
     assert drain(leader).of(AppendEntries) == []

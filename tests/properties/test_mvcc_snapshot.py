@@ -163,7 +163,7 @@ def assert_same(one: StateMachine, other: StateMachine) -> None:
     assert {name: getattr(one, name) for name in NUMBERS} == {
         name: getattr(other, name) for name in NUMBERS
     }
-    assert answers(one) == answers(other)
+    assert query_results(one) == query_results(other)
     assert blocks_of(one) == blocks_of(other)
 
 
@@ -173,7 +173,7 @@ def leases_of(machine: StateMachine) -> list[object]:
     ]
 
 
-def answers(machine: StateMachine) -> list[object]:
+def query_results(machine: StateMachine) -> list[object]:
     """Return the results of queries over the machine's whole history."""
     everything, revisions = KeyRange(b"", None), range(machine.compacted_revision, machine.revision)
     pages = [

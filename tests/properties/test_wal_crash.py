@@ -17,10 +17,10 @@ from tests.unit.storage.logs import (
     WAL,
     Batch,
     PowerCut,
+    content_of,
     contents,
     cut_after,
     new_log,
-    said,
 )
 
 
@@ -53,14 +53,14 @@ def test_acknowledged_batches_survive_power_cuts(
     fs, held = new_log(), 0
     for count in operations:
         recovered = recover(fs, WAL)
-        assert said(recovered) == expected[held]
+        assert content_of(recovered) == expected[held]
         fs.fault = cut_after(count)
         done = acknowledged(fs, recovered, history[held:])
         fs = fs.after_crash(lambda: random.random() < likely)
         found = recover(fs, WAL).tail.sequence - 1
         assert held + done <= found <= min(held + done + 1, len(history))
         held = found
-    assert said(recover(fs, WAL)) == expected[held]
+    assert content_of(recover(fs, WAL)) == expected[held]
 
 
 def ends() -> st.SearchStrategy[list[tuple[int, bool]]]:
@@ -89,7 +89,7 @@ def go_on_after_failures(history: list[Batch], ends: list[tuple[int, bool]], num
         recovered = recover(fs, WAL)
         found = recovered.tail.sequence - 1
         assert held <= found <= held + 1
-        assert said(recovered) == expected[found]
+        assert content_of(recovered) == expected[found]
         fs.half_done = keep
         fs.fault = failing_after(count)
         held = found + acknowledged(fs, recovered, history[found:])

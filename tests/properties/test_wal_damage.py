@@ -22,13 +22,13 @@ from tests.unit.storage.logs import (
     Content,
     append,
     batch,
+    content_of,
     contents,
     entry,
     flipped,
     frames,
     new_log,
     release,
-    said,
     segments,
 )
 
@@ -66,11 +66,11 @@ def changed_copies(
         except CorruptLog as refusal:
             yield variant, refusal
         else:
-            check_it_goes_on(copy, recovered)
+            check_accepts_writes(copy, recovered)
             yield variant, recovered
 
 
-def check_it_goes_on(fs: MemoryFileSystem, recovered: Recovered) -> None:
+def check_accepts_writes(fs: MemoryFileSystem, recovered: Recovered) -> None:
     new = entry(recovered.base.index + len(recovered.entries) + 1, term=99)
     append(fs, recovered, [batch(new)])
     again = recover(fs, WAL, recovered.base)
@@ -108,7 +108,7 @@ def test_a_last_copy_cut_at_every_byte(history: list[Batch]) -> None:
             assert len(variant) < ends[-1], "nothing was lost, nothing to refuse"
             continue
         count = batches_of(outcome)
-        assert said(outcome) == prefixes[count]
+        assert content_of(outcome) == prefixes[count]
         assert count >= int(newest.stem, 16) - 1 + sum(len(variant) >= end for end in ends)
         assert outcome.warnings
 
@@ -125,7 +125,7 @@ def test_the_newest_segment_zeroed_from_every_byte(history: list[Batch]) -> None
     variants = (data[:size].ljust(len(data), b"\0") for size in used)
     for _, outcome in changed_copies(fs, newest, variants):
         if isinstance(outcome, Recovered):
-            assert said(outcome) == prefixes[batches_of(outcome)]
+            assert content_of(outcome) == prefixes[batches_of(outcome)]
 
 
 @settings(every_byte, max_examples=5)
@@ -139,7 +139,7 @@ def test_one_bit_flipped_at_every_byte(history: list[Batch]) -> None:
         variants = (flipped(data, offset, bit=offset % 8) for offset in range(len(data)))
         for _, outcome in changed_copies(fs, path, variants):
             if isinstance(outcome, Recovered):
-                assert said(outcome) == whole
+                assert content_of(outcome) == whole
 
 
 @settings(every_byte, max_examples=4)

@@ -32,11 +32,11 @@ def main() -> int:
         while time.monotonic() < ends_s or len(rows) < len(scenarios):
             released, scenario = scenarios[len(rows) % len(scenarios)]
             rows.append(_upgraded(scenario, released, seed=arguments.seed + len(rows)))
-    print(f"\n{told(rows)}")
+    print(f"\n{format_report(rows)}")
     return 1 if any(row.problems for row in rows) else 0
 
 
-def told(rows: Sequence[Row]) -> str:
+def format_report(rows: Sequence[Row]) -> str:
     """Format the report: one line per scenario and one per problem."""
     lines = []
     for name in dict.fromkeys(row.scenario for row in rows):

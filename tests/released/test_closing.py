@@ -97,7 +97,7 @@ def test_tls_is_enabled_and_disabled_without_failing_a_write(
         restart(nodes, files)
     assert secret.written > 10
     assert httpx.get(f"{plain_url}/readyz").status_code == 400
-    _refuse_strangers(nodes, authority, files)
+    _check_other_host_is_rejected(nodes, authority, files)
     _come_and_go_by_users(nodes, authority)
 
     optional = files | {"TLS_MODE": "optional", "PEER_TLS_MODE": "optional"}
@@ -134,7 +134,9 @@ def _come_and_go_by_users(nodes: PodCluster, authority: Authority) -> None:
             eventually("root goes on", lambda: root.written > written + 10)
 
 
-def _refuse_strangers(nodes: PodCluster, authority: Authority, files: dict[str, str]) -> None:
+def _check_other_host_is_rejected(
+    nodes: PodCluster, authority: Authority, files: dict[str, str]
+) -> None:
     """Check that a certificate from the same CA for another host does not admit a member."""
     other = authority.node("other", hosts=["elsewhere.example"])
     paths = {

@@ -11,7 +11,7 @@ from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually
 
 
-def told_by_command(node: NodeProcess) -> dict[str, str]:
+def states_in_status(node: NodeProcess) -> dict[str, str]:
     """Return each member's state as the current `kvorum status` reports it through ``node``."""
     endpoint = f"http://{node.environ['REST_ADDRESS']}"
     words = ("-m", "kvorum.cli.main", "status", "-o", "json", "--endpoint", endpoint)
@@ -40,9 +40,9 @@ def test_members_of_the_released_program_are_named(first_release: Released, tmp_
                 assert node.request("PUT", "/key/a", json={"value": 1}).status_code == 200
         for malformed in ("broke off", "malformed stream"):  # The released and the current message.
             assert all(malformed not in node.log for node in cluster.nodes)
-        assert set(told_by_command(today).values()) == {"ok"}
+        assert set(states_in_status(today).values()) == {"ok"}
         for node in cluster.nodes:
-            told_states = told_by_command(node)
+            told_states = states_in_status(node)
             assert told_states.keys() == {"Node-1", "Node-2", "Node-3"}
             assert told_states[node.environ["SELF_ID"]] == "ok"
     finally:

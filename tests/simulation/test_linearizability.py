@@ -198,7 +198,7 @@ def _brute_force(history: Sequence[Operation]) -> bool:
     for size in range(len(unanswered) + 1):
         for chosen in itertools.combinations(unanswered, size):
             orders = itertools.permutations([*answered, *chosen])
-            if any(_respects_time(order) and _gives_answers(order) for order in orders):
+            if any(_respects_time(order) and _is_valid_order(order) for order in orders):
                 return True
     return False
 
@@ -210,7 +210,7 @@ def _respects_time(order: Sequence[Operation]) -> bool:
     )
 
 
-def _gives_answers(order: Sequence[Operation]) -> bool:
+def _is_valid_order(order: Sequence[Operation]) -> bool:
     state: Hashable = None
     try:
         for each in order:

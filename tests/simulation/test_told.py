@@ -40,7 +40,7 @@ def oracle() -> Oracle:
     return Oracle([Entry(Term(1), Index(1), EntryKind.COMMANDS, data)])
 
 
-def told(**lists: Sequence[object]) -> Told:
+def observations(**lists: Sequence[object]) -> Told:
     made = Told()
     for name, some in lists.items():
         getattr(made, name).extend(some)
@@ -61,7 +61,7 @@ RIGHT: dict[str, Sequence[object]] = {
 
 
 def test_correct_responses_pass(oracle: Oracle) -> None:
-    check_told(oracle, told(**RIGHT))
+    check_told(oracle, observations(**RIGHT))
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,7 @@ def test_wrong_responses_are_detected(
     oracle: Oracle, name: str, wrong: object, verdict: str
 ) -> None:
     with pytest.raises(WrongAnswer, match=verdict):
-        check_told(oracle, told(**{name: [wrong]}))
+        check_told(oracle, observations(**{name: [wrong]}))
 
 
 @pytest.mark.parametrize("puts", [True, False])

@@ -13,7 +13,7 @@ SCRIPT = Path(__file__).resolve().parents[3] / "deploy/image/healthcheck"
 
 
 @contextmanager
-def answering(host: str, answer: bytes) -> Iterator[tuple[int, list[bytes]]]:
+def serving_once(host: str, answer: bytes) -> Iterator[tuple[int, list[bytes]]]:
     """Serve one request. Yield the port and a list that receives the request."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     asked: list[bytes] = []
@@ -55,7 +55,10 @@ def check(rest_address: str) -> subprocess.CompletedProcess[str]:
     ],
 )
 def test_a_node_that_lives_is_healthy(listening: str, rest_host: str) -> None:
-    with answering(listening, b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok") as (port, asked):
+    with serving_once(listening, b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok") as (
+        port,
+        asked,
+    ):
         done = check(f"{rest_host}:{port}")
     assert done.returncode == 0, done.stderr
     assert asked[0].startswith(b"GET /livez HTTP/1.1\r\nHost: ")
@@ -63,7 +66,7 @@ def test_a_node_that_lives_is_healthy(listening: str, rest_host: str) -> None:
 
 
 def test_an_error_status_is_unhealthy_and_printed() -> None:
-    with answering("127.0.0.1", b"HTTP/1.1 503 Service Unavailable\r\n\r\n") as (port, _):
+    with serving_once("127.0.0.1", b"HTTP/1.1 503 Service Unavailable\r\n\r\n") as (port, _):
         done = check(f"0.0.0.0:{port}")
     assert done.returncode == 1
     assert "/livez returned 503" in done.stderr
@@ -71,13 +74,13 @@ def test_an_error_status_is_unhealthy_and_printed() -> None:
 
 def test_a_node_that_requires_https_is_healthy() -> None:
     """TLS may be configured in an env file, which the check does not read."""
-    with answering("127.0.0.1", b"HTTP/1.1 400 Bad Request\r\n\r\n") as (port, _):
+    with serving_once("127.0.0.1", b"HTTP/1.1 400 Bad Request\r\n\r\n") as (port, _):
         done = check(f"0.0.0.0:{port}")
     assert done.returncode == 0, done.stderr
 
 
 def test_a_connection_closed_without_a_response_is_unhealthy() -> None:
-    with answering("127.0.0.1", b"") as (port, _):
+    with serving_once("127.0.0.1", b"") as (port, _):
         assert check(f"0.0.0.0:{port}").returncode != 0
 
 

@@ -25,7 +25,7 @@ from kvorum.http2.calls import CallFailed, Status
 from kvorum.http2.client import Client, connect
 from kvorum.transport.pb import kvorum_pb2, raft_pb2
 from tests.deploy.pods.sandbox import ROOT
-from tests.integration.etcd.test_rights import ROWS, is_refusal
+from tests.integration.etcd.test_rights import ROWS, is_auth_error
 from tests.unit.rest.routes import ROUTES
 
 Asked = tuple[str, str]
@@ -158,7 +158,7 @@ def is_served(path: str, said: bytes | CallFailed | None) -> bool:
     """Return whether the call got past authentication, whatever its result."""
     if isinstance(said, CallFailed):
         others = (Status.UNIMPLEMENTED, Status.UNAVAILABLE)  # UNAVAILABLE: the connection failed.
-        return not is_refusal(said) and said.status not in others
+        return not is_auth_error(said) and said.status not in others
     match path.rpartition("/")[2]:
         case "Watch" if said is not None and path.startswith("/etcdserverpb"):
             return not pb.WatchResponse.FromString(said).canceled

@@ -13,7 +13,7 @@ from tests.deploy.pods.stateful_set import StatefulSet
 from tests.deploy.pods.volumes import Claims
 
 
-class ToldPod:
+class ScriptedPod:
     """A fake pod whose readiness and removal the test controls."""
 
     def __init__(self, manifest: Manifest, around: object) -> None:
@@ -59,7 +59,7 @@ class Controller:
     def __init__(
         self, first: Manifest, monkeypatch: pytest.MonkeyPatch, claims: Claims = UNUSED
     ) -> None:
-        monkeypatch.setattr(stateful_set, "Pod", ToldPod)
+        monkeypatch.setattr(stateful_set, "Pod", ScriptedPod)
         self.claims = claims
         around: Any = Mock(claims=claims)
         self.held: set[int] = set()

@@ -11,7 +11,7 @@ from collections import Counter
 
 from msgspec import Struct, field
 
-from tests.chaos.rest_client import Access, Answer, Broken, NotSent, RestClient
+from tests.chaos.rest_client import Access, Broken, NotSent, RestClient, RestResponse
 
 _PREFIX = "traffic/"
 _PAUSE_S = 0.005
@@ -114,7 +114,7 @@ class Traffic:
                 self._refused(key, response)
             await asyncio.sleep(_PAUSE_S)
 
-    def _refused(self, key: str, answer: Answer) -> None:
+    def _refused(self, key: str, answer: RestResponse) -> None:
         self._span.errors[str(answer.status)] += 1
         if answer.status not in (429, 503, 504):
             self.problems.append(f"{key}: {answer.status} {answer.text}")

@@ -295,14 +295,14 @@ def test_a_certificate_for_another_use_is_rejected_by_name(
 ) -> None:
     """A server-only certificate is not valid for a client, and vice versa."""
     start(node, authority, TLS_CLIENT_CA_FILE=str(authority.ca))
-    assert refusal(node, authority, authority.user("alice")) == ""
-    message = refusal(node, authority, authority.server("server"))
+    assert write_error(node, authority, authority.user("alice")) == ""
+    message = write_error(node, authority, authority.server("server"))
     assert "it is not valid for client authentication" in message
     assert node.stop() == 0
     alice = authority.user("alice")
     node.tls = ssl._create_unverified_context()
     node.start(TLS_CERT_FILE=str(alice.certificate), TLS_KEY_FILE=str(alice.key))
-    assert "not valid for server authentication" in refusal(node, authority, None)
+    assert "not valid for server authentication" in write_error(node, authority, None)
     assert "is not valid for server use" in node.log
 
 
@@ -352,7 +352,7 @@ def test_a_node_warns_if_its_certificate_is_for_another_host(
     assert "is not valid for localhost, the host of SELF_ADDRESS" in node.log
 
 
-def refusal(node: NodeProcess, authority: Authority, shown: PairFiles | None) -> str:
+def write_error(node: NodeProcess, authority: Authority, shown: PairFiles | None) -> str:
     """Write with a client certificate and return the error message, or "" on success."""
     certificate, key = shown or (None, None)
     url = f"https://{node.environ['REST_ADDRESS']}"

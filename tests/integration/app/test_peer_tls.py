@@ -25,7 +25,7 @@ def test_a_plain_text_fallback_after_a_failed_verification_is_logged(tmp_path: P
         nodes.await_ready(range(2))
         for number in range(2):
             message = f"speaking plain text with peer {nodes.peer(1 - number)}"
-            eventually(message, partial(_is_told, nodes, number, message))
+            eventually(message, partial(_is_logged, nodes, number, message))
 
 
 def test_a_read_replica_with_a_certificate_of_its_own_waits_for_an_operator(
@@ -57,5 +57,5 @@ def test_a_read_replica_with_a_certificate_of_its_own_waits_for_an_operator(
             assert client.cluster.members().members[-1].role == "learner"
 
 
-def _is_told(nodes: PodCluster, number: int, text: str) -> bool:
+def _is_logged(nodes: PodCluster, number: int, text: str) -> bool:
     return text in nodes[number].full_log

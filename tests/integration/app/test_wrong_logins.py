@@ -6,7 +6,7 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-from tests.chaos.rest_client import Access, Answer, RestClient
+from tests.chaos.rest_client import Access, RestClient, RestResponse
 from tests.support.nodes import LocalCluster
 
 LOGINS = 1000
@@ -22,12 +22,14 @@ class Place:
         host, port = address.rsplit(":", 1)
         self._addresses = {0: (host, int(port))}
 
-    async def ask(self, method: str, path: str, body: object = None, token: str = "") -> Answer:
+    async def ask(
+        self, method: str, path: str, body: object = None, token: str = ""
+    ) -> RestResponse:
         access = Access(authorization=f"Bearer {token}" if token else "")
         with RestClient(self._addresses, access) as client:
             return await client.ask(0, method, path, body, timeout_s=60)
 
-    async def login(self, user: str, password: str) -> Answer:
+    async def login(self, user: str, password: str) -> RestResponse:
         return await self.ask("POST", "/auth/login", {"user": user, "password": password})
 
     async def use(self, token: str, ends: asyncio.Event) -> list[float]:

@@ -166,7 +166,7 @@ class TestEndpoints:
 
 
 @contextmanager
-def answering(answer: bytes) -> Iterator[str]:
+def raw_server(answer: bytes) -> Iterator[str]:
     """Run a server that reads one request per connection, sends ``answer`` and closes."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
 
@@ -189,11 +189,11 @@ def answering(answer: bytes) -> Iterator[str]:
             thread.join(10)
 
 
-class TestBrokenAnswers:
+class TestBrokenResponses:
     def test_a_change_whose_response_is_lost_is_not_retried(
         self, endpoint: str, service: FakeService
     ) -> None:
-        with answering(b"") as broken:
+        with raw_server(b"") as broken:
             run = kvorum("member remove Node-3", f"{broken},{endpoint}")
         assert run.code == 6
         assert "Server disconnected" in run.err
@@ -203,7 +203,7 @@ class TestBrokenAnswers:
         assert len(service.membership.members) == 3
 
     def test_a_list_is_retried_on_the_next_endpoint(self, endpoint: str) -> None:
-        with answering(b"") as broken:
+        with raw_server(b"") as broken:
             assert kvorum("member list", f"{broken},{endpoint}").code == 0
 
     @pytest.mark.parametrize(
@@ -226,7 +226,7 @@ class TestBrokenAnswers:
     def test_a_server_that_is_no_node_is_reported(
         self, response: bytes, code: int, words: str
     ) -> None:
-        with answering(response) as outsider:
+        with raw_server(response) as outsider:
             run = kvorum("member list", outsider)
         assert (run.code, run.out) == (code, "")
         assert words in run.err

@@ -66,7 +66,7 @@ def keys_at(nodes: PodCluster, number: int) -> int:
     return int(CommandLine(nodes.url(number))("ls", "--count", "--stale").out)
 
 
-def began_anew(nodes: PodCluster, number: int, former: str) -> bool:
+def has_reset_data(nodes: PodCluster, number: int, former: str) -> bool:
     aside = nodes.data(number) / f"former-{former}"
     message = "data was moved aside" in nodes[number].full_log
     return message and (aside / "identity.json").exists()
@@ -108,7 +108,7 @@ def test_a_set_grows_shrinks_and_grows_again_over_its_old_disks(nodes: PodCluste
     for number in (3, 4):
         former = first[f"kv-{number}"]
         assert again[f"kv-{number}"] != former
-        assert began_anew(nodes, number, former)
+        assert has_reset_data(nodes, number, former)
         assert keys_at(nodes, number) == 120
 
 

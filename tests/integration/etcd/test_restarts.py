@@ -62,7 +62,7 @@ async def read(handlers: Handlers) -> bytes:
     return found.kvs[0].value
 
 
-def begin(
+def start_stream(
     handlers: Handlers, method: str, request: Message
 ) -> "tuple[FakeStreamCall, asyncio.Task[None]]":
     call = FakeStreamCall(f"/etcdserverpb.{method}")
@@ -84,7 +84,7 @@ async def test_a_serializable_read_waits_until_the_node_has_caught_up() -> None:
 async def test_a_new_watch_omits_changes_made_while_the_node_was_down() -> None:
     async with restarted() as (cluster, handlers):
         wish = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=KEY))
-        call, serving = begin(handlers, "Watch/Watch", wish)
+        call, serving = start_stream(handlers, "Watch/Watch", wish)
         await cluster.until(lambda: cluster.network.held)
         cluster.network.release()
         created = await call.answered(pb.WatchResponse)
@@ -102,7 +102,7 @@ async def test_a_node_that_catches_up_slowly_returns_unavailable() -> None:
             await read(handlers)
         watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=KEY))
         for method, request in ("Watch/Watch", watch), ("Maintenance/Snapshot", pb.EmptyRequest()):
-            _, serving = begin(handlers, method, request)
+            _, serving = start_stream(handlers, method, request)
             with pytest.raises(CallFailed, match="UNAVAILABLE"):
                 await serving
 
@@ -119,8 +119,8 @@ async def test_a_restarted_node_without_peers_holds_calls_until_they_return() ->
         with pytest.raises(CallFailed, match="request timed out"):
             await read(handlers)  # it has no deadline
         watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=KEY))
-        watching, serving = begin(handlers, "Watch/Watch", watch)
-        saving, saved = begin(handlers, "Maintenance/Snapshot", pb.EmptyRequest())
+        watching, serving = start_stream(handlers, "Watch/Watch", watch)
+        saving, saved = start_stream(handlers, "Maintenance/Snapshot", pb.EmptyRequest())
         await asyncio.sleep(30)
         reading = asyncio.ensure_future(read(handlers))
         cluster.start(*cluster.others(leader))

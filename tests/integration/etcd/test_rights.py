@@ -175,13 +175,13 @@ async def is_refused(node: ClosedNode, name: str, user: str, request: Message) -
     try:
         response = await node.ask(name, user, request)
     except CallFailed as failure:
-        return is_refusal(failure)
+        return is_auth_error(failure)
     if isinstance(response, pb.WatchResponse):
         return response.canceled
     return isinstance(response, pb.LeaseKeepAliveResponse) and response.TTL == 0
 
 
-def is_refusal(failure: CallFailed) -> bool:
+def is_auth_error(failure: CallFailed) -> bool:
     return failure.status in (Status.PERMISSION_DENIED, Status.UNAUTHENTICATED) or any(
         text in failure.text for text in ("permission denied", "user name is empty", "auth token")
     )

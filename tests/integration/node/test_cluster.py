@@ -122,7 +122,7 @@ async def test_guarantees_hold_under_random_faults(seed: int) -> None:
             writes[request_id] = future
             await asyncio.sleep(cluster.random.uniform(0, 0.02))
         await asyncio.wait(writes.values(), timeout=10)
-        await _mend(cluster)
+        await _heal(cluster)
         fates = await _assert_fates(cluster, writes)
         assert fates["acknowledged"] > 5  # else the seed tests nothing
         await assert_same_state(cluster)
@@ -144,7 +144,7 @@ async def _misfortune(cluster: NodeCluster) -> None:
         cluster.network.heal()
 
 
-async def _mend(cluster: NodeCluster) -> None:
+async def _heal(cluster: NodeCluster) -> None:
     cluster.network.heal()
     cluster.network.loss = 0.0
     down = cluster.others(*cluster.running)
@@ -200,7 +200,7 @@ async def test_a_read_never_misses_a_write_acknowledged_before_it(seed: int) -> 
                 acknowledged = number
             stop.set()
         assert reads_done > 100
-        await _mend(cluster)
+        await _heal(cluster)
 
 
 async def _count(cluster: NodeCluster, number: int) -> None:

@@ -17,7 +17,7 @@ FULL = "rejecting writes that need space: the store is full"
 AGAIN = "the store accepts writes again"
 
 
-def told(caplog: pytest.LogCaptureFixture) -> list[tuple[int, str]]:
+def quota_messages(caplog: pytest.LogCaptureFixture) -> list[tuple[int, str]]:
     """Return the quota messages logged since the last call, with their levels."""
     records = [r for r in caplog.records if r.getMessage().startswith((FULL, AGAIN))]
     caplog.clear()
@@ -38,12 +38,12 @@ async def test_every_node_logs_once_that_the_store_is_full(
     async with cluster_of(3, quota_bytes=1900) as cluster:
         node = await cluster.leader()
         await fill(cluster, node)
-        lines = told(caplog)
+        lines = quota_messages(caplog)
         assert [level for level, _ in lines] == [logging.WARNING] * 3
         assert "raise QUOTA_BYTES on all nodes" in lines[0][1]
         await cluster[node].service.delete("d", b"a")
         await asyncio.sleep(LONG_S)
-        assert [level for level, _ in told(caplog)] == [logging.INFO] * 3
+        assert [level for level, _ in quota_messages(caplog)] == [logging.INFO] * 3
 
 
 @in_virtual_time
@@ -54,18 +54,18 @@ async def test_a_restart_logs_only_the_current_quota_state(
     async with cluster_of(1, quota_bytes=1900) as cluster:
         node = await cluster.leader()
         await fill(cluster, node)
-        assert len(told(caplog)) == 1
+        assert len(quota_messages(caplog)) == 1
         await cluster.crash(node)
         cluster.start(node)
         await asyncio.sleep(LONG_S)
-        assert len(told(caplog)) == 1, "it still is"
+        assert len(quota_messages(caplog)) == 1, "it still is"
         await cluster[node].service.delete("d", b"a")
         await asyncio.sleep(LONG_S)
-        assert len(told(caplog)) == 1
+        assert len(quota_messages(caplog)) == 1
         await cluster.crash(node)
         cluster.start(node)
         await asyncio.sleep(LONG_S)
-        assert told(caplog) == []
+        assert quota_messages(caplog) == []
 
 
 @in_virtual_time
@@ -81,5 +81,5 @@ async def test_a_node_with_a_larger_quota_logs_that_the_quotas_differ(
         caplog.clear()
         cluster.start(follower)
         await asyncio.sleep(LONG_S)
-        [(_, line)] = told(caplog)
+        [(_, line)] = quota_messages(caplog)
         assert line.endswith("same value on all nodes")

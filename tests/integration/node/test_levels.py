@@ -99,7 +99,7 @@ async def test_client_addresses_are_recorded_once_every_member_supports_them() -
         await cluster.until(lambda: addresses() == {""})
 
 
-def told(caplog: pytest.LogCaptureFixture) -> list[int]:
+def logged_levels(caplog: pytest.LogCaptureFixture) -> list[int]:
     """Return the format versions logged as raised since the last call."""
     records = [r for r in caplog.records if "format version was raised" in r.getMessage()]
     caplog.clear()
@@ -113,17 +113,17 @@ async def test_each_node_logs_a_new_level_once(caplog: pytest.LogCaptureFixture)
         [node] = cluster.ids
         await cluster.until(lambda: levels(cluster) == {USERS_LEVEL})
         await asyncio.sleep(LONG_S)
-        assert told(caplog) == [USERS_LEVEL]
+        assert logged_levels(caplog) == [USERS_LEVEL]
         await cluster.crash(node)
         cluster.start(node)
         await asyncio.sleep(LONG_S)
         assert levels(cluster) == {USERS_LEVEL}
-        assert told(caplog) == [], "it only read its log again"
+        assert logged_levels(caplog) == [], "it only read its log again"
         await cluster.crash(node)
         cluster.options = replace(cluster.options, level_max=NEWEST_LEVEL)
         cluster.start(node)
         await asyncio.sleep(LONG_S)
-        assert told(caplog) == [NEWEST_LEVEL]
+        assert logged_levels(caplog) == [NEWEST_LEVEL]
 
 
 @in_virtual_time
@@ -135,11 +135,11 @@ async def test_a_new_member_does_not_log_earlier_format_upgrades(
         leader = await cluster.leader()
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
         await asyncio.sleep(LONG_S)
-        assert told(caplog) == [NEWEST_LEVEL]
+        assert logged_levels(caplog) == [NEWEST_LEVEL]
         cluster.join(await added(cluster, leader))
         await asyncio.sleep(LONG_S)
         assert levels(cluster) == {NEWEST_LEVEL}
-        assert told(caplog) == []
+        assert logged_levels(caplog) == []
 
 
 async def added(cluster: NodeCluster, leader: NodeId) -> NodeId:

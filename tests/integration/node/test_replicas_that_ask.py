@@ -11,7 +11,7 @@ from tests.support.virtual_time import in_virtual_time
 ASKS_EVERY_S = 5.0
 
 
-def told(caplog: pytest.LogCaptureFixture) -> list[tuple[str, str]]:
+def replica_messages(caplog: pytest.LogCaptureFixture) -> list[tuple[str, str]]:
     """Return the messages about read replicas logged since the last call, with their levels."""
     records = [r for r in caplog.records if "read replica" in r.getMessage()]
     caplog.clear()
@@ -31,11 +31,11 @@ async def test_a_replica_that_cannot_be_added_causes_a_warning_after_a_minute(
         for _ in range(12):
             changes.add_replica("n9")
             await asyncio.sleep(ASKS_EVERY_S)
-        assert told(caplog) == [("INFO", "a read replica asked to be added")]
+        assert replica_messages(caplog) == [("INFO", "a read replica asked to be added")]
         for _ in range(12):
             changes.add_replica("n9")
             await asyncio.sleep(ASKS_EVERY_S)
-        assert told(caplog) == [("WARNING", "cannot add a read replica")]
+        assert replica_messages(caplog) == [("WARNING", "cannot add a read replica")]
 
 
 @in_virtual_time
@@ -46,6 +46,6 @@ async def test_concurrent_join_requests_cause_no_warning(caplog: pytest.LogCaptu
         for node in cluster.ids:
             cluster[node].member.membership_changes.add_replica("n9")
         await asyncio.sleep(ASKS_EVERY_S)
-        lines = told(caplog)
+        lines = replica_messages(caplog)
         assert lines.count(("INFO", "a read replica asked to be added")) == 3
         assert {level for level, _ in lines} == {"INFO"}

@@ -101,7 +101,7 @@ async def test_resumed_watches_match_the_log_while_nodes_are_killed(seed: int) -
             assert client.events == [event for event in happened if event.key in keys]
 
 
-async def told(watch: Watch, upto: int) -> list[int]:
+async def revisions_until(watch: Watch, upto: int) -> list[int]:
     revisions = list[int]()
     async with asyncio.timeout(10):
         while not revisions or revisions[-1] < upto:
@@ -129,7 +129,7 @@ async def test_a_watch_survives_a_snapshot_that_brings_the_history() -> None:
         start, end = watch.revision, cluster[leader].machine.revision
         assert await watch.next(0.1) == ()
         cluster.network.heal()
-        assert await told(watch, end) == list(range(start + 1, end + 1))
+        assert await revisions_until(watch, end) == list(range(start + 1, end + 1))
         assert cluster[late].counted("kvorum_snapshots_installed_total") == 1
 
 
@@ -144,11 +144,11 @@ async def test_a_watch_ends_as_compacted_when_a_snapshot_skips_its_revisions() -
         end = cluster[leader].machine.revision
         cluster.network.heal()
         with pytest.raises(WatchEnded) as info:
-            await told(watch, end)
+            await revisions_until(watch, end)
         assert info.value.reason == "compacted"
         assert info.value.resume_revision == compacted + 1
         again = cluster[late].service.watch(ALL, from_revision=info.value.resume_revision)
-        assert await told(again, end) == list(range(compacted + 1, end + 1))
+        assert await revisions_until(again, end) == list(range(compacted + 1, end + 1))
 
 
 @in_virtual_time

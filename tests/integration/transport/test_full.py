@@ -10,7 +10,7 @@ from grpc import aio
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
 from tests.integration.transport.harness import PeerGroup, free_addresses, node_options
-from tests.integration.transport.test_watches import opened, refusal
+from tests.integration.transport.test_watches import opened, watch_error
 
 CLIENTS = 2
 OWN_CONNECTION = [("grpc.use_local_subchannel_pool", 1)]
@@ -34,7 +34,7 @@ async def test_clients_beyond_the_limit_are_sent_away_and_peers_are_not(
 
         for _ in range(CLIENTS):
             await opened(await client(), EVERYTHING)
-        code, _, _ = await refusal(await client(), EVERYTHING)
+        code, _, _ = await watch_error(await client(), EVERYTHING)
         assert code == grpc.StatusCode.UNAVAILABLE
         assert f"{CLIENTS} clients are connected" in caplog.text
         (two,) = await cluster.start(second)

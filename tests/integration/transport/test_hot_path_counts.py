@@ -46,7 +46,7 @@ TURNS_PER_BATCH = 5
 """One each for the proposal, the two followers' acks and the local sync, and one spare."""
 
 
-async def nobody_watches(
+async def unexpected_watch(
     caller: Caller, keys: KeyRange, *, from_revision: int | None, puts: bool, deletes: bool
 ) -> Watch:
     raise AssertionError("nobody calls for watches here")
@@ -63,7 +63,7 @@ class Machine:
             node_options(addresses, number),
             self._deliver,
             FakeOwnFacts(),
-            nobody_watches,
+            unexpected_watch,
             observer=self.frames,
             calls=self.frames,
         )

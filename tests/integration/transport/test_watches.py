@@ -68,7 +68,7 @@ async def opened(stub: Any, request: Request) -> Call:
     return call
 
 
-async def refusal(stub: Any, request: Request) -> tuple[grpc.StatusCode, str, dict[str, str]]:
+async def watch_error(stub: Any, request: Request) -> tuple[grpc.StatusCode, str, dict[str, str]]:
     with pytest.raises(aio.AioRpcError) as caught:
         await read(stub.Watch(request))
     metadata = {key: str(value) for key, value in caught.value.trailing_metadata()}
@@ -192,7 +192,7 @@ async def test_a_full_stream_counts(cluster: PeerGroup) -> None:
         while node.watches.hub.watchers:
             node.watches.put(b"a", b"x" * 100_000)
             await asyncio.sleep(0.001)
-        code, detail, _ = await refusal(stub, Request(prefix=b""))
+        code, detail, _ = await watch_error(stub, Request(prefix=b""))
         assert code == grpc.StatusCode.RESOURCE_EXHAUSTED
         assert "streams" in detail
 
@@ -219,7 +219,7 @@ class TestEnds:
         assert cancelled.resume_revision == 2
 
 
-class TestRefusals:
+class TestErrors:
     @pytest.mark.parametrize(
         ("request_", "names"),
         [
@@ -234,7 +234,7 @@ class TestRefusals:
         ],
     )
     async def test_bad_requests(self, node: Peer, stub: Any, request_: Request, names: str) -> None:
-        code, detail, _ = await refusal(stub, request_)
+        code, detail, _ = await watch_error(stub, request_)
         assert code == grpc.StatusCode.INVALID_ARGUMENT
         assert names in detail
         assert node.watches.hub.watchers == 0
@@ -252,14 +252,14 @@ class TestRefusals:
             node.watches.put(b"a")
         node.watches.history.compact(3)
         for each in (stub, etcd_stub):
-            code, detail, metadata = await refusal(each, Request(prefix=b"", from_revision=2))
+            code, detail, metadata = await watch_error(each, Request(prefix=b"", from_revision=2))
             assert code == grpc.StatusCode.OUT_OF_RANGE
             assert metadata["kvorum-oldest-revision"] == "4"
             assert "before revision 4" in detail
 
     async def test_too_many_watches(self, node: Peer, stub: Any) -> None:
         calls = [await opened(stub, Request(prefix=b"")) for _ in range(3)]
-        code, detail, _ = await refusal(stub, Request(prefix=b""))
+        code, detail, _ = await watch_error(stub, Request(prefix=b""))
         assert code == grpc.StatusCode.RESOURCE_EXHAUSTED
         assert "3 watches" in detail
         calls[0].cancel()
@@ -268,7 +268,7 @@ class TestRefusals:
 
     async def test_a_stopping_node_returns_unavailable(self, node: Peer, stub: Any) -> None:
         node.watches.hub.close()
-        code, detail, _ = await refusal(stub, Request(prefix=b""))
+        code, detail, _ = await watch_error(stub, Request(prefix=b""))
         assert code == grpc.StatusCode.UNAVAILABLE
         assert "stopping" in detail
 
@@ -328,4 +328,4 @@ async def test_credentials_reach_the_authenticator_and_errors_keep_their_codes(
         (UsersCountNow("come again"), grpc.StatusCode.UNAVAILABLE),
     ):
         node.refusal = error
-        assert (await refusal(stub, Request(prefix=b"")))[:2] == (code, str(error))
+        assert (await watch_error(stub, Request(prefix=b"")))[:2] == (code, str(error))

@@ -20,7 +20,7 @@ def lost_routes(then: Any, now: Any) -> Iterator[str]:
                 continue
             yield from _parameters(comparison, operations[method], today, route)
             yield from _body(comparison, operations[method], today, route)
-            yield from _answers(comparison, operations[method], today, route)
+            yield from _lost_responses(comparison, operations[method], today, route)
 
 
 def _parameters(comparison: Comparison, then: Any, now: Any, route: str) -> Iterator[str]:
@@ -55,7 +55,7 @@ def _body(comparison: Comparison, then: Any, now: Any, route: str) -> Iterator[s
         yield from comparison.no_longer_taken(*schemas, f"{route} {media}")
 
 
-def _answers(comparison: Comparison, then: Any, now: Any, route: str) -> Iterator[str]:
+def _lost_responses(comparison: Comparison, then: Any, now: Any, route: str) -> Iterator[str]:
     for status, described in then["responses"].items():
         at = f"{route} {status}"
         if status not in now["responses"]:

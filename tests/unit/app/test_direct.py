@@ -120,7 +120,7 @@ async def served(
         server.should_exit = True
 
 
-async def answer(reader: StreamReader) -> bytes:
+async def read_response(reader: StreamReader) -> bytes:
     """Read one complete response and return it without its Date header."""
     head = await reader.readuntil(b"\r\n\r\n")
     length = _LENGTH.search(head)
@@ -137,7 +137,7 @@ def request_of(case: Case) -> bytes:
     return b"%s %s HTTP/1.1\r\n%s\r\n%s" % (case.method.encode(), case.target, lines, case.body)
 
 
-async def answer_to(case: Case, *, is_direct: bool, taken: int | None = None) -> bytes:
+async def response_to(case: Case, *, is_direct: bool, taken: int | None = None) -> bytes:
     """Write a value, send the case's request, and return the bytes that the client gets.
 
     ``taken`` is the expected number of requests on the fast path.
@@ -162,17 +162,21 @@ async def answer_to(case: Case, *, is_direct: bool, taken: int | None = None) ->
     "case", [case for case in CASES if isinstance(case.body, bytes)], ids=lambda case: case.name
 )
 async def test_fast_path_responses_match_the_framework(case: Case) -> None:
-    assert await answer_to(case, is_direct=True) == await answer_to(case, is_direct=False)
+    assert await response_to(case, is_direct=True) == await response_to(case, is_direct=False)
 
 
 @pytest.mark.parametrize("case", PLAIN, ids=lambda case: case.name)
 async def test_fast_path_responses_for_several_keys_match_the_framework(case: Case) -> None:
-    assert await answer_to(case, is_direct=True, taken=2) == await answer_to(case, is_direct=False)
+    assert await response_to(case, is_direct=True, taken=2) == await response_to(
+        case, is_direct=False
+    )
 
 
 @pytest.mark.parametrize("case", SPECIAL, ids=lambda case: case.name)
 async def test_unusual_requests_fall_back_to_the_framework(case: Case) -> None:
-    assert await answer_to(case, is_direct=True, taken=1) == await answer_to(case, is_direct=False)
+    assert await response_to(case, is_direct=True, taken=1) == await response_to(
+        case, is_direct=False
+    )
 
 
 async def test_a_transaction_whose_reads_were_compacted_responds_without_results() -> None:
@@ -204,7 +208,7 @@ async def test_fast_path_requests_are_recorded_in_metrics() -> None:
             (posted(b"/batch", PUT_LEASED), "/batch", "POST", 404),
         ):
             writer.write(request)
-            assert (await answer(reader)).startswith(b"HTTP/1.1 %d " % status)
+            assert (await read_response(reader)).startswith(b"HTTP/1.1 %d " % status)
             assert observer.seen[-1] == (route, method, status)
         assert node.direct.taken == len(observer.seen)
 
@@ -236,9 +240,9 @@ async def test_each_kind_of_simple_request_uses_the_fast_path(
     length = b"Content-Length: %d\r\n" % len(body) if body else b""
     async with served() as node, node.client() as (reader, writer):
         writer.write(put(b"1"))
-        await answer(reader)
+        await read_response(reader)
         writer.write(b"%s HTTP/1.1\r\nHost: k\r\n%s\r\n%s" % (request_line, length, body))
-        assert (await answer(reader)).startswith(b"HTTP/1.1 %d " % status)
+        assert (await read_response(reader)).startswith(b"HTTP/1.1 %d " % status)
         assert node.direct.taken == 2
 
 
@@ -317,17 +321,17 @@ async def test_a_request_in_several_reads_is_reassembled() -> None:
             writer.write(piece)
             await writer.drain()
             await asyncio.sleep(0)
-        assert (await answer(reader)).startswith(b"HTTP/1.1 200 ")
+        assert (await read_response(reader)).startswith(b"HTTP/1.1 200 ")
         assert node.service.value(b"colour") == b"12"
         writer.write(put(b"3"))
-        assert (await answer(reader)).startswith(b"HTTP/1.1 200 ")
+        assert (await read_response(reader)).startswith(b"HTTP/1.1 200 ")
         assert node.direct.taken >= 1
 
 
 async def test_pipelined_requests_get_responses_in_order() -> None:
     async with served() as node, node.client() as (reader, writer):
         writer.write(put(b"1") + GET + put(b"2") + GET)
-        responses = [await answer(reader) for _ in range(4)]
+        responses = [await read_response(reader) for _ in range(4)]
         assert b'"value":1,' in responses[1]
         assert b'"value":2,' in responses[3]
 
@@ -340,9 +344,9 @@ async def test_a_pipelined_request_waits_for_the_previous_one() -> None:
         writer.write(b"GET /livez HTTP/1.1\r\nHost: k\r\n\r\n" + GET)
         await soon(lambda: bool(node.service.held))
         node.service.release()
-        assert b'"revision":1' in await answer(reader)
-        assert (await answer(reader)).startswith(b"HTTP/1.1 200 ")
-        assert b'"value":1' in await answer(reader)
+        assert b'"revision":1' in await read_response(reader)
+        assert (await read_response(reader)).startswith(b"HTTP/1.1 200 ")
+        assert b'"value":1' in await read_response(reader)
 
 
 async def test_a_stopping_server_responds_with_connection_close() -> None:
@@ -353,7 +357,7 @@ async def test_a_stopping_server_responds_with_connection_close() -> None:
         node.server.should_exit = True
         await soon(lambda: not any(map(_keeps_alive, node.server.server_state.connections)))
         node.service.release()
-        assert b"connection: close\r\n" in await answer(reader)
+        assert b"connection: close\r\n" in await read_response(reader)
         assert await reader.read() == b""
 
 
@@ -366,7 +370,7 @@ async def test_a_503_rejection_closes_the_connection() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.failure = Rejected("ask another one")
         writer.write(put(b"1"))
-        refused = await answer(reader)
+        refused = await read_response(reader)
         assert refused.startswith(b"HTTP/1.1 503 ")
         assert b"connection: close\r\n" in refused
         assert await reader.read() == b""
@@ -392,10 +396,10 @@ async def test_a_disconnect_during_a_write_does_not_affect_other_clients() -> No
         node.service.release()
         async with node.client() as (reader, writer):
             writer.write(GET)
-            assert b'"value":1' in await answer(reader)
+            assert b'"value":1' in await read_response(reader)
 
 
-class Hasty(HttpProtocol):
+class ShortKeepAlive(HttpProtocol):
     """A protocol with a short keep-alive timeout."""
 
     def __init__(self, *arguments: object, **options: object) -> None:
@@ -404,9 +408,9 @@ class Hasty(HttpProtocol):
 
 
 async def test_an_idle_connection_is_closed_after_fast_path_responses() -> None:
-    async with served(protocol=Hasty) as node, node.client() as (reader, writer):
+    async with served(protocol=ShortKeepAlive) as node, node.client() as (reader, writer):
         writer.write(GET)
-        assert (await answer(reader)).startswith(b"HTTP/1.1 404 ")
+        assert (await read_response(reader)).startswith(b"HTTP/1.1 404 ")
         assert await reader.read() == b""
 
 
@@ -416,10 +420,10 @@ async def test_an_unexpected_error_is_a_500_and_the_connection_stays_usable(
     async with served() as node, node.client() as (reader, writer):
         node.service.raised = ZeroDivisionError("a bug")
         writer.write(GET)
-        assert (await answer(reader)).startswith(b"HTTP/1.1 500 ")
+        assert (await read_response(reader)).startswith(b"HTTP/1.1 500 ")
         node.service.raised = None
         writer.write(put(b"1"))
-        assert (await answer(reader)).startswith(b"HTTP/1.1 200 ")
+        assert (await read_response(reader)).startswith(b"HTTP/1.1 200 ")
     assert "unexpected error in GET /key/{key}" in caplog.text
 
 
@@ -449,5 +453,5 @@ async def test_a_fast_path_parser_error_falls_back_to_the_framework(
     monkeypatch.setattr("kvorum.rest.fastpath.parse_put", lambda *_: 1 / 0)
     async with served() as node, node.client() as (reader, writer):
         writer.write(put(b"1"))
-        assert (await answer(reader)).startswith(b"HTTP/1.1 200 ")
+        assert (await read_response(reader)).startswith(b"HTTP/1.1 200 ")
         assert node.direct.taken == 0

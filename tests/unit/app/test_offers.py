@@ -64,7 +64,7 @@ async def test_two_pipelined_requests_work_wherever_the_data_is_split() -> None:
         protocol, transport = client_of(service)
         protocol.data_received(sent[:cut])
         protocol.data_received(sent[cut:])
-        await both_answers(transport)
+        await wait_for_two_responses(transport)
         assert b"HTTP/1.1 200 " in transport.written, cut
         protocol.connection_lost(None)
 
@@ -73,10 +73,10 @@ async def test_a_pipelined_upgrade_offer_with_a_body_is_rejected() -> None:
     service = FakeService()
     protocol, transport = client_of(service)
     protocol.data_received(GET + write(OFFERS[0]))
-    await both_answers(transport)
+    await wait_for_two_responses(transport)
     assert b"HTTP/1.1 400 " in transport.written
     assert service.machine.get(b"colour") is None
 
 
-async def both_answers(transport: MemoryTransport) -> None:
+async def wait_for_two_responses(transport: MemoryTransport) -> None:
     await soon(lambda: transport.written.count(b"HTTP/1.1 ") == 2 or transport.is_closing())

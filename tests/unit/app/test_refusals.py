@@ -7,7 +7,7 @@ import pytest
 from tests.unit.app.wire import connected
 
 
-async def nobody(_scope: Any, _receive: Any, _send: Any) -> None:
+async def unreachable_app(_scope: Any, _receive: Any, _send: Any) -> None:
     raise AssertionError("no request comes through")
 
 
@@ -26,7 +26,7 @@ async def nobody(_scope: Any, _receive: Any, _send: Any) -> None:
 async def test_an_invalid_request_gets_its_status_and_a_reason(
     sent: bytes, status: bytes, words: bytes
 ) -> None:
-    protocol, transport = connected(nobody, None)
+    protocol, transport = connected(unreachable_app, None)
     protocol.data_received(sent)
     head, _, body = bytes(transport.written).partition(b"\r\n\r\n")
     assert head.startswith(b"HTTP/1.1 " + status)

@@ -23,7 +23,7 @@ NAME = "kvorum-20261123T030000Z-r5.snapshot"
 UNFINISHED = "kvorum-20261123T030000Z.unfinished"
 
 
-def tell(done: int) -> None:
+def ignore_progress(done: int) -> None:
     """Ignore a progress report."""
 
 
@@ -36,8 +36,8 @@ def fs() -> MemoryFileSystem:
 
 
 def keep(fs: MemoryFileSystem, content: bytes) -> None:
-    stream = VerifyingStream("b", iter([content]), len(content), tell)
-    Directory(fs, PLACE, UNFINISHED).keep(stream, NAME, tell)
+    stream = VerifyingStream("b", iter([content]), len(content), ignore_progress)
+    Directory(fs, PLACE, UNFINISHED).keep(stream, NAME, ignore_progress)
 
 
 def test_it_survives_a_crash_once_it_is_kept(fs: MemoryFileSystem, backup: bytes) -> None:
@@ -110,7 +110,9 @@ def test_ctrl_c_leaves_nothing(fs: MemoryFileSystem, backup: bytes) -> None:
 
     directory = Directory(fs, PLACE, UNFINISHED)
     with pytest.raises(KeyboardInterrupt):
-        directory.keep(VerifyingStream("b", parts(), len(backup), tell), NAME, tell)
+        directory.keep(
+            VerifyingStream("b", parts(), len(backup), ignore_progress), NAME, ignore_progress
+        )
     assert fs.names(PLACE) == []
 
 
@@ -144,7 +146,7 @@ def passed(
     content: bytes, *, part: int = 64, read: int = 50, announced: int | None = None
 ) -> bytes:
     size_bytes = len(content) if announced is None else announced
-    stream = VerifyingStream("b.snapshot", parts(content, part), size_bytes, tell)
+    stream = VerifyingStream("b.snapshot", parts(content, part), size_bytes, ignore_progress)
     found = b""
     while piece := stream.read(read):
         found += piece
@@ -159,7 +161,7 @@ def test_all_bytes_pass_in_order(backup: bytes, part: int, read: int) -> None:
 
 
 def test_the_verifying_stream_reports_the_content(backup: bytes) -> None:
-    stream = VerifyingStream("b.snapshot", parts(backup, 99), len(backup), tell)
+    stream = VerifyingStream("b.snapshot", parts(backup, 99), len(backup), ignore_progress)
     assert stream.head.revision == 5
     while stream.read(99):
         pass
@@ -170,7 +172,7 @@ def test_the_verifying_stream_reports_the_content(backup: bytes) -> None:
 
 def test_every_read_but_the_last_is_full(backup: bytes) -> None:
     """All parts of an upload but the last must have the same size."""
-    stream = VerifyingStream("b.snapshot", parts(backup, 10), len(backup), tell)
+    stream = VerifyingStream("b.snapshot", parts(backup, 10), len(backup), ignore_progress)
     sizes = []
     while piece := stream.read(100):
         sizes.append(len(piece))
@@ -207,6 +209,6 @@ def test_a_download_that_breaks_off_says_so(backup: bytes) -> None:
         yield backup
         raise ConnectionError("the connection was lost after the last byte")
 
-    stream = VerifyingStream("b.snapshot", broken(), len(backup), tell)
+    stream = VerifyingStream("b.snapshot", broken(), len(backup), ignore_progress)
     with pytest.raises(ConnectionError):
         stream.read(1 << 20)

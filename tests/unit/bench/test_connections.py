@@ -14,7 +14,7 @@ BUSY = b"HTTP/1.1 503 Busy\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 GET = b"GET / HTTP/1.1\r\nHost: x\r\n\r\n"
 
 
-class Answering(asyncio.Protocol):
+class ScriptedServer(asyncio.Protocol):
     """A server that sends each scripted response in two pieces, and closes after the last."""
 
     def __init__(self, answers: list[bytes]) -> None:
@@ -43,7 +43,7 @@ class Answering(asyncio.Protocol):
 async def server(*answers: bytes) -> AsyncIterator[int]:
     left = list(answers)
     loop = asyncio.get_running_loop()
-    async with await loop.create_server(lambda: Answering(left), "127.0.0.1", 0) as listening:
+    async with await loop.create_server(lambda: ScriptedServer(left), "127.0.0.1", 0) as listening:
         yield listening.sockets[0].getsockname()[1]
 
 

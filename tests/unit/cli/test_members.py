@@ -23,7 +23,7 @@ def member(number: int, **changes: object) -> Member:
     return Member(**(fields | changes))  # type: ignore[arg-type]  # the fields are as above
 
 
-def answer(*members: Member, **changes: object) -> Members:
+def member_list(*members: Member, **changes: object) -> Members:
     fields: dict[str, object] = {
         "is_leader": True,
         "leader_id": "Node-1",
@@ -37,7 +37,7 @@ def answer(*members: Member, **changes: object) -> Members:
 
 def test_the_table_is_aligned() -> None:
     learner = member(6, id="localhost:8006#1f", name="", role="learner", active=False, lag=118)
-    assert member_table(answer(member(1), member(2), learner)) == (
+    assert member_table(member_list(member(1), member(2), learner)) == (
         "ID                 NAME    ROLE     STATE   LAG\n"
         "localhost:8001     Node-1  voter    leader  0\n"
         "localhost:8002     Node-2  voter    active  0\n"
@@ -48,7 +48,9 @@ def test_the_table_is_aligned() -> None:
 
 
 def test_a_follower_table_notes_that_state_and_lag_are_unknown() -> None:
-    text = member_table(answer(member(2, active=None, lag=None), is_leader=False, is_joint=True))
+    text = member_table(
+        member_list(member(2, active=None, lag=None), is_leader=False, is_joint=True)
+    )
     assert "localhost:8002  Node-2  voter  -      -\n" in text
     assert text.endswith(
         "a membership change is in progress\n"
@@ -58,7 +60,7 @@ def test_a_follower_table_notes_that_state_and_lag_are_unknown() -> None:
 
 
 def test_the_table_notes_an_unknown_leader() -> None:
-    text = member_table(answer(member(2), is_leader=False, leader_id=""))
+    text = member_table(member_list(member(2), is_leader=False, leader_id=""))
     assert "state and lag are known only to the leader (unknown; see /readyz)" in text
 
 
@@ -73,12 +75,12 @@ def test_the_table_notes_an_unknown_leader() -> None:
 def test_how_many_may_fail(count: int, words: str) -> None:
     voters = [member(number) for number in range(count)]
     learner = member(9, role="learner")
-    assert voters_of(answer(*voters, learner)) == words
+    assert voters_of(member_list(*voters, learner)) == words
 
 
 def test_adding_a_member_prints_how_to_start_and_promote_it() -> None:
     new = member(6, id="localhost:8006#1f", role="learner")
-    text = learner_instructions(new, answer(member(1), new))
+    text = learner_instructions(new, member_list(member(1), new))
     assert "SELF_ADDRESS=localhost:8006 " in text
     assert "cannot reach" not in text
     assert "LAG 0, run `member promote localhost:8006`" in text
@@ -90,7 +92,7 @@ def test_adding_a_member_prints_how_to_start_and_promote_it() -> None:
 )
 def test_adding_a_remote_node_to_a_localhost_cluster_warns(first: str, warned: bool) -> None:
     new = member(2, id="node2:8001#5", address="node2:8001", role="learner")
-    text = learner_instructions(new, answer(member(1, id=first, address=first), new))
+    text = learner_instructions(new, member_list(member(1, id=first, address=first), new))
     assert (f"cannot reach {first}." in text) is warned
     assert ("`member remove node2:8001`" in text) is warned
     assert "kvorum member" not in text

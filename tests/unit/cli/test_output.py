@@ -70,7 +70,7 @@ def test_exit_codes(error: ClientError, code: Exit) -> None:
     assert exit_of(error) == code
 
 
-def told(error: ClientError | CommandFailed, *, as_json: bool) -> str:
+def printed_error(error: ClientError | CommandFailed, *, as_json: bool) -> str:
     console = Console(io.StringIO(), io.StringIO(), io.StringIO())
     report(error, console, as_json=as_json)
     assert isinstance(console.stderr, io.StringIO)
@@ -89,7 +89,7 @@ def told(error: ClientError | CommandFailed, *, as_json: bool) -> str:
     ],
 )
 def test_an_error_takes_one_or_two_lines(error: ClientError | CommandFailed, lines: int) -> None:
-    text = told(error, as_json=False)
+    text = printed_error(error, as_json=False)
     assert text.startswith("kvorum: ")
     assert len(text.splitlines()) == lines
 
@@ -97,14 +97,17 @@ def test_an_error_takes_one_or_two_lines(error: ClientError | CommandFailed, lin
 def test_a_failed_condition_may_have_no_revision() -> None:
     problem = Problem(412, "precondition-failed", "the key had changed")
     forgotten = PreconditionFailed("x", problem=problem)
-    assert told(forgotten, as_json=False) == "kvorum: condition not met: the key had changed\n"
-    assert "modRevision" not in told(forgotten, as_json=True)
+    assert (
+        printed_error(forgotten, as_json=False)
+        == "kvorum: condition not met: the key had changed\n"
+    )
+    assert "modRevision" not in printed_error(forgotten, as_json=True)
 
 
 def test_an_unknown_outcome_gives_command_line_advice() -> None:
     advice = "gave up. It may or may not be applied: repeat it only with request_id='a-1'"
     error = WriteUnconfirmed(advice, request_id="a-1")
-    assert told(error, as_json=False) == (
+    assert printed_error(error, as_json=False) == (
         "kvorum: gave up. It may or may not be applied\n"
         "  Check whether the write was applied before you retry.\n"
     )
@@ -135,7 +138,7 @@ def test_an_unknown_outcome_gives_command_line_advice() -> None:
     ],
 )
 def test_an_error_as_json(error: ClientError | CommandFailed, fields: dict[str, object]) -> None:
-    assert json.loads(told(error, as_json=True)) == {"error": "x", **fields}
+    assert json.loads(printed_error(error, as_json=True)) == {"error": "x", **fields}
 
 
 @given(st.text())

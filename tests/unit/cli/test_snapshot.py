@@ -50,7 +50,7 @@ def write_backup(path: Path, machine: StateMachine) -> Path:
     return path
 
 
-def tell(done: int) -> None:
+def ignore_progress(done: int) -> None:
     """Ignore a progress report."""
 
 
@@ -65,7 +65,7 @@ class TestSave:
                 assert not target.exists()
                 yield content[start : start + 100]
 
-        saved = save(OsFileSystem(), target, parts(), tell)
+        saved = save(OsFileSystem(), target, parts(), ignore_progress)
         assert target.read_bytes() == content
         assert (saved.cluster_id, saved.index, saved.revision, saved.keys) == ("old", 5, 5, 5)
         assert (saved.leases, saved.size_bytes) == (1, len(content))
@@ -78,7 +78,7 @@ class TestSave:
         target = tmp_path / "copy"
         target.write_text("the former one")
         with pytest.raises(SnapshotDamaged):
-            save(OsFileSystem(), target, [flipped(backup.read_bytes(), offset)], tell)
+            save(OsFileSystem(), target, [flipped(backup.read_bytes(), offset)], ignore_progress)
         assert target.read_text() == "the former one"
         assert not list(tmp_path.glob(f"*{UNFINISHED}"))
 
@@ -86,7 +86,7 @@ class TestSave:
         content = backup.read_bytes()
         for size in (0, 10, len(content) // 2, len(content) - 1):
             with pytest.raises(SnapshotDamaged):
-                save(OsFileSystem(), tmp_path / "copy", [content[:size]], tell)
+                save(OsFileSystem(), tmp_path / "copy", [content[:size]], ignore_progress)
         assert sorted(path.name for path in tmp_path.iterdir()) == [backup.name]
 
     def test_nothing_is_left_of_one_that_was_interrupted(
@@ -97,7 +97,7 @@ class TestSave:
             raise KeyboardInterrupt
 
         with pytest.raises(KeyboardInterrupt):
-            save(OsFileSystem(), tmp_path / "copy", parts(), tell)
+            save(OsFileSystem(), tmp_path / "copy", parts(), ignore_progress)
         assert sorted(path.name for path in tmp_path.iterdir()) == [backup.name]
 
 

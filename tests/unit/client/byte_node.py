@@ -9,7 +9,7 @@ WHOLE = b"HTTP/1.1 200 OK\r\ncontent-length: %d\r\n\r\n%b" % (len(BODY), BODY)
 OPENED = b"HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\nkvorum-revision: 4\r\n\r\n"
 
 
-def refusing(status: int, kind: str) -> bytes:
+def raw_problem(status: int, kind: str) -> bytes:
     """Return a raw error response with a kvorum problem type."""
     body = b'{"type":"urn:kvorum:problem:%b","detail":"why"}' % kind.encode()
     return b"HTTP/1.1 %d No\r\ncontent-length: %d\r\n\r\n%b" % (status, len(body), body)

@@ -9,7 +9,7 @@ from kvorum.client.retry import Send
 from tests.unit.client.byte_node import WHOLE
 
 
-def said(
+def request_head(
     method: str = "GET",
     content: bytes | None = None,
     headers: Query = (),
@@ -20,11 +20,11 @@ def said(
 
 
 def test_a_body_has_its_length() -> None:
-    assert said() == "GET /key/a HTTP/1.1\r\nhost: node:8081\r\n\r\n"
-    assert said("PUT", b"12").endswith(
+    assert request_head() == "GET /key/a HTTP/1.1\r\nhost: node:8081\r\n\r\n"
+    assert request_head("PUT", b"12").endswith(
         "\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n12"
     )
-    assert said("POST").endswith("\r\ncontent-length: 0\r\n\r\n")
+    assert request_head("POST").endswith("\r\ncontent-length: 0\r\n\r\n")
 
 
 @pytest.mark.parametrize(
@@ -52,7 +52,7 @@ def test_addresses_are_shuffled_within_each_family() -> None:
 @pytest.mark.parametrize("value", ["a\r\nb: c", "a\nb", "a\rb", "a\0b", "ä"])
 def test_a_header_holds_one_line_of_ascii(value: str) -> None:
     with pytest.raises(InvalidRequest, match="header"):
-        said(headers=(("x", value),))
+        request_head(headers=(("x", value),))
 
 
 @pytest.mark.parametrize(

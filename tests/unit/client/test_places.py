@@ -23,7 +23,7 @@ from tests.unit.client.steps.fake_cluster import FakeCluster
 pytestmark = pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
 
 
-class Answering(httpx.BaseTransport, httpx.AsyncBaseTransport):
+class EchoTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):
     """A user-supplied transport that returns each key's name as its value."""
 
     is_closed = False
@@ -115,18 +115,18 @@ make, msgspec.json.Decoder = msgspec.json.Decoder, slow
 """
 
 
-def said_by(program: str, node: EchoServer) -> str:
+def output_of(program: str, node: EchoServer) -> str:
     """Run ``program`` in a fresh interpreter and return its output."""
     command = [sys.executable, "-c", program, node.url]
     return subprocess.run(command, capture_output=True, text=True, check=True, timeout=60).stdout
 
 
 def test_a_fork_during_the_first_watch_can_watch_too(node: EchoServer) -> None:
-    assert said_by(FORK_MEANWHILE.format(what=DURING_AN_IMPORT), node) == "0\n"
+    assert output_of(FORK_MEANWHILE.format(what=DURING_AN_IMPORT), node) == "0\n"
 
 
 def test_a_process_forked_during_the_first_response_can_make_calls(node: EchoServer) -> None:
-    assert said_by(FORK_MEANWHILE.format(what=DURING_AN_ANSWER), node) == "0\n"
+    assert output_of(FORK_MEANWHILE.format(what=DURING_AN_ANSWER), node) == "0\n"
 
 
 def test_the_first_call_imports_nothing(node: EchoServer) -> None:
@@ -139,7 +139,7 @@ before = set(sys.modules)
 client.value("k")
 print(set(sys.modules) - before, "httpx" in sys.modules)
 """
-    assert said_by(program, node) == "set() False\n"
+    assert output_of(program, node) == "set() False\n"
 
 
 def test_the_state_of_all_nodes_can_be_asked_at_exit(node: EchoServer) -> None:
@@ -149,7 +149,7 @@ from kvorum.client import Client
 client = Client([sys.argv[1], sys.argv[1].replace("localhost", "127.0.0.1")])
 atexit.register(lambda: print(len(client.cluster.status())))
 """
-    assert said_by(program, node) == "2\n"
+    assert output_of(program, node) == "2\n"
 
 
 def test_a_fork_may_close_the_client_for_itself(node: EchoServer) -> None:
@@ -270,7 +270,7 @@ def test_a_loop_may_be_closed_with_a_lease_in_it(
 
 
 def test_a_closed_client_schedules_nothing_on_its_loop(monkeypatch: pytest.MonkeyPatch) -> None:
-    client = AsyncClient("http://a", transport=Answering())
+    client = AsyncClient("http://a", transport=EchoTransport())
     loop = asyncio.new_event_loop()
     loop.run_until_complete(client.value("k"))
     loop.run_until_complete(client.close())
@@ -283,7 +283,7 @@ def test_a_closed_client_schedules_nothing_on_its_loop(monkeypatch: pytest.Monke
 
 
 def test_a_transport_follows_the_client_from_loop_to_loop(node: EchoServer) -> None:
-    for transport in (httpx.AsyncHTTPTransport(), Answering()):
+    for transport in (httpx.AsyncHTTPTransport(), EchoTransport()):
         client = AsyncClient(node.url, transport=transport)
         assert [asyncio.run(client.value(name)) for name in ("one", "two")] == ["one", "two"]
 
@@ -311,7 +311,7 @@ def test_a_fork_can_exit_a_watch_that_uses_the_transport_of_its_parent(node: Ech
 
 
 def test_threads_may_race_for_the_first_use_of_a_transport() -> None:
-    client = Client("http://a", transport=Answering())
+    client = Client("http://a", transport=EchoTransport())
     answers: list[str] = []
 
     class Slow(dict[int, Any]):
@@ -330,7 +330,7 @@ def test_threads_may_race_for_the_first_use_of_a_transport() -> None:
 
 
 def test_a_transport_ends_with_a_client_that_was_never_used() -> None:
-    threads, loop = Answering(), Answering()
+    threads, loop = EchoTransport(), EchoTransport()
     Client("http://a", transport=threads).close()
     asyncio.run(AsyncClient("http://a", transport=loop).close())
     assert threads.is_closed

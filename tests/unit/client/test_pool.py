@@ -20,7 +20,7 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
     WriteUnconfirmed,
 )
-from tests.unit.client.byte_node import BODY, OPENED, WHOLE, refusing
+from tests.unit.client.byte_node import BODY, OPENED, WHOLE, raw_problem
 from tests.unit.client.http_node import EchoServer
 from tests.unit.client.scripted import client_of, entered, first_of, settled
 
@@ -60,7 +60,7 @@ async def test_a_connection_serves_one_call_after_the_other(kind: str, start: An
 
 
 async def test_a_rejected_token_is_renewed(kind: str, start: Any) -> None:
-    rejection = refusing(401, "unauthenticated")
+    rejection = raw_problem(401, "unauthenticated")
     node = start((rejection,), (WHOLE,), (WHOLE,), (rejection,))
     client = client_of(kind, node.url, token="old", renew_token=lambda: "new")
     assert [await value(client) for _ in range(2)] == ["v"] * 2
@@ -93,7 +93,7 @@ async def test_a_node_that_cannot_serve_is_not_asked_again_over_its_connection(
     kind: str, status: int, start: Any
 ) -> None:
     """Behind a load balancer, only a new connection can reach another node."""
-    node = start((refusing(status, "no-leader"), b""), (WHOLE,))
+    node = start((raw_problem(status, "no-leader"), b""), (WHOLE,))
     client = client_of(kind, node.url)
     assert await value(client) == "v"
     await settled(client.close())
@@ -103,7 +103,7 @@ async def test_a_node_that_cannot_serve_is_not_asked_again_over_its_connection(
 async def test_a_stream_leaves_no_connection_to_a_node_that_refused_it(
     kind: str, start: Any
 ) -> None:
-    node = start((refusing(503, "no-leader"), b""), (OPENED, b""))
+    node = start((raw_problem(503, "no-leader"), b""), (OPENED, b""))
     client = client_of(kind, node.url)
     async with entered(client.watch("k")) as watch:
         assert watch.revision == 4
@@ -333,7 +333,7 @@ async def test_a_dead_address_does_not_hide_the_next_one_from_a_watch(
 async def test_a_node_that_cannot_serve_does_not_hide_the_next_address(
     kind: str, start: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    nodes = start(*[(refusing(503, "no-leader"), b"")] * 50), start((WHOLE, None), (OPENED, b""))
+    nodes = start(*[(raw_problem(503, "no-leader"), b"")] * 50), start((WHOLE, None), (OPENED, b""))
     ports = [int(node.url.rpartition(":")[2]) for node in nodes]
     resolve = socket.getaddrinfo
 

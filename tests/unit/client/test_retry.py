@@ -371,7 +371,7 @@ def test_machines_that_are_switched_off_do_not_hide_the_others(silent: int) -> N
     assert course.asked == list("abcde"[: silent + 1])
 
 
-class TestNobodyThere:
+class TestUnreachableEndpoints:
     LIMITS = replace_limits(LIMITS, unreached_s=3.0)
 
     def test_unreachable_endpoints_fail_early(self) -> None:

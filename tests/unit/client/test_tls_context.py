@@ -18,7 +18,7 @@ def no_variables(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.delenv(name, raising=False)
 
 
-def authorities() -> int:
+def trusted_ca_count() -> int:
     context = tls_context(HTTPS, None, None, None)
     assert context is not None
     return context.latest.cert_store_stats()["x509_ca"]
@@ -28,10 +28,10 @@ def test_a_missing_ssl_cert_file_keeps_the_default_cas(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Environments often contain a stale SSL_CERT_FILE."""
-    usual = authorities()
+    usual = trusted_ca_count()
     assert usual > 1
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "gone.pem"))
-    assert authorities() == usual
+    assert trusted_ca_count() == usual
 
 
 def test_ssl_cert_file_replaces_the_default_cas(
@@ -41,7 +41,7 @@ def test_ssl_cert_file_replaces_the_default_cas(
     one = tmp_path / "one.pem"
     one.write_text(Path(certifi.where()).read_text(encoding="utf-8").partition(end)[0] + end)
     monkeypatch.setenv("SSL_CERT_FILE", str(one))
-    assert authorities() == 1
+    assert trusted_ca_count() == 1
 
 
 def test_an_invalid_ca_file_is_rejected(tmp_path: Path) -> None:

@@ -230,7 +230,7 @@ class TestRequests:
         assert trailers(wire.ask(part))["grpc-status"] == "8"
 
 
-class TestAnswers:
+class TestResponses:
     def test_a_client_that_does_not_read_gets_no_new_responses(self) -> None:
         wire = Wire(waiting_bytes_max=1000)
         wire.ask(settings(INITIAL_WINDOW_SIZE=0))

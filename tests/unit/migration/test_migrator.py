@@ -478,7 +478,7 @@ async def test_rejected_keys_cost_the_target_hardly_any_writes() -> None:
     assert len(move.new.history) < 10
 
 
-class Closed(MemoryStore):
+class DenyingStore(MemoryStore):
     """A store that denies every write."""
 
     asked = 0
@@ -490,7 +490,7 @@ class Closed(MemoryStore):
 
 @in_virtual_time
 async def test_a_target_that_rejects_everything_is_not_tried_for_each_key() -> None:
-    move, closed = Move(), Closed("new")
+    move, closed = Move(), DenyingStore("new")
     move.new = closed
     move.again()
     for number in range(40):

@@ -148,7 +148,7 @@ def log_with(*terms: int, applied: int) -> RaftLog:
     return log
 
 
-def answer(freshness: Freshness, log: RaftLog, index: int) -> None:
+def confirm_at(freshness: Freshness, log: RaftLog, index: int) -> None:
     """Request a confirmation and respond to it at once with ``index``."""
     ticket = freshness.request_confirmation()
     assert ticket is not None
@@ -161,7 +161,7 @@ def test_a_lagging_node_is_stale_despite_contact_with_the_leader() -> None:
     log = log_with(2, 2, 2, applied=1)
     assert freshness.age_s(log) is None
     freshness.on_leader_commit(log, Index(1), TERM)
-    answer(freshness, log, 1)
+    confirm_at(freshness, log, 1)
     assert freshness.age_s(log) == 0
     for _ in range(100):
         clock.advance(0.25)
@@ -169,7 +169,7 @@ def test_a_lagging_node_is_stale_despite_contact_with_the_leader() -> None:
     assert freshness.age_s(log) == 25
     log.take_committed(2, 1 << 30)
     assert freshness.age_s(log) == 24.75  # It was current when it first fell behind.
-    answer(freshness, log, 3)
+    confirm_at(freshness, log, 3)
     assert freshness.age_s(log) == 0
 
 
@@ -178,7 +178,7 @@ def test_a_new_leader_may_not_know_yet_what_is_committed() -> None:
     freshness = Freshness(OPTIONS, clock)
     log = log_with(1, 2, applied=1)
     freshness.on_leader_commit(log, Index(1), TERM)
-    answer(freshness, log, 1)
+    confirm_at(freshness, log, 1)
     assert freshness.age_s(log) is None
     log.take_committed(1, 1 << 30)
     freshness.on_leader_commit(log, Index(2), TERM)
@@ -190,7 +190,7 @@ def test_messages_after_a_silence_need_confirmation() -> None:
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, 2, applied=1)
     freshness.on_leader_commit(log, Index(1), TERM)
-    answer(freshness, log, 1)
+    confirm_at(freshness, log, 1)
     before = freshness.request_confirmation()
     assert before is not None
     clock.advance(5)
@@ -198,7 +198,7 @@ def test_messages_after_a_silence_need_confirmation() -> None:
     assert freshness.age_s(log) == 5
     freshness.on_read_state(log, ReadState(before, Index(1)), TERM)
     assert freshness.age_s(log) == 5, "that was asked before the silence"
-    answer(freshness, log, 2)
+    confirm_at(freshness, log, 2)
     log.take_committed(1, 1 << 30)
     assert freshness.age_s(log) == 0
     assert not freshness.needs_confirmation

@@ -45,7 +45,7 @@ def ask(bench: Bench) -> Ticket:
     return ticket
 
 
-def answer(bench: Bench, ticket: Ticket, index: int | None) -> None:
+def confirm_round(bench: Bench, ticket: Ticket, index: int | None) -> None:
     bench.reads.on_read_state(ReadState(ticket, None if index is None else Index(index)))
 
 
@@ -58,10 +58,10 @@ def wait_for_retry(bench: Bench) -> None:
 # --- batches -----------------------------------------------------------------------------
 
 
-async def answered_readers(bench: Bench, count: int) -> None:
+async def served_readers(bench: Bench, count: int) -> None:
     for _ in range(count):
         submit(bench)
-    answer(bench, ask(bench), 3)
+    confirm_round(bench, ask(bench), 3)
     bench.reads.serve(Index(3))
     bench.wakes = 0
 
@@ -69,7 +69,7 @@ async def answered_readers(bench: Bench, count: int) -> None:
 async def test_the_next_batch_waits_for_returning_clients() -> None:
     """The batch does not start as soon as the first client returns."""
     bench = Bench()
-    await answered_readers(bench, 3)
+    await served_readers(bench, 3)
     for _ in range(2):
         submit(bench)
         assert bench.reads.take_ticket() is None
@@ -81,7 +81,7 @@ async def test_the_next_batch_waits_for_returning_clients() -> None:
 
 async def test_the_wait_for_returning_clients_times_out() -> None:
     bench = Bench()
-    await answered_readers(bench, 3)
+    await served_readers(bench, 3)
     submit(bench)
     bench.timers.run_out()
     assert bench.wakes == 1
@@ -94,7 +94,7 @@ async def test_reads_queued_during_a_round_wait_for_its_clients() -> None:
     ticket = ask(bench)
     submit(bench)
     bench.wakes = 0
-    answer(bench, ticket, 3)
+    confirm_round(bench, ticket, 3)
     bench.reads.serve(Index(3))
     assert [read.served for read in first] == [1, 1]
     assert (bench.wakes, bench.reads.take_ticket()) == (0, None)
@@ -110,7 +110,7 @@ async def test_an_unapplied_round_does_not_delay_the_next() -> None:
     ticket = ask(bench)
     submit(bench)
     bench.wakes = 0
-    answer(bench, ticket, 3)
+    confirm_round(bench, ticket, 3)
     bench.reads.serve(Index(2))
     assert bench.wakes == 1
     assert ask(bench)
@@ -120,7 +120,7 @@ async def test_no_batching_delay_starts_while_a_round_is_in_flight() -> None:
     """Served readers batch up anyway, and an unnoticed delay would count as ineffective."""
     bench = Bench()
     first = [submit(bench) for _ in range(3)]
-    answer(bench, ask(bench), 3)
+    confirm_round(bench, ask(bench), 3)
     submit(bench)
     bench.reads.serve(Index(2))
     assert ask(bench)
@@ -136,7 +136,7 @@ async def test_reads_that_arrive_together_ask_once() -> None:
     assert bench.reads.pending == 5
     ticket = ask(bench)
     assert bench.reads.take_ticket() is None
-    answer(bench, ticket, 3)
+    confirm_round(bench, ticket, 3)
     bench.reads.serve(Index(3))
     assert [read.served for read in reads] == [1] * 5
     assert bench.reads.pending == 0
@@ -149,14 +149,14 @@ async def test_a_read_that_arrives_while_a_batch_asks_waits_for_the_next_round()
     ticket = ask(bench)
     second = submit(bench)
     assert bench.reads.take_ticket() is None, "one batch at a time asks"
-    answer(bench, ticket, 1)
+    confirm_round(bench, ticket, 1)
     bench.reads.serve(Index(9))
     assert first.served == 1
     assert second.served == 0
     bench.timers.run_out()
     next_ticket = ask(bench)
     assert next_ticket != ticket
-    answer(bench, next_ticket, 2)
+    confirm_round(bench, next_ticket, 2)
     bench.reads.serve(Index(9))
     assert second.served == 1
 
@@ -176,7 +176,7 @@ async def test_the_next_batch_wakes_the_driver_when_the_first_is_confirmed() -> 
     ticket = ask(bench)
     submit(bench)
     wakes = bench.wakes
-    answer(bench, ticket, 1)
+    confirm_round(bench, ticket, 1)
     bench.reads.serve(Index(0))
     assert bench.wakes == wakes + 1
 
@@ -184,7 +184,7 @@ async def test_the_next_batch_wakes_the_driver_when_the_first_is_confirmed() -> 
 async def test_a_read_waits_until_its_index_is_applied() -> None:
     bench = Bench()
     read = submit(bench)
-    answer(bench, ask(bench), 7)
+    confirm_round(bench, ask(bench), 7)
     bench.reads.serve(Index(6))
     assert read.served == 0
     bench.reads.serve(Index(7))
@@ -194,9 +194,9 @@ async def test_a_read_waits_until_its_index_is_applied() -> None:
 async def test_the_next_batch_asks_while_a_confirmed_one_waits_to_be_applied() -> None:
     bench = Bench()
     first = submit(bench)
-    answer(bench, ask(bench), 7)
+    confirm_round(bench, ask(bench), 7)
     second = submit(bench)
-    answer(bench, ask(bench), 8)
+    confirm_round(bench, ask(bench), 8)
     bench.reads.serve(Index(7))
     assert (first.served, second.served) == (1, 0)
     bench.reads.serve(Index(8))
@@ -206,9 +206,9 @@ async def test_the_next_batch_asks_while_a_confirmed_one_waits_to_be_applied() -
 async def test_costly_reads_are_served_over_several_steps_in_order() -> None:
     bench = Bench(options(pending_reads_max=2000))
     reads = [submit(bench, SERVED_WEIGHT_MAX // 2) for _ in range(5)]
-    answer(bench, ask(bench), 1)
+    confirm_round(bench, ask(bench), 1)
     later = submit(bench)
-    answer(bench, ask(bench), 1)
+    confirm_round(bench, ask(bench), 1)
     turns = []
     while bench.reads.pending:
         wakes = bench.wakes
@@ -221,7 +221,7 @@ async def test_costly_reads_are_served_over_several_steps_in_order() -> None:
 async def test_confirmed_but_unserved_reads_fail_on_close() -> None:
     bench = Bench(options(pending_reads_max=2000))
     reads = [submit(bench, SERVED_WEIGHT_MAX) for _ in range(2)]
-    answer(bench, ask(bench), 1)
+    confirm_round(bench, ask(bench), 1)
     bench.reads.serve(Index(1))
     bench.reads.close()
     assert reads[0].served == 1
@@ -235,7 +235,7 @@ async def test_pending_reads_are_bounded_by_weight() -> None:
     alone = submit(bench, 2 * most)
     with pytest.raises(Overloaded, match="shorter pages"):
         submit(bench)
-    answer(bench, ask(bench), 1)
+    confirm_round(bench, ask(bench), 1)
     bench.reads.serve(Index(1))
     assert alone.served == 1
     submit(bench, most - 1)
@@ -266,7 +266,7 @@ async def test_an_attempt_without_response_is_repeated_under_a_fresh_ticket() ->
     wait_for_retry(bench)
     fresh = ask(bench)
     assert fresh != lost
-    answer(bench, fresh, 1)
+    confirm_round(bench, fresh, 1)
     bench.reads.serve(Index(1))
     assert read.served == 1
 
@@ -275,7 +275,7 @@ async def test_a_rejected_attempt_is_repeated_under_a_fresh_ticket() -> None:
     bench = Bench()
     read = submit(bench)
     refused = ask(bench)
-    answer(bench, refused, None)
+    confirm_round(bench, refused, None)
     bench.reads.serve(Index(100))
     assert read.served == 0
     wait_for_retry(bench)
@@ -286,11 +286,11 @@ async def test_the_response_to_one_batch_never_serves_a_later_one() -> None:
     bench = Bench()
     submit(bench)
     ticket = ask(bench)
-    answer(bench, ticket, 1)
+    confirm_round(bench, ticket, 1)
     later = submit(bench)
-    answer(bench, ticket, 1)
+    confirm_round(bench, ticket, 1)
     ask(bench)
-    answer(bench, ticket, 1)
+    confirm_round(bench, ticket, 1)
     bench.reads.serve(Index(100))
     assert later.served == 0
 
@@ -313,7 +313,7 @@ async def test_too_many_reads_are_rejected_until_one_completes() -> None:
     submit(bench)
     with pytest.raises(Overloaded, match="PENDING_READS_MAX"):
         submit(bench)
-    answer(bench, ticket, 0)
+    confirm_round(bench, ticket, 0)
     bench.reads.serve(Index(0))
     submit(bench)
     assert bench.reads.pending == 2
@@ -322,7 +322,7 @@ async def test_too_many_reads_are_rejected_until_one_completes() -> None:
 async def test_a_read_that_waited_too_long_is_rejected_wherever_it_stands() -> None:
     bench = Bench()
     confirmed = submit(bench)
-    answer(bench, ask(bench), 99)  # never applied
+    confirm_round(bench, ask(bench), 99)  # never applied
     asking = submit(bench)
     ask(bench)
     forming = submit(bench)
@@ -357,7 +357,7 @@ async def test_a_younger_batch_outlives_an_older_one() -> None:
     bench.reads.expire()
     assert isinstance(old.waiter.exception(), NoLeader)
     assert not young.waiter.done()
-    answer(bench, ask(bench), 1)
+    confirm_round(bench, ask(bench), 1)
     bench.reads.serve(Index(1))
     assert young.served == 1
 
@@ -369,9 +369,9 @@ async def test_a_response_after_the_timeout_is_ignored() -> None:
     bench.clock.advance(bench.options.request_timeout_s + 0.001)
     bench.reads.expire()
     later = submit(bench)
-    answer(bench, ticket, 1)
+    confirm_round(bench, ticket, 1)
     assert ask(bench) != ticket
-    answer(bench, ticket, 1)
+    confirm_round(bench, ticket, 1)
     bench.reads.serve(Index(100))
     assert isinstance(read.waiter.exception(), NoLeader)
     assert later.served == 0
@@ -381,7 +381,7 @@ async def test_a_client_that_went_away_is_not_served_and_frees_its_place() -> No
     bench = Bench()
     gone, here = submit(bench), submit(bench)
     gone.waiter.cancel()
-    answer(bench, ask(bench), 1)
+    confirm_round(bench, ask(bench), 1)
     bench.reads.serve(Index(1))
     assert (gone.served, here.served) == (0, 1)
     assert bench.reads.pending == 0
@@ -390,7 +390,7 @@ async def test_a_client_that_went_away_is_not_served_and_frees_its_place() -> No
 async def test_close_fails_all_pending_requests() -> None:
     bench = Bench()
     confirmed = submit(bench)
-    answer(bench, ask(bench), 99)
+    confirm_round(bench, ask(bench), 99)
     asking = submit(bench)
     ask(bench)
     forming, gone = submit(bench), submit(bench)
@@ -423,13 +423,13 @@ async def test_the_time_until_leadership_is_proved_is_counted_from_the_first_att
     wait_for_retry(bench)
     ticket = ask(bench)
     bench.clock.advance(0.5)
-    answer(bench, ticket, 3)
+    confirm_round(bench, ticket, 3)
     retried_s = 2 * bench.options.heartbeat_ticks * bench.options.tick_s
     duration = "kvorum_read_index_duration_seconds"
     assert counted(bench, f"{duration}_count") == 1
     assert counted(bench, f"{duration}_sum") == pytest.approx(retried_s + 0.5)
     submit(bench)
-    answer(bench, ask(bench), 3)
+    confirm_round(bench, ask(bench), 3)
     assert counted(bench, f"{duration}_count") == 2
     assert counted(bench, f"{duration}_sum") == pytest.approx(retried_s + 0.5), "anew"
 

@@ -302,7 +302,7 @@ def observer() -> NodeObserver:
     return NodeObserver(RaftMetrics(CollectorRegistry()), lambda address: f"name of {address}")
 
 
-def told(caplog: pytest.LogCaptureFixture) -> list[logging.LogRecord]:
+def raft_records(caplog: pytest.LogCaptureFixture) -> list[logging.LogRecord]:
     """Return only Raft's log records, since asyncio may log about futures of earlier tests."""
     return [record for record in caplog.records if record.name == "kvorum.raft"]
 
@@ -313,7 +313,7 @@ def test_every_event_can_be_logged(
 ) -> None:
     caplog.set_level(logging.DEBUG, "kvorum.raft")
     observer.event(Event(kind, Term(3), OTHER, "because"))
-    [record] = told(caplog)
+    [record] = raft_records(caplog)
     assert record.getMessage()
     assert vars(record)["term"] == 3
     assert vars(record)["peer"] == "name of b:1"
@@ -325,7 +325,7 @@ def test_losing_leadership_and_the_leader_are_warnings(
 ) -> None:
     observer.event(Event(EventKind.STEP_DOWN, Term(3)))
     observer.leader_changed(Term(3), None)
-    assert [record.levelno for record in told(caplog)] == [logging.WARNING] * 2
+    assert [record.levelno for record in raft_records(caplog)] == [logging.WARNING] * 2
 
 
 def test_a_new_leader_is_only_logged_as_a_core_event(
@@ -333,7 +333,7 @@ def test_a_new_leader_is_only_logged_as_a_core_event(
 ) -> None:
     caplog.set_level(logging.DEBUG, "kvorum.raft")
     observer.leader_changed(Term(3), OTHER)
-    assert not told(caplog)
+    assert not raft_records(caplog)
 
 
 def test_rejected_appends_are_routine(
@@ -341,7 +341,7 @@ def test_rejected_appends_are_routine(
 ) -> None:
     caplog.set_level(logging.INFO, "kvorum.raft")
     observer.event(Event(EventKind.REFUSE_APPEND, Term(3), OTHER, "too short"))
-    assert not told(caplog)
+    assert not raft_records(caplog)
 
 
 def test_a_node_that_is_cut_off_says_so_once(
@@ -350,10 +350,10 @@ def test_a_node_that_is_cut_off_says_so_once(
     caplog.set_level(logging.INFO, "kvorum.raft")
     for _ in range(3):
         observer.event(Event(EventKind.PRE_CAMPAIGN, Term(3)))
-    assert len(told(caplog)) == 1
+    assert len(raft_records(caplog)) == 1
     observer.leader_changed(Term(3), OTHER)
     observer.event(Event(EventKind.PRE_CAMPAIGN, Term(3)))
-    assert len(told(caplog)) == 2
+    assert len(raft_records(caplog)) == 2
 
 
 # --- Followers ------------------------------------------------------------------------

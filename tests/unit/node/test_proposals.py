@@ -449,7 +449,7 @@ def send(bench: Bench) -> tuple[Ticket, bytes]:
     return sent
 
 
-def run_out_of_patience(bench: Bench) -> None:
+def pass_request_timeout(bench: Bench) -> None:
     bench.clock.advance(bench.options.request_timeout_s + 0.001)
     bench.proposals.expire()
 
@@ -553,7 +553,7 @@ async def test_a_late_receipt_of_the_former_leader_changes_nothing() -> None:
     send(bench)
     bench.proposals.on_receipt(Receipt(former, None), NOTHING_APPLIED)
     assert bench.proposals.take_batches(STAMP) == []
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(future.exception(), OutcomeUnknown)
 
 
@@ -605,7 +605,7 @@ async def test_slow_receipts_raise_the_retry_timeout(took: float, is_repeated: b
 async def test_a_write_never_sent_is_rejected_for_certain() -> None:
     bench = Bench()
     future = bench.submit("a", put_command("a"))
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(future.exception(), NoLeader)
     assert bench.failed("no_leader") == 1
     assert_empty(bench)
@@ -620,12 +620,12 @@ async def test_writes_rejected_until_their_timeout_fail_as_overloaded(is_former:
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
     if is_former:
         bench.proposals.on_new_leader()
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     for write in (refused, behind):
         assert isinstance(write.exception(), NoLeader if is_former else Overloaded)
     assert bench.failed("no_leader" if is_former else "overloaded") == 2
     late = bench.submit("c", put_command("c"))
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(late.exception(), NoLeader), "nothing was refused while it waited"
 
 
@@ -652,7 +652,7 @@ async def test_only_overdue_writes_time_out() -> None:
 async def test_a_write_that_was_expired_is_not_proposed() -> None:
     bench = Bench()
     future = bench.submit("a", put_command("a"))
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert bench.proposals.take_batches(STAMP) == []
     assert isinstance(future.exception(), NoLeader)
 
@@ -662,7 +662,7 @@ async def test_writes_given_up_on_do_not_pile_up_while_no_batch_is_taken() -> No
     bench = Bench()
     for number in range(5):
         _ = bench.submit(f"r{number}", put_command("r"))
-        run_out_of_patience(bench)
+        pass_request_timeout(bench)
     last = bench.submit("last", put_command("last"))
     bench.proposals.expire()
     assert [write.request_id for write in bench.proposals.queue] == ["last"]
@@ -673,7 +673,7 @@ async def test_a_lost_receipt_means_unknown_and_leaves_no_batch() -> None:
     bench = Bench()
     future = bench.submit("a", put_command("a"))
     send(bench)
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     error = future.exception()
     assert isinstance(error, OutcomeUnknown)
     assert error.request_id == "a"
@@ -686,7 +686,7 @@ async def test_a_placed_write_that_is_not_applied_in_time_is_unknown() -> None:
     future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(future.exception(), OutcomeUnknown)
     bench.proposals.on_applied(entry(2, 5), ())  # The rest is dropped at its index.
     assert bench.proposals.take_batches(STAMP) == []
@@ -699,7 +699,7 @@ async def test_a_superseded_write_that_finds_no_leader_is_rejected_for_certain()
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
     bench.proposals.on_applied(entry(2, 5), ())
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(future.exception(), NoLeader)
     assert_empty(bench)
 
@@ -728,7 +728,7 @@ async def test_an_unknown_attempt_keeps_the_outcome_unknown(second_attempt: str)
         bench.proposals.on_receipt(Receipt(ticket, place), NOTHING_APPLIED)
     if second_attempt == "superseded":
         bench.proposals.on_applied(entry(3, 5), ())
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(future.exception(), OutcomeUnknown)
     assert_empty(bench)
 
@@ -742,7 +742,7 @@ async def test_unknown_outcomes_are_tracked_per_write() -> None:
     ticket, data = send(bench)
     assert ids_of(data) == ["a", "b"]
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(doubtful.exception(), OutcomeUnknown)
     assert isinstance(certain.exception(), Overloaded)
 
@@ -806,7 +806,7 @@ async def test_a_retry_in_doubt_stays_unknown_under_overload_or_shutdown() -> No
     bench = Bench(options(pending_writes_max=1))
     first = bench.submit("a", put_command("a"))
     send(bench)
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(first.exception(), OutcomeUnknown)
     _ = bench.submit("b", put_command("b"))
     with pytest.raises(OutcomeUnknown):
@@ -821,7 +821,7 @@ async def test_a_repetition_is_rejected_once_the_outcome_of_the_first_is_known()
     bench = Bench()
     _ = bench.submit("a", put_command("a"))
     send(bench)
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     bench.proposals.on_applied(entry(1, 1, batch("a")), [outcome("a")])
     bench.pass_grace()
     with pytest.raises(NoLeader):
@@ -864,7 +864,7 @@ async def test_unknown_writes_expire_with_the_outcomes() -> None:
     bench = Bench()
     _ = bench.submit("a", put_command("a"))
     send(bench)
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     bench.pass_grace()
     with pytest.raises(OutcomeUnknown):
         _ = bench.submit("a", put_command("a"))
@@ -881,7 +881,7 @@ async def test_expiring_many_unknown_writes_is_cheap() -> None:
         write = writes.admit(str(number), b"", waiter)
         write.queued = False
         writes.forget(write)
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(waiter.exception(), OutcomeUnknown)
     bench.clock.advance(bench.options.outcomes_age_s_max + 1)
     start_s = time.thread_time()
@@ -918,7 +918,7 @@ async def test_responses_after_the_timeout_are_harmless() -> None:
     bench = Bench()
     future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
-    run_out_of_patience(bench)
+    pass_request_timeout(bench)
     assert isinstance(future.exception(), OutcomeUnknown)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 1)), NOTHING_APPLIED)
     bench.proposals.on_applied(entry(1, 1, batch("a")), [outcome("a")])

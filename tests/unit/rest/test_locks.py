@@ -341,7 +341,7 @@ async def test_a_proxy_may_decode_the_slashes_of_a_name(app: ASGIApp, kind: byte
 # Observing -----------------------------------------------------------------------------------
 
 
-def told(event: StreamEvent) -> str | None:
+def leader_summary(event: StreamEvent) -> str | None:
     assert event.event == "leader"
     assert event.data["name"] == "n"
     leader = event.data["leader"]
@@ -351,27 +351,27 @@ def told(event: StreamEvent) -> str | None:
 async def test_an_observer_sees_every_leader(app: ASGIApp, service: FakeService) -> None:
     async with streaming(app, b"/elections/n/observe") as client:
         assert client.headers[b"content-type"] == b"text/event-stream"
-        assert told(await client.event()) is None
+        assert leader_summary(await client.event()) is None
         for one in (b"a", b"b", b"c"):
             await post(app, b"/elections/n", b'{"lease":"%b","value":"%b"}' % (one, one))
-        assert told(await client.event()) == "a 1 a"
+        assert leader_summary(await client.event()) == "a 1 a"
         body = b'{"lease":"a","value":"A"}'
         await call(app, "PUT", b"/elections/n", headers=[JSON], body=body)
-        assert told(await client.event()) == "a 1 A"
+        assert leader_summary(await client.event()) == "a 1 A"
         end(service, "b")
         end(service, "a")
-        assert told(await client.event()) == "c 3 c"
+        assert leader_summary(await client.event()) == "c 3 c"
         await call(app, "DELETE", b"/elections/n?lease=c")
-        assert told(await client.event()) is None
+        assert leader_summary(await client.event()) is None
 
 
 async def test_an_observer_first_gets_the_current_leader(app: ASGIApp) -> None:
     for one in (b"a", b"b"):
         await post(app, b"/elections/n", b'{"lease":"%b"}' % one)
     async with streaming(app, b"/elections/n/observe") as client:
-        assert told(await client.event()) == "a 1 None"
+        assert leader_summary(await client.event()) == "a 1 None"
         await call(app, "DELETE", b"/elections/n?lease=a")
-        assert told(await client.event()) == "b 2 None"
+        assert leader_summary(await client.event()) == "b 2 None"
 
 
 async def test_other_elections_are_not_observed(app: ASGIApp) -> None:
@@ -394,7 +394,7 @@ async def test_observing_works_after_a_compaction(app: ASGIApp, service: FakeSer
     await post(app, b"/elections/n", b'{"lease":"a"}')
     service.append(Compact("c", 1))
     async with streaming(app, b"/elections/n/observe") as client:
-        assert told(await client.event()) == "a 1 None"
+        assert leader_summary(await client.event()) == "a 1 None"
 
 
 async def test_an_observer_is_cancelled_when_the_node_stops(

@@ -222,7 +222,9 @@ def flags(operation: dict[str, Any]) -> list[str]:
     return ["", *switches, *(each["name"] for each in parameters if each["name"] == "delimiter")]
 
 
-async def answer(app: ASGIApp, path: str, method: str, flag: str, *, explicit: bool) -> Reply:
+async def example_response(
+    app: ASGIApp, path: str, method: str, flag: str, *, explicit: bool
+) -> Reply:
     """Send the operation's example request with ``flag`` set, and return the response."""
     operation = DOCUMENT["paths"][path][method]
     query: dict[str, Any] = {}
@@ -273,7 +275,7 @@ async def test_a_default_that_is_sent_changes_nothing(
     for explicit in (False, True):
         app = app_of(FakeService())
         await furnish(app)
-        replies.append(await answer(app, path, method, flag, explicit=explicit))
+        replies.append(await example_response(app, path, method, flag, explicit=explicit))
     assert replies[0] == replies[1]
 
 

@@ -96,7 +96,7 @@ def frames(batches: Sequence[Batch], *, sequence: int = 1, checksum: int = 0) ->
     return made
 
 
-def said(recovered: Recovered) -> Content:
+def content_of(recovered: Recovered) -> Content:
     return Content(recovered.hard_state, recovered.entries)
 
 
@@ -153,13 +153,13 @@ def refused(fs: MemoryFileSystem) -> CorruptLog:
     return caught.value
 
 
-def goes_on(fs: MemoryFileSystem, expected: Content) -> list[str]:
+def check_recovers(fs: MemoryFileSystem, expected: Content) -> list[str]:
     """Check that the log recovers to ``expected`` and accepts writes. Return the warnings."""
     first = recover(fs, WAL)
-    assert said(first) == expected
+    assert content_of(first) == expected
     new = batch(entry(len(expected.entries) + 1, term=9))
     append(fs, first, [new])
     second = recover(fs, WAL)
     assert second.warnings == []
-    assert said(second) == Content(expected.hard_state, [*expected.entries, *new.entries])
+    assert content_of(second) == Content(expected.hard_state, [*expected.entries, *new.entries])
     return first.warnings

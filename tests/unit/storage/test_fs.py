@@ -136,7 +136,7 @@ def test_a_short_read_raises_instead_of_ending_the_file(
         OsFileSystem().read(tmp_path / "f")
 
 
-def refuses_direct(_fd: int, command: int, flags: int = 0) -> int:
+def without_direct_io(_fd: int, command: int, flags: int = 0) -> int:
     """Reject O_DIRECT, as in-memory file systems do."""
     if (command, flags) == (fcntl.F_SETFL, os.O_DIRECT):
         raise OSError(errno.EINVAL, "Invalid argument")
@@ -146,7 +146,7 @@ def refuses_direct(_fd: int, command: int, flags: int = 0) -> int:
 def test_file_systems_without_direct_reads_are_read_all_the_same(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(fcntl, "fcntl", refuses_direct)
+    monkeypatch.setattr(fcntl, "fcntl", without_direct_io)
     (tmp_path / "f").write_bytes(CONTENT)
     check_reads(tmp_path / "f")
 

@@ -17,6 +17,7 @@ from tests.unit.storage.logs import (
     Content,
     append,
     batch,
+    content_of,
     entry,
     flipped,
     frames,
@@ -24,7 +25,6 @@ from tests.unit.storage.logs import (
     offsets,
     overwritten,
     release,
-    said,
     segments,
     state,
 )
@@ -49,7 +49,7 @@ def test_a_flipped_bit_is_skipped_exactly_if_the_snapshot_covers_its_record() ->
         fs = damaged(BATCHES, offset)
         if offset < STARTS[20]:
             recovered = recover(fs, WAL, SNAPSHOT)
-            assert said(recovered) == EXPECTED, offset
+            assert content_of(recovered) == EXPECTED, offset
             assert "The snapshot covers" in recovered.warnings[0]
         else:
             with pytest.raises(CorruptLog):
@@ -84,7 +84,7 @@ def test_an_obsolete_segment_is_skipped_and_later_released(harm: str) -> None:
             fs.remove(path)
         case _:
             fs.fault = bad_sector
-    assert said(recover(fs, WAL, SNAPSHOT)) == EXPECTED
+    assert content_of(recover(fs, WAL, SNAPSHOT)) == EXPECTED
     release(fs, 20, base=SNAPSHOT)
     assert recover(fs, WAL, SNAPSHOT).warnings == []
 

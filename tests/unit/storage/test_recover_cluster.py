@@ -45,7 +45,7 @@ async def survivor(*, snapshots: tuple[int, ...] = (10, 20)) -> MemoryFileSystem
     return fs
 
 
-def rescued(fs: MemoryFileSystem, cluster_id: str = "c2", uid: str = "u2") -> RecoveryReport:
+def force_recovery(fs: MemoryFileSystem, cluster_id: str = "c2", uid: str = "u2") -> RecoveryReport:
     return force_new_cluster(fs, DATA, cluster_id=cluster_id, uid=uid)
 
 
@@ -83,7 +83,7 @@ def check_old_cluster(found: Directory) -> None:
 
 async def test_everything_is_kept_and_the_survivor_decides_alone() -> None:
     fs = await survivor()
-    report = rescued(fs)
+    report = force_recovery(fs)
     assert report == RecoveryReport("c2", "localhost:8001#29", at(40, term=2), at(20), 2, [])
     check_new_cluster(await reopened(fs))
     assert len(snaps(fs)) == 2
@@ -94,14 +94,14 @@ async def test_the_state_of_a_survivor_counts_even_if_it_was_wrong() -> None:
     storage = await opened(fs)
     await storage.mark.keep(Index(30))
     await storage.close()
-    rescued(fs)
+    force_recovery(fs)
     _, storage = await reopened(fs)
     assert storage.mark.wrong_at is None
 
 
 async def test_without_a_snapshot() -> None:
     fs = await survivor(snapshots=())
-    report = rescued(fs)
+    report = force_recovery(fs)
     assert (report.snapshot, report.last, report.unconfirmed) == (None, at(40, term=2), 2)
     _, storage = await reopened(fs)
     assert [one.index for one in storage.recovered.entries] == list(range(1, 42))
@@ -109,23 +109,23 @@ async def test_without_a_snapshot() -> None:
 
 async def test_an_empty_log_can_be_recovered() -> None:
     fs = await with_entries(until=0)
-    assert rescued(fs).last == at(0, term=0)
+    assert force_recovery(fs).last == at(0, term=0)
     _, storage = await reopened(fs)
     assert [one.id for one in storage.recovered.entries] == [at(1)]
 
 
 async def test_repeating_it_changes_nothing() -> None:
     fs = await survivor()
-    rescued(fs)
-    again = rescued(fs)
+    force_recovery(fs)
+    again = force_recovery(fs)
     assert (again.cluster_id, again.member_id) == ("c2", "localhost:8001#29")
     check_new_cluster(await reopened(fs))
 
 
 async def test_a_second_recovery_creates_another_cluster() -> None:
     fs = await survivor()
-    rescued(fs)
-    report = rescued(fs, cluster_id="c3", uid="u3")
+    force_recovery(fs)
+    report = force_recovery(fs, cluster_id="c3", uid="u3")
     assert report.cluster_id == "c3"
     data, storage = await reopened(fs)
     assert data.identity.member_id == "localhost:8001#2a"
@@ -141,7 +141,7 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new_cluster(keep: bool)
         fs.fault = cut_after(step)
         finished = True
         try:
-            rescued(fs)
+            force_recovery(fs)
         except PowerCut:
             finished = False
         after = fs.after_crash(lambda: keep)
@@ -151,7 +151,7 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new_cluster(keep: bool)
             check_new_cluster(found)
         else:
             check_old_cluster(found)
-        rescued(after, uid="u2")
+        force_recovery(after, uid="u2")
         check_new_cluster(await reopened(after))
         if finished:
             return
@@ -163,14 +163,16 @@ async def test_an_interrupted_recovery_finishes_with_its_first_cluster_id(seed: 
     fs = await survivor()
     fs.fault = cut_after(12 + seed)
     with pytest.raises(PowerCut):
-        rescued(fs)
+        force_recovery(fs)
     after = fs.after_crash(lambda: True)
     begun = b"c2" in after.read(DATA / "identity.json")
     found = list(read_snapshots(after, SNAPSHOTS))
     assert predict_start(after, DATA, found, read_identity(after, DATA)).recovered, (
         "a start finishes it"
     )
-    report = rescued(after, cluster_id="c2" if not begun else "c9", uid="u2" if not begun else "u9")
+    report = force_recovery(
+        after, cluster_id="c2" if not begun else "c9", uid="u2" if not begun else "u9"
+    )
     assert report.cluster_id == "c2"
     check_new_cluster(await reopened(after))
 
@@ -179,7 +181,7 @@ async def test_a_damaged_snapshot_is_skipped() -> None:
     fs = await survivor()
     newest = SNAPSHOTS / snaps(fs)[-1]
     fs.replace(newest, flipped(fs.read(newest), -30))
-    report = rescued(fs)
+    report = force_recovery(fs)
     assert report.snapshot == at(10)
     assert str(newest) in report.warnings[0]
     _, storage = await reopened(fs)
@@ -191,7 +193,7 @@ async def test_a_damaged_snapshot_is_skipped() -> None:
 async def test_a_bad_sector_in_the_older_snapshot_stops_nothing() -> None:
     fs = await survivor()
     fs.fault = bad_sector(snaps(fs)[0])
-    report = rescued(fs)
+    report = force_recovery(fs)
     assert (report.snapshot, report.warnings) == (at(20), [])
     assert len(snaps(fs)) == 1
     check_new_cluster(await reopened(fs))
@@ -201,7 +203,7 @@ async def test_a_bad_sector_in_the_newest_snapshot_falls_back_to_the_older() -> 
     fs = await survivor()
     newest = snaps(fs)[-1]
     fs.fault = bad_sector(newest)
-    report = rescued(fs)
+    report = force_recovery(fs)
     assert report.snapshot == at(10)
     assert newest in report.warnings[0]
     _, storage = await reopened(fs)
@@ -215,7 +217,7 @@ async def test_a_bad_sector_in_the_only_snapshot_is_reported() -> None:
     before = fs.read(DATA / "identity.json")
     fs.fault = bad_sector(only)
     with pytest.raises(CorruptLog, match="the newest valid one does not exist") as caught:
-        rescued(fs)
+        force_recovery(fs)
     assert only in str(caught.value)
     assert fs.read(DATA / "identity.json") == before
     assert snaps(fs) == [only]
@@ -235,9 +237,9 @@ async def test_a_snapshot_is_kept_until_it_is_copied(
     with monkeypatch.context() as patches:
         patches.setattr(SnapshotFiles, "scan", scan)
         with pytest.raises(DataDirectoryError, match="try again"):
-            rescued(fs)
+            force_recovery(fs)
     assert snaps(fs) == only
-    assert rescued(fs).snapshot == at(20)
+    assert force_recovery(fs).snapshot == at(20)
     _, storage = await reopened(fs)
     assert storage.state == [b"state of 20"]
 
@@ -255,7 +257,7 @@ async def test_damage_that_the_snapshot_covers_does_not_prevent_the_recovery() -
     fs = await survivor()
     path = DATA / "wal" / min(fs.names(DATA / "wal"))
     fs.replace(path, flipped(fs.read(path), 1100))
-    assert "The snapshot covers" in rescued(fs).warnings[0]
+    assert "The snapshot covers" in force_recovery(fs).warnings[0]
     _, storage = await reopened(fs)
     assert [one.index for one in storage.recovered.entries[:-1]] == KEPT
 
@@ -266,7 +268,7 @@ async def test_a_damaged_log_is_not_touched() -> None:
     fs.replace(path, flipped(fs.read(path), 1100))
     before = fs.read(DATA / "identity.json")
     with pytest.raises(CorruptLog):
-        rescued(fs)
+        force_recovery(fs)
     assert fs.read(DATA / "identity.json") == before
 
 
@@ -274,14 +276,14 @@ async def test_a_running_node_cannot_be_recovered() -> None:
     fs = await survivor()
     data = directory(fs)
     with pytest.raises(DataDirectoryError, match="in use by process"):
-        rescued(fs)
+        force_recovery(fs)
     data.close()
-    rescued(fs)
+    force_recovery(fs)
 
 
 async def test_a_foreign_directory_is_rejected() -> None:
     with pytest.raises(DataDirectoryError, match=r"identity\.json is missing"):
-        rescued(MemoryFileSystem())
+        force_recovery(MemoryFileSystem())
 
 
 async def test_an_older_release_must_be_upgraded_first() -> None:
@@ -289,7 +291,7 @@ async def test_an_older_release_must_be_upgraded_first() -> None:
     former = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": []}'
     fs.replace(DATA / "identity.json", former)
     with pytest.raises(DataDirectoryError, match="start its node with this one"):
-        rescued(fs)
+        force_recovery(fs)
 
 
 async def test_a_full_disk_is_reported_and_recovery_can_be_retried() -> None:
@@ -301,9 +303,9 @@ async def test_a_full_disk_is_reported_and_recovery_can_be_retried() -> None:
 
     fs.fault = fault
     with pytest.raises(DataDirectoryError, match="No space left"):
-        rescued(fs)
+        force_recovery(fs)
     fs.fault = lambda _operation, _path: None
-    rescued(fs)
+    force_recovery(fs)
     check_new_cluster(await reopened(fs))
 
 
@@ -317,10 +319,10 @@ async def test_an_interrupted_recovery_leaves_a_truncated_log_rejected(
     with monkeypatch.context() as patches:
         patches.setattr(recover_cluster, "write_identity", _disk_full)
         with pytest.raises(DataDirectoryError, match="No space"):
-            rescued(fs)
+            force_recovery(fs)
     with pytest.raises(CorruptLog, match="the file was truncated"):
         recover(fs, WAL_PATH, at(20))
-    assert "truncated" in rescued(fs).warnings[0]
+    assert "truncated" in force_recovery(fs).warnings[0]
     data, storage = await reopened(fs)
     assert data.identity.cluster_id == "c2"
     assert storage.recovered.entries[-1].kind == EntryKind.MEMBERSHIP
@@ -333,6 +335,6 @@ def _disk_full(*_: object) -> None:
 async def test_a_cluster_without_a_uid_passes_its_id_on_to_clients() -> None:
     fs = await survivor()
     former = read_identity(fs, DATA).cluster_id
-    rescued(fs)
-    rescued(fs, "c3", "u3")
+    force_recovery(fs)
+    force_recovery(fs, "c3", "u3")
     assert read_identity(fs, DATA).inherited_uid == former

@@ -23,18 +23,18 @@ from tests.unit.storage.logs import (
     Content,
     append,
     batch,
+    check_recovers,
+    content_of,
     contents,
     entry,
     flipped,
     frames,
-    goes_on,
     many,
     new_log,
     offsets,
     overwritten,
     refused,
     release,
-    said,
     segments,
     state,
 )
@@ -44,18 +44,18 @@ from tests.unit.storage.snaps import at
 
 
 def test_a_new_log_is_empty() -> None:
-    assert goes_on(new_log(), contents([])[0]) == []
+    assert check_recovers(new_log(), contents([])[0]) == []
 
 
 def test_everything_comes_back_over_many_segments() -> None:
     fs = new_log(many())
     assert len(segments(fs)) > 3
-    assert goes_on(fs, contents(many())[-1]) == []
+    assert check_recovers(fs, contents(many())[-1]) == []
 
 
 def test_later_entries_replace_earlier_ones() -> None:
     batches = [*THREE, batch(entry(2, term=2)), batch(entry(3, term=3), entry(4, term=3))]
-    found = said(recover(new_log(batches), WAL))
+    found = content_of(recover(new_log(batches), WAL))
     assert [e.term for e in found.entries] == [1, 2, 3, 3]
     assert found.hard_state == state(1, "n", 2)
 
@@ -118,7 +118,7 @@ def test_empty_newest_segment_is_continued() -> None:
     newest = segments(fs)[-1]
     lost = int(newest.stem, 16) - 1
     fs.replace(newest, fs.read(newest)[:RECORDS_OFFSET].ljust(SEGMENT_BYTES, b"\0"))
-    assert goes_on(fs, contents(many()[:lost])[-1]) == []
+    assert check_recovers(fs, contents(many()[:lost])[-1]) == []
 
 
 def test_a_missing_seal_is_rewritten() -> None:
@@ -159,7 +159,7 @@ def test_recovered_data_is_synced_first() -> None:
     recovered = recover(fs, WAL)
     operations: list[tuple[str, Path]] = []
     fs.fault = lambda operation, path: operations.append((operation, path))
-    assert said(recover(fs, WAL)) == said(recovered)
+    assert content_of(recover(fs, WAL)) == content_of(recovered)
     synced = [("open", FIRST), ("sync", FIRST)]
     assert operations[:2] == synced
     others = [(operation, path) for operation, path in operations[2:] if operation != "read"]
@@ -187,8 +187,8 @@ def test_after_a_failed_sync_nothing_is_built_on_the_page_cache() -> None:
     more = [batch(entry(i, term=2)) for i in (4, 5)]
     append(fs, recover(fs, WAL), more)
     expected = contents([*THREE, *more])[-1]
-    assert said(recover(fs.after_crash(lambda: False), WAL)) == expected
-    assert said(recover(fs.after_crash(lambda: True), WAL)) == expected
+    assert content_of(recover(fs.after_crash(lambda: False), WAL)) == expected
+    assert content_of(recover(fs.after_crash(lambda: True), WAL)) == expected
 
 
 def test_recovery_fails_if_unwritten_pages_cannot_be_dropped() -> None:
@@ -201,7 +201,7 @@ def test_recovery_fails_if_unwritten_pages_cannot_be_dropped() -> None:
     assert caught.value.filename == str(FIRST)
     assert fs.after_crash(lambda: True).read(FIRST) == before, "refusing changes nothing"
     fs.in_use.clear()
-    assert said(recover(fs, WAL)) == contents(THREE)[-1]
+    assert content_of(recover(fs, WAL)) == contents(THREE)[-1]
 
 
 def test_recovery_fails_if_the_log_cannot_be_synced() -> None:
@@ -211,7 +211,7 @@ def test_recovery_fails_if_the_log_cannot_be_synced() -> None:
     with pytest.raises(OSError, match="No space left"):
         recover(fs, WAL)
     fs.fault = no_fault
-    assert said(recover(fs, WAL)) == contents(THREE)[-1]
+    assert content_of(recover(fs, WAL)) == contents(THREE)[-1]
 
 
 # --- Damage -----------------------------------------------------------------------------
@@ -240,7 +240,7 @@ def test_garbage_behind_the_records_of_an_older_segment_is_ignored() -> None:
     fs = new_log(many())
     path = segments(fs)[1]
     fs.replace(path, fs.read(path)[:-1] + b"!")
-    assert goes_on(fs, contents(many())[-1]) == []
+    assert check_recovers(fs, contents(many())[-1]) == []
 
 
 def test_zeroed_record_before_the_last_is_rejected() -> None:
@@ -322,7 +322,7 @@ def torn(
 @pytest.mark.parametrize("keep", [slice(0, 1), slice(1, 2), slice(1, None)])
 def test_torn_last_record_is_cut_with_a_warning(keep: slice) -> None:
     fs, start = torn(keep)
-    [warning] = goes_on(fs, contents(THREE)[-1])
+    [warning] = check_recovers(fs, contents(THREE)[-1])
     assert f"cut record 4 at byte {start}" in warning
     assert str(FIRST) in warning
 
@@ -340,7 +340,7 @@ ALIGNED = b"-" * 11
 def test_record_like_values_do_not_turn_a_torn_tail_into_damage(copied: bytes) -> None:
     """Clients may store copies of log files."""
     fs, start = torn(slice(1, None), last=batch(entry(4, data=ALIGNED + copied * 20)))
-    [warning] = goes_on(fs, contents(THREE)[-1])
+    [warning] = check_recovers(fs, contents(THREE)[-1])
     assert f"cut record 4 at byte {start}" in warning
 
 
@@ -401,7 +401,7 @@ def test_a_truncated_last_copy_is_used_up_to_its_end() -> None:
     fs = new_log(THREE)
     fs.replace(FIRST, fs.read(FIRST)[: offsets(THREE)[-1]])
     found = recover(fs, FIRST.parent, is_last_copy=True)
-    assert said(found) == contents(THREE)[-1]
+    assert content_of(found) == contents(THREE)[-1]
     assert f"of {SEGMENT_BYTES} bytes" in found.warnings[0]
     assert len(fs.read(FIRST)) == SEGMENT_BYTES
 
@@ -483,7 +483,7 @@ def test_stale_entries_in_a_released_log_do_no_harm() -> None:
     whole = recover(fs, WAL, at(1, term=2))
     fs.remove(FIRST)
     found = recover(fs, WAL, at(1, term=2))
-    assert said(found) == said(whole) == Content(state(2, "n", 1), [entry(2, term=2)])
+    assert content_of(found) == content_of(whole) == Content(state(2, "n", 1), [entry(2, term=2)])
 
 
 def test_a_released_log_without_hard_state_is_rejected() -> None:
@@ -503,7 +503,7 @@ def test_a_base_discards_earlier_entries() -> None:
     batches = [*THREE, Batch(state(3, None, 9), (entry(10, term=3),), at(9, term=2))]
     fs = new_log([*batches, batch(entry(11, term=3))])
     found = recover(fs, WAL, at(9, term=2))
-    assert said(found) == Content(state(3, None, 9), [entry(10, term=3), entry(11, term=3)])
+    assert content_of(found) == Content(state(3, None, 9), [entry(10, term=3), entry(11, term=3)])
     assert recover(fs, WAL, at(10, term=3)).entries == [entry(11, term=3)]
 
 

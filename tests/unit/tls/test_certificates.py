@@ -24,7 +24,7 @@ def certificates(pair: PairFiles) -> Certificates:
     return Certificates(files(pair), [("http/1.1",)])
 
 
-def refusal(found: Files) -> str:
+def load_error(found: Files) -> str:
     with pytest.raises(StartError) as caught:
         Certificates(found, [("http/1.1",)])
     return str(caught.value)
@@ -34,16 +34,16 @@ def test_errors_name_the_variable_and_the_file(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     one, other = authority.node("one"), authority.node("other")
     strangers = PairFiles(one.certificate, other.key)
-    assert f"TLS_KEY_FILE {other.key} does not match" in refusal(files(strangers))
+    assert f"TLS_KEY_FILE {other.key} does not match" in load_error(files(strangers))
     missing = tmp_path / "missing"
     message = f"TLS_CERT_FILE {missing} cannot be read: No such file"
-    assert message in refusal(files(PairFiles(missing, one.key)))
-    assert f"TLS_KEY_FILE {missing} cannot be read" in refusal(files(PairFiles(one[0], missing)))
+    assert message in load_error(files(PairFiles(missing, one.key)))
+    assert f"TLS_KEY_FILE {missing} cannot be read" in load_error(files(PairFiles(one[0], missing)))
     swapped = files(PairFiles(one.key, one.certificate))
-    assert f"TLS_CERT_FILE {one.key} holds no certificate in PEM format" in refusal(swapped)
+    assert f"TLS_CERT_FILE {one.key} holds no certificate in PEM format" in load_error(swapped)
     no_key = files(PairFiles(one.certificate, one.certificate))
-    assert f"TLS_KEY_FILE {one.certificate} holds no private key" in refusal(no_key)
-    assert f"TLS_CLIENT_CA_FILE {one.key} holds no certificate" in refusal(files(one, one.key))
+    assert f"TLS_KEY_FILE {one.certificate} holds no private key" in load_error(no_key)
+    assert f"TLS_CLIENT_CA_FILE {one.key} holds no certificate" in load_error(files(one, one.key))
 
 
 def test_a_key_with_a_password_is_rejected_without_asking_for_it(tmp_path: Path) -> None:
@@ -58,7 +58,7 @@ def test_a_key_with_a_password_is_rejected_without_asking_for_it(tmp_path: Path)
     secret = BestAvailableEncryption(b"secret")
     key = authority.pair.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, secret)
     pair.key.write_bytes(key)
-    assert "is encrypted" in refusal(files(pair))
+    assert "is encrypted" in load_error(files(pair))
 
 
 async def test_a_new_pair_is_in_force_for_connections_from_then_on(tmp_path: Path) -> None:
@@ -146,7 +146,7 @@ async def test_any_error_during_a_reload_keeps_the_old_certificate(
     await found.reload()
     assert found.context(0) is context
     assert found.failures == 1
-    assert f"cannot be used: {error}" in refusal(files(pair))
+    assert f"cannot be used: {error}" in load_error(files(pair))
 
 
 async def test_an_expired_certificate_only_warns(

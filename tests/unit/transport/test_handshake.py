@@ -170,7 +170,7 @@ def test_a_release_without_the_clusters_format_is_rejected(one: Party) -> None:
 RESCUED = NodeId(f"{ONE}#18")
 
 
-def rescued() -> Party:
+def recovered_node() -> Party:
     """Return node 1 after `kvorum recover`."""
     return Party(
         RESCUED,
@@ -188,7 +188,7 @@ def emptied(member: NodeId) -> Party:
     return Party(member, FIRST, has_empty_log=True, uid=f"uid-new-{member}")
 
 
-def told_by(one: Party, caller: Party) -> str | None:
+def dial_result(one: Party, caller: Party) -> str | None:
     """Return the result of dialling the initial member at the address of ``one``."""
     return kind_of(caller.handshake.check_reply(ONE, one.answer(caller.hello(ONE))))
 
@@ -197,7 +197,7 @@ def test_emptied_nodes_form_no_cluster_beside_a_recovered_one() -> None:
     """They would be a majority of the three initial members, under the old cluster id."""
     two, three = emptied(TWO), emptied(THREE)
     for each in (two, three):
-        assert told_by(rescued(), each) == RejectionKind.OTHER_CLUSTER
+        assert dial_result(recovered_node(), each) == RejectionKind.OTHER_CLUSTER
     rejection = dial(two, three)
     assert rejection is not None
     assert rejection.kind == RejectionKind.DISOWNED
@@ -207,7 +207,7 @@ def test_emptied_nodes_form_no_cluster_beside_a_recovered_one() -> None:
 
 def test_an_excluded_node_rejects_other_empty_nodes() -> None:
     two, three = emptied(TWO), emptied(THREE)
-    told_by(rescued(), two)
+    dial_result(recovered_node(), two)
     assert kind_of(dial(three, two)) == RejectionKind.DISOWNED
     assert not three.known.exclusion, "it may reach others, and has heard nothing of itself"
 
@@ -215,7 +215,7 @@ def test_an_excluded_node_rejects_other_empty_nodes() -> None:
 def test_nodes_started_before_being_added_form_no_cluster() -> None:
     one = Party(ONE, (ONE,), commit=9, cluster_id="cluster-of-one", uids={ONE: "uid-1"})
     two, three = emptied(TWO), emptied(THREE)
-    assert told_by(one, two) == told_by(one, three) == RejectionKind.OTHER_CLUSTER
+    assert dial_result(one, two) == dial_result(one, three) == RejectionKind.OTHER_CLUSTER
     assert kind_of(dial(two, three)) == RejectionKind.DISOWNED
 
 
@@ -228,11 +228,11 @@ def test_a_joining_node_defers_other_joining_nodes() -> None:
 
 
 def test_excluded_nodes_join_once_added() -> None:
-    one, two, added = rescued(), emptied(TWO), NodeId(f"{TWO}#1a")
-    told_by(one, two)
+    one, two, added = recovered_node(), emptied(TWO), NodeId(f"{TWO}#1a")
+    dial_result(one, two)
     one.known.set(Index(0x1A), (RESCUED, added))
     one.own_node.commit = 0x1A
-    assert told_by(one, two) == RejectionKind.ASSIGNED
+    assert dial_result(one, two) == RejectionKind.ASSIGNED
     assert two.own_node.assigned == [Assignment(added, "cluster-new")]
 
 
@@ -251,7 +251,7 @@ def test_a_node_left_out_of_a_restore_must_be_removed_first() -> None:
     one.known.set(Index(0xA), (ONE, TWO))
     one.known.set(Index(0xB), (ONE, TWO, NodeId(f"{THREE}#b")))
     one.own_node.commit = 0xB
-    assert told_by(one, three) == RejectionKind.ASSIGNED
+    assert dial_result(one, three) == RejectionKind.ASSIGNED
 
 
 def test_callers_reveal_lost_disks_to_initial_members() -> None:
@@ -280,9 +280,9 @@ def test_a_node_resumes_if_its_new_id_is_never_committed() -> None:
 
 def test_a_lost_disk_remains_the_reason_for_exclusion() -> None:
     two = emptied(TWO)
-    told_by(Party(ONE, FIRST, commit=9, uids={TWO: "uid-2"}), two)
+    dial_result(Party(ONE, FIRST, commit=9, uids={TWO: "uid-2"}), two)
     assert "has lost its data" in two.known.exclusion
-    told_by(rescued(), two)
+    dial_result(recovered_node(), two)
     assert "has lost its data" in two.known.exclusion
 
 

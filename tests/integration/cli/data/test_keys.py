@@ -15,7 +15,7 @@ from tests.support.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 
 
-def told(text: str) -> tuple[str, int]:
+def json_error(text: str) -> tuple[str, int]:
     """Return the kind and exit code of an error printed with -o json."""
     fields = json.loads(text)
     assert fields["error"]
@@ -148,7 +148,7 @@ class TestPutAndGet:
     def test_no_such_key(self, kvorum: CommandLine, own: str) -> None:
         assert kvorum("get", own + "a", code=3).err == f"kvorum: key not found: {own}a\n"
         ran = kvorum("-o", "json", "get", own, code=3)
-        assert (ran.out, told(ran.err)) == ("", ("not-found", 3))
+        assert (ran.out, json_error(ran.err)) == ("", ("not-found", 3))
 
     @pytest.mark.parametrize("command", ["get", "del"])
     def test_a_folder_is_no_key(self, kvorum: CommandLine, own: str, command: str) -> None:
@@ -166,7 +166,7 @@ class TestPutAndGet:
         )
         kvorum("put", own, "2", "--if-revision", revision)
         stale = kvorum("put", own, "3", "--if-revision", revision, "-o", "json", code=4)
-        assert told(stale.err) == ("precondition-failed", 4)
+        assert json_error(stale.err) == ("precondition-failed", 4)
         gone = kvorum("put", own + "x", "3", "--if-revision", revision, code=4)
         assert gone.err == "kvorum: condition not met: the key does not exist\n"
 
@@ -411,7 +411,7 @@ class TestPastRevisions:
             == f"compacted; the oldest available revision is {second}\n"
         )
         ran = kvorum("get", own, "--revision", first, "-o", "json", code=1)
-        assert told(ran.err) == ("compacted", 1)
+        assert json_error(ran.err) == ("compacted", 1)
         assert f'"oldestRevision":{second}' in ran.err
         kvorum("put", own, "3")
         kept = kvorum("compact", "--keep", "1", "-o", "json").json["compactedRevision"]
@@ -422,7 +422,7 @@ class TestPastRevisions:
         assert "is in the future" in kvorum("get", own, "--revision", "999999999", code=1).err
 
 
-class TestNobodyThere:
+class TestUnreachableEndpoint:
     @pytest.mark.parametrize(
         "words",
         [

@@ -24,7 +24,7 @@ def documented() -> dict[str, Any]:
     return example
 
 
-def told_members() -> list[dict[str, Any]]:
+def documented_members() -> list[dict[str, Any]]:
     members: list[dict[str, Any]] = documented()["members"]
     return members
 
@@ -54,7 +54,7 @@ def test_each_queried_node_is_shown_with_its_own_report() -> None:
     assert sorted(node.endpoint for node in nodes) == [f"http://h:808{n}" for n in (1, 2, 3)]
 
 
-def told_later(entries: int, **changes: object) -> ClusterStatus:
+def later_status(entries: int, **changes: object) -> ClusterStatus:
     """Return Node-2's status after all members have applied ``entries`` more entries."""
     later = status(nodeId="Node-2", isLeader=False)
     moved = [
@@ -72,20 +72,22 @@ def told_later(entries: int, **changes: object) -> ClusterStatus:
 
 def test_a_node_sampled_earlier_is_not_reported_as_lagging() -> None:
     first = samples_of(status(), "http://h:8081")
-    second = samples_of(told_later(81), "http://h:8082")
+    second = samples_of(later_status(81), "http://h:8082")
     picture = Overview.of(ClusterSample(tuple(unique_samples([*first, *second]))))
     assert Kind.LAGGING not in {alarm.kind for alarm in picture.alarms}
 
 
 def test_the_lag_that_a_node_reports_raises_an_alarm() -> None:
-    second = samples_of(told_later(0, lag=81), "http://h:8082")
+    second = samples_of(later_status(0, lag=81), "http://h:8082")
     first = samples_of(status(), "http://h:8081")
     picture = Overview.of(ClusterSample(tuple(unique_samples([*first, *second]))))
     assert "Node-2 is 81 entries behind" in {alarm.text for alarm in picture.alarms}
 
 
 def test_a_voter_with_a_stalled_disk_is_not_healthy() -> None:
-    members = [member | {"isDiskStalled": member["name"] == "Node-2"} for member in told_members()]
+    members = [
+        member | {"isDiskStalled": member["name"] == "Node-2"} for member in documented_members()
+    ]
     picture = Overview.of(
         ClusterSample(tuple(samples_of(status(members=members), "http://h:8081")))
     )

@@ -43,7 +43,7 @@ def waiting(monkeypatch: pytest.MonkeyPatch) -> Waiting:
     return fake
 
 
-def answering(cluster: InterceptedCluster, *answers: httpx.Response) -> None:
+def script_keepalives(cluster: InterceptedCluster, *answers: httpx.Response) -> None:
     """Respond to keepalives with ``answers`` in order, repeating the last."""
     left: Iterator[httpx.Response] = iter(answers)
 
@@ -60,7 +60,7 @@ def test_a_renewal_that_failed_is_repeated_soon(
     waiting: Waiting,
     failure: tuple[httpx.Response, ...],
 ) -> None:
-    answering(cluster, RENEWED, *failure, *failure, RENEWED, ENDED)
+    script_keepalives(cluster, RENEWED, *failure, *failure, RENEWED, ENDED)
     ran = kvorum(*KEEPALIVE, code=3)
     assert waiting.pauses == pytest.approx([3.0, 0.45, 0.45, 3.0])
     assert ran.err.count("renewal failed, retrying") == 2
@@ -69,7 +69,7 @@ def test_a_renewal_that_failed_is_repeated_soon(
 def test_a_rejected_token_ends_keepalive_when_the_lease_expires(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
-    answering(cluster, RENEWED, REFUSED)
+    script_keepalives(cluster, RENEWED, REFUSED)
     assert "the token has ended" in kvorum(*KEEPALIVE, code=1).err
     assert sum(waiting.pauses) == pytest.approx(9.0)
 
@@ -79,7 +79,7 @@ def test_keepalive_retries_through_an_outage_longer_than_the_ttl(
 ) -> None:
     away = refusal(503, "no-leader")
     away.headers["retry-after"] = "30"  # Longer than a call's timeout, so each tries once.
-    answering(cluster, RENEWED, *[away] * 20, RENEWED, ENDED)
+    script_keepalives(cluster, RENEWED, *[away] * 20, RENEWED, ENDED)
     kvorum(*KEEPALIVE, code=3)
     assert sum(waiting.pauses[:-1]) > 9.0
     assert waiting.pauses[-2:] == pytest.approx([1.0, 3.0])
