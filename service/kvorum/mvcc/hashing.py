@@ -20,22 +20,22 @@ from msgspec import msgpack
 
 from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Record
 
-PRIME = (1 << 61) - 1
-_MASK = (1 << 64) - 1
+PRIME: Final = (1 << 61) - 1
+_MASK: Final = (1 << 64) - 1
 # The multipliers are arbitrary, but below 2**30, where Python's integers are fastest.
-_CREATED = 0x2A54FF53
-_VERSION = 0x3C6EF372
-_INDEX = 0x2510E527
-_TIME = 0x1B05688D
-_STATUS = 0x1F83D9AB
-_CHANGED = 0x1B8A4E2D
-_PLACE = 0x3E6C53B5
-_REVISION = 0x1D8AF6C7
-_FOLD = 0x9E3779B97F4A7C15
-_BOUNDARY = 0x5BE0CD19
+_CREATED: Final = 0x2A54FF53
+_VERSION: Final = 0x3C6EF372
+_INDEX: Final = 0x2510E527
+_TIME: Final = 0x1B05688D
+_STATUS: Final = 0x1F83D9AB
+_CHANGED: Final = 0x1B8A4E2D
+_PLACE: Final = 0x3E6C53B5
+_REVISION: Final = 0x1D8AF6C7
+_FOLD: Final = 0x9E3779B97F4A7C15
+_BOUNDARY: Final = 0x5BE0CD19
 """Separates a key's checksum from its value, so that ``ab`` → ``c`` differs from ``a`` → ``bc``."""
 _SMALL_PRIME: Final = (1 << 30) - 35
-_checksum: Callable[[int, bytes], int] = google_crc32c.extend
+_checksum: Final[Callable[[int, bytes], int]] = google_crc32c.extend
 """The checksum of values. CRC-32C has hardware support and is ten times faster than zlib's."""
 
 
