@@ -56,7 +56,7 @@ USE_OF_THE_CLIENT = (
     "tests/unit/client",
     "tests/integration/client/test_one_node.py",
     "tests/integration/client/test_three_nodes.py",
-    "--ignore=tests/unit/client/test_same_shape.py",  # needs ruff
+    "--ignore=tests/unit/client/test_sync_async_parity.py",  # needs ruff
     "--ignore=tests/unit/client/test_uvloop.py",
     "--ignore=tests/unit/client/test_tls_context.py",  # makes certificates
     "--ignore=tests/unit/client/test_certificates.py",  # the same

@@ -25,7 +25,7 @@ from kvorum.http2.calls import CallFailed, Status
 from kvorum.http2.client import Client, connect
 from kvorum.transport.pb import kvorum_pb2, raft_pb2
 from tests.deploy.pods.sandbox import ROOT
-from tests.integration.etcd.test_rights import ROWS, is_auth_error
+from tests.integration.etcd.test_permissions import ROWS, is_auth_error
 from tests.unit.rest.routes import ROUTES
 
 Asked = tuple[str, str]

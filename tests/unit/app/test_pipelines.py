@@ -8,7 +8,7 @@ import pytest
 from kvorum.app.http_protocol import HEAD_BYTES_MAX, PIECE_BYTES, HttpProtocol
 from kvorum.asgi import EncodedResponse
 from tests.support.wait import soon
-from tests.unit.app.test_direct import GET, Counting, Requests, general, put
+from tests.unit.app.test_fast_path import GET, Counting, Requests, general, put
 from tests.unit.app.wire import MemoryTransport, connected
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled

@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.mvcc.format_level import INCREMENT_LEVEL
 from tests.support.wait import soon
-from tests.unit.app.test_direct import Counting, Requests, connected, general
+from tests.unit.app.test_fast_path import Counting, Requests, connected, general
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService

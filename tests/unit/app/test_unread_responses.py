@@ -13,7 +13,7 @@ from kvorum.mvcc.commands import Put
 from kvorum.rest.fastpath import FastPath
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
-from tests.unit.app.test_direct import GET, Requests, general
+from tests.unit.app.test_fast_path import GET, Requests, general
 from tests.unit.app.wire import MemoryTransport, connected
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled
