@@ -45,9 +45,14 @@ def push_images(archives: Sequence[Path], image: str, *, plain_http: bool) -> st
         for archive in archives:
             run(engine, "manifest", "add", index, f"oci-archive:{archive}")
         with tempfile.TemporaryDirectory() as scratch:
-            digest = Path(scratch) / "digest"
+            file = Path(scratch) / "digest"
             options = ("--all", f"--tls-verify={str(not plain_http).lower()}", "--digestfile")
-            run(engine, "manifest", "push", *options, digest, index, f"docker://{image}")
-            return digest.read_text().strip()
+            run(engine, "manifest", "push", *options, file, index, f"docker://{image}")
+            digest = file.read_text().strip()
     finally:
         run(engine, "manifest", "rm", index)
+    if not digest:  # With --digestfile, buildah 1.28 exits with 0 and no message after a failure.
+        raise ReleaseError(
+            f"{engine} could not push {image}; check the login, and whether the registry has TLS"
+        )
+    return digest

@@ -8,7 +8,7 @@ from tools.release import build
 from tools.release.build import CHECKSUMS, check_source, checksums, verify
 from tools.release.chart import parse_registry
 from tools.release.common import ReleaseError
-from tools.release.publish import publish
+from tools.release.publish import publish, push_images
 
 
 @pytest.fixture
@@ -66,3 +66,16 @@ def test_the_build_of_another_version_is_rejected(dist: Path) -> None:
 def test_a_chart_is_not_published_without_its_image(dist: Path) -> None:
     with pytest.raises(ReleaseError, match="has no image"):
         publish(dist, "1.2.0", "localhost:1", plain_http=True, sign=False)
+
+
+def test_a_push_that_exits_with_0_but_reports_no_digest_has_failed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    buildah = tmp_path / "buildah"
+    buildah.write_text(
+        '#!/bin/sh\nwhile [ $# -gt 1 ]; do [ "$1" != --digestfile ] || : >"$2"; shift; done\n'
+    )
+    buildah.chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(ReleaseError, match="could not push"):
+        push_images([tmp_path / "image.tar"], "localhost:1/kvorum:1.2.0", plain_http=False)
