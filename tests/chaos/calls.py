@@ -5,7 +5,7 @@ from enum import Enum, auto
 from msgspec import Struct
 
 from kvorum.testing.linearizability import Kind, Operation
-from kvorum.testing.linearizability import RestResponse as Result
+from kvorum.testing.linearizability import Answer as Result
 from tests.chaos.rest_client import RestResponse
 
 
