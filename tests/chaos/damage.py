@@ -113,7 +113,7 @@ async def _exits_on_start(arena: Arena, node: int) -> bool:
             return "ended"  # Checked first, because is_ready() fails on an exit.
         return "ready" if await processes.is_ready(node) else None
 
-    if await eventually(f"node {node} starts or refuses to", decided) == "ready":
+    if await eventually(f"node {node} starts or exits", decided) == "ready":
         return False
     code = await processes.exit_code(node, within_s=1)
     assert code > 0, f"node {node} ended with {code} on damaged files"

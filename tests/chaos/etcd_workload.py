@@ -49,7 +49,7 @@ def delete(**fields: Any) -> pb.RequestOp:
 class EtcdWorkload:
     """Clients, watchers and a compactor, which send each request to a random node.
 
-    They run while the context is entered. The store must be empty, and must not compact by itself.
+    They run while the context is entered. The store must be empty, with auto-compaction off.
     """
 
     def __init__(self, addresses: Sequence[str], random: Random) -> None:

@@ -226,7 +226,7 @@ async def wait_until_responding(arena: Arena, node: int) -> None:
     async def responded() -> bool:
         return await arena.processes.info(node) is not None
 
-    await eventually(f"node {node} answers", responded)
+    await eventually(f"node {node} responds", responded)
 
 
 MEMBERSHIP = Scenario(

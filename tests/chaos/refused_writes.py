@@ -84,7 +84,7 @@ async def _long_logs(arena: Arena, nodes: Sequence[int]) -> None:
         logs = [_newest_log(arena, node) for node in nodes]
         return all(log.stat().st_size >= SEGMENT_BYTES for log in logs)
 
-    await eventually("the nodes have begun longer segments", are_long)
+    await eventually("the nodes have started longer segments", are_long)
 
 
 def _newest_log(arena: Arena, node: int) -> Path:

@@ -1,4 +1,4 @@
-"""The Python clients keep their guarantees under faults, and the checker can tell."""
+"""The Python clients keep their guarantees under faults, and the checker finds violations."""
 
 from collections.abc import Callable
 from typing import Any

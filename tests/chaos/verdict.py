@@ -39,7 +39,7 @@ async def request_with_retries(
             return None
         return response if response.status in {200, 404} else None
 
-    return await eventually(f"node {node} answers {method} {path}", responded)
+    return await eventually(f"node {node} responds to {method} {path}", responded)
 
 
 async def barrier(rest: RestClient, name: str) -> int:

@@ -92,7 +92,9 @@ class Volume:
     def restart(self) -> None:
         """Remount the volume, discarding its page cache as a reboot would."""
         run("umount", str(self.path))
-        eventually("nobody holds the volume", lambda: not run("losetup", "-j", str(self._image)))
+        eventually(
+            "no process holds the volume", lambda: not run("losetup", "-j", str(self._image))
+        )
         self._attach()
 
     def close(self) -> None:

@@ -173,7 +173,9 @@ class _Client:
             if isinstance(response, RestResponse) and outcome_of(response).is_definite
         }
         if len(definite) > 1:
-            self._workload.contradictions.append(f"{call}: two answers to one request: {responses}")
+            self._workload.contradictions.append(
+                f"{call}: two responses to one request: {responses}"
+            )
         outcomes = [self._learn(call, response) for response in responses]
         best = (Outcome.OK, Outcome.MISSING, Outcome.MISMATCH, Outcome.UNKNOWN, Outcome.FAILED)
         return next(outcome for outcome in best if outcome in outcomes)

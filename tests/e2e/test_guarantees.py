@@ -188,7 +188,7 @@ def test_a_paused_leader_does_not_serve_old_values(cluster: ShippedCluster) -> N
         response = cluster.get(old_leader, "pause")
         return response if response.status_code == 200 else None
 
-    assert eventually("the paused node answers", responded).json()["value"] == "new"
+    assert eventually("the paused node responds", responded).json()["value"] == "new"
 
 
 def test_sigterm_stops_a_node_without_a_traceback(cluster: ShippedCluster) -> None:

@@ -31,13 +31,13 @@ CONSENSUS = (
     ),
     Mutant(
         "two-votes-in-a-term",
-        "whoever asks gets a vote, whoever else had it before",
+        "every candidate gets a vote, even if another already has it",
         ("model", "simulator", "explorer"),
         (Edit(election, "check_vote", "state.vote in (None, request.sender)", "True"),),
     ),
     Mutant(
         "votes-of-earlier-terms",
-        "an answer to an earlier campaign is counted in the present one",
+        "a vote from an earlier campaign is counted in the present one",
         ("model", "explorer", "simulator"),
         (
             Edit(
@@ -76,7 +76,7 @@ CONSENSUS = (
     ),
     Mutant(
         "heartbeat-acknowledges-all",
-        "an answer to a heartbeat acknowledges the whole log, compared with the leader's or not",
+        "a heartbeat response acknowledges the whole log, compared with the leader's or not",
         ("model", "simulator"),
         (
             Edit(
@@ -212,7 +212,7 @@ CONSENSUS = (
     ),
     Mutant(
         "hint-ahead-of-the-disk",
-        "the commit hint tells of entries that the disk may never hold",
+        "the commit hint covers entries that the disk may never hold",
         ("model", "simulator", "explorer"),
         (
             Edit(
@@ -238,13 +238,13 @@ CONSENSUS = (
     ),
     Mutant(
         "pre-vote-off",
-        "a node that hears nobody raises its term at once",
+        "an isolated node raises its term at once",
         ("disruption",),
         (Edit(election, "on_election_timeout", "pre_campaign(state)", "campaign(state)"),),
     ),
     Mutant(
         "check-quorum-off",
-        "a leader that hears nobody goes on leading",
+        "an isolated leader does not step down",
         ("disruption",),
         (Edit(replication, "tick", "if not is_quorum_active(state):", "if False:"),),
     ),

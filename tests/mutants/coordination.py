@@ -31,7 +31,7 @@ STATES = (
     ),
     Mutant(
         "deadline-not-restored",
-        "a lease out of a snapshot gets its whole time anew",
+        "a lease loaded from a snapshot restarts its TTL",
         ("twin", "simulator"),
         (
             Edit(
@@ -149,13 +149,13 @@ NODES = (
     ),
     Mutant(
         "queue-by-key",
-        "whoever has the smallest lease id holds the lock",
+        "the waiter with the smallest lease id holds the lock",
         ("simulator",),
         (Edit(locks, "_sort_key", "record.create_revision, key", "0, key"),),
     ),
     Mutant(
         "nobody-waits-for-a-lock",
-        "whoever has made a claim is told that it holds",
+        "every waiter is reported to hold the lock",
         ("simulator",),
         (Edit(LockService, "_find", "token, position, value", "token, 0, value"),),
     ),
@@ -167,7 +167,7 @@ NODES = (
     ),
     Mutant(
         "nobody-brings-time",
-        "leases do not end while nobody writes",
+        "leases do not expire in an idle cluster",
         ("simulator",),
         (
             Edit(EmptyBatches, "_update_due", "self.is_due = True", "pass"),
@@ -203,7 +203,7 @@ NODES = (
     ),
     Mutant(
         "watch-across-a-snapshot",
-        "what came with a snapshot is not told to those who watch",
+        "changes installed with a snapshot are not sent to watchers",
         ("simulator",),
         (
             Edit(
@@ -216,7 +216,7 @@ NODES = (
     ),
     Mutant(
         "gap-not-told",
-        "a watch over which history was forgotten goes on as if it had seen all",
+        "a watch continues across compacted revisions",
         ("rules",),
         (Edit(Fanout, "_skip_compacted", "if watch.position < compacted_revision:", "if False:"),),
     ),
@@ -225,7 +225,7 @@ NODES = (
 RULES = (
     Mutant(
         "no-past-and-a-vote",
-        "a node without a past elects somebody who has a log",
+        "a node with empty state votes for a candidate that has a log",
         ("rules",),
         (
             Edit(

@@ -96,7 +96,7 @@ DISKS = (
     ),
     Mutant(
         "base-not-read-back",
-        "a start ignores where the log says that it begins",
+        "a start ignores the base recorded in the log",
         ("disk",),
         (Edit(Replay, "apply", "if batch.base is not None:", "if False:"),),
     ),

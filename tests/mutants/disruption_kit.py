@@ -34,7 +34,7 @@ def elected(cluster: Cluster) -> int:
         cluster.settle()
         if cluster.leaders:
             return cluster.leaders[0]
-    raise AssertionError("nobody was elected")
+    raise AssertionError("no leader was elected")
 
 
 def _returns(cluster: Cluster, leader: int, follower: int, random: Random) -> None:
@@ -50,7 +50,14 @@ def _returns(cluster: Cluster, leader: int, follower: int, random: Random) -> No
         cluster.settle()
     state = cluster[leader].running.state
     stays = cluster.leaders == [leader] and state.term == term
-    require(stays, "a node that returns deposes nobody", cluster.leaders, leader, state.term, term)
+    require(
+        stays,
+        "a returning node does not depose the leader",
+        cluster.leaders,
+        leader,
+        state.term,
+        term,
+    )
 
 
 def _is_alone(cluster: Cluster, leader: int, _follower: int, _random: Random) -> None:

@@ -99,7 +99,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "two-changes-at-a-time",
-        "a change begins while the one before is not decided",
+        "a change starts before the previous one is committed",
         ("model", "explorer"),
         (
             Edit(
@@ -137,7 +137,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "transfer-without-catching-up",
-        "the target is told to campaign although it lacks a part of the log",
+        "the target gets TimeoutNow although it lacks a part of the log",
         ("disruption", "model"),
         (
             Edit(
@@ -178,7 +178,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "base-not-written",
-        "after a snapshot was installed, the log does not say where it begins",
+        "after a snapshot was installed, the log does not record its new base",
         ("model", "simulator"),
         (Edit(core.Core, "_next_save", "waiting, state.rebase)", "waiting, None)"),),
     ),

@@ -200,4 +200,6 @@ def test_a_cut_off_leader_is_replaced_and_returns_as_a_follower() -> None:
     assert all(member.data == [b"kept"] for member in cluster.members.values())
     appended = cluster[1].receipts[doomed]
     assert appended is not None
-    assert cluster[1].applied[appended.index - 1].term != appended.term, "its asker can tell"
+    assert cluster[1].applied[appended.index - 1].term != appended.term, (
+        "the candidate learns the term"
+    )

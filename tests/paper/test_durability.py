@@ -211,7 +211,7 @@ def test_a_crash_between_vote_and_disk_leaves_the_vote_free() -> None:
     votes.append(cluster[3].running.state.vote)
     assert votes == ["1", None]
     cluster.settle()
-    assert cluster.leaders == [], "nobody heard of it"
+    assert cluster.leaders == [], "the vote was never sent"
 
 
 def test_saves_become_durable_in_order() -> None:

@@ -115,7 +115,7 @@ def test_a_follower_that_needs_trimmed_entries_gets_a_new_snapshot() -> None:
     leader = leader_with(behind=9)
     leader.offer(snapshot(1, 3), Index(1))
     trim(leader, 0)
-    assert not leader.lacks_snapshot, "nobody needs one"
+    assert not leader.lacks_snapshot, "no follower needs one"
     leader.propose(Ticket(1), b"x")
     lost_its_disk = [refusal(3, term=1, rejected=9, conflict=eid(0, 1))] * (CONTRADICTIONS_MAX + 1)
     out = feed(leader, *lost_its_disk)

@@ -189,7 +189,7 @@ class Backups(RuleBasedStateMachine):
             ended_ms = next(
                 one.since_ms for one in other.states if one.index == files[other][-1].index
             )
-            assert ended_ms <= cluster.followed_ms + 100, "it hides a history that went on"
+            assert ended_ms <= cluster.followed_ms + 100, "it hides a history that continued"
 
     def check_revision(self, archive: Archive, file: File) -> None:
         files, revision = self.files(), file.revision

@@ -54,7 +54,7 @@ def test_one_connected_pair_of_three_is_enough(cut: set[tuple[int, int]]) -> Non
         cluster.settle()
     assert decides(cluster, ELECTION_TICKS_MAX), "and it stays so: no leader is deposed for nothing"
     terms = {core.state.term for core in cluster.running.values()}
-    assert max(terms) <= 4, "nobody campaigns without need"
+    assert max(terms) <= 4, "no node campaigns needlessly"
 
 
 @pytest.mark.parametrize("loss_percent", [5, 20, 40])

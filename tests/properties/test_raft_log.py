@@ -184,7 +184,7 @@ def test_an_election_is_decided_when_no_further_vote_can_change_it(
     membership = Membership(tuple(voters))
     assert election_result(membership, votes) is expected
     votes[node_id(99)] = True
-    assert election_result(membership, votes) is expected, "strangers do not count"
+    assert election_result(membership, votes) is expected, "non-members do not count"
 
 
 MEMBERSHIPS = st.builds(

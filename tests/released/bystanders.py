@@ -161,7 +161,7 @@ async def _bystanders(arena: Arena) -> AsyncIterator[None]:
             async def told_all() -> bool:
                 return watcher.seen >= last
 
-            await eventually(f"the watch tells of revision {last}", told_all)
+            await eventually(f"the watch reports revision {last}", told_all)
             watching.cancel()
         assert contenders.turns > 2, "the lock went round"
 

@@ -31,7 +31,7 @@ def test_an_upgrade_finds_everything_where_it_was(released: Path, name: str) -> 
     values = released / "ci" / f"{name}-values.yaml"
     then, now = render(released, values), render(CHART, values)
     own = {kind for kind, each in then.items() if each["metadata"]["namespace"] == NAMESPACE}
-    assert own <= now.keys(), "what is in a namespace for monitoring may be made anew"
+    assert own <= now.keys(), "what is in a namespace for monitoring may be recreated"
     for kind, manifest in then.items():
         spec: Any = manifest.get("spec", {})
         if kind.startswith("StatefulSet/"):

@@ -32,7 +32,7 @@ def test_members_of_the_released_program_are_named(first_release: Released, tmp_
             return reported if all(each["answers"] for each in reported["members"]) else None
 
         for _ in range(3):
-            reported = eventually("all members answer", seen)
+            reported = eventually("all members respond", seen)
             tells = {member["name"]: bool(member["release"]) for member in reported["members"]}
             assert tells == {"Node-1": True, "Node-2": False, "Node-3": False}
             assert [finding["kind"] for finding in reported["findings"]] == ["versions-differ"]

@@ -127,11 +127,11 @@ def _come_and_go_by_users(nodes: PodCluster, authority: Authority) -> None:
         with Client(endpoints, ca_file=authority.ca) as outsider, pytest.raises(NotSignedIn):
             outsider.get("count")
         written = root.written
-        eventually("root goes on", lambda: root.written > written + 10)
+        eventually("root is still served", lambda: root.written > written + 10)
         operator.users.set_mode("off")
         with Writer(endpoints, authority, key="strangers"):
             written = root.written
-            eventually("root goes on", lambda: root.written > written + 10)
+            eventually("root is still served", lambda: root.written > written + 10)
 
 
 def _check_other_host_is_rejected(

@@ -59,7 +59,7 @@ async def change_program(arena: Arena, node: int, program: Path) -> None:
 async def levels(arena: Arena) -> set[int]:
     """Return the format versions of the running nodes. One that reports none has the first."""
     infos = [
-        await eventually(f"node {node} answers", partial(arena.processes.info, node))
+        await eventually(f"node {node} responds", partial(arena.processes.info, node))
         for node in arena.processes.running
     ]
     return {info["store"].get("formatLevel", FIRST_LEVEL) for info in infos}
@@ -131,7 +131,7 @@ async def refuse(processes: Processes, released: Released) -> None:
     async def is_told() -> bool:
         return rejection in processes.said(node)
 
-    await eventually("the released program tells why its peers refuse it", is_told)
+    await eventually("the released program reports why its peers reject it", is_told)
     assert not await processes.is_ready(node), "it belongs to nobody"
     processes.rest.close()
 

@@ -3,5 +3,5 @@ import pytest
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
-        "--rewrite", action="store_true", help="write the traces of tests/scenarios/*.txt anew"
+        "--rewrite", action="store_true", help="write the traces of tests/scenarios/*.txt again"
     )

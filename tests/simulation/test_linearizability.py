@@ -66,7 +66,7 @@ LINEARIZABLE = {
         put(b"2", 2, None),
         cas(b"1", b"3", MISMATCH, 3, 4),
     ],
-    "two answerless writes that nobody read explain two deletes": [
+    "two unread writes with unknown outcome explain two deletes": [
         put(b"1", 0, None),
         put(b"2", 0, None),
         delete(OK, 1, 2),

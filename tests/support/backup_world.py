@@ -166,7 +166,7 @@ class RecordingCluster:
         return self.clock.now_ms - self._zero_ms
 
     def stall(self, duration_ms: int) -> None:
-        """Let time pass while log time stands still, as in an outage."""
+        """Let time pass while log time is paused, as in an outage."""
         self.clock.now_ms += duration_ms
         self._zero_ms += duration_ms
 

@@ -124,7 +124,7 @@ class Cluster:
         """Start an empty node at this address, with the ID that the leader assigned to it."""
         [leader, *_] = self.leaders
         node = self[leader].running.membership.at_address(str(number))
-        assert node is not None, f"nobody was added at {number}"
+        assert node is not None, f"no member was added at {number}"
         return self.start(node)
 
     def start(self, node: NodeId) -> Member:

@@ -90,11 +90,11 @@ class Disk:
     def recover(self) -> Recovered:
         """Return the state that a restart would recover, without changing the disk."""
         if self.snapshot is None:
-            assert self.base == ORIGIN, "a log that begins later needs its snapshot"
+            assert self.base == ORIGIN, "a log that starts later needs its snapshot"
             return Recovered(self.hard_state, self.founding, ORIGIN, tuple(self.entries))
         last = self.snapshot.last
         behind = last.index - self.base.index
-        assert behind >= 0, "a log does not begin behind the newest snapshot"
+        assert behind >= 0, "a log does not start after the newest snapshot"
         leads_there = self.base == last or (
             behind <= len(self.entries) and behind > 0 and self.entries[behind - 1].id == last
         )

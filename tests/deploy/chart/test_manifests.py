@@ -219,7 +219,7 @@ def test_network_policies_open_the_container_ports(default: list[Manifest]) -> N
 
     assert opened == {port["containerPort"] for port in container["ports"]}
     assert list(by_port[8001]) == ["ports", "from"], "nodes only"
-    assert "from" not in by_port[8081], "everybody, until clients are named"
+    assert "from" not in by_port[8081], "open until clients are named"
 
 
 def test_allowed_clients_exclude_all_others_except_own_pods(

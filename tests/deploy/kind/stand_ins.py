@@ -73,7 +73,7 @@ class StandIns:
 
     @property
     def provider(self) -> str:
-        """Return the container engine that kind was told to use."""
+        """Return the container engine that kind was configured to use."""
         return self._calls.with_suffix(".provider").read_text().strip()
 
     @property

@@ -169,7 +169,7 @@ def test_a_failed_step_aborts_and_is_named(
     assert "stand-in: refused" in done.stderr
     assert "To connect" not in done.stdout
     assert re.search(refused, sorted_pairs(machine.calls)[-1]) or step == "7/8"
-    assert re.findall(r"kind: (\d/8) ", done.stderr)[-1] == step, "it went on"
+    assert re.findall(r"kind: (\d/8) ", done.stderr)[-1] == step, "a later step ran"
     assert not list(tmp_path.glob("tmp.*")), "the archive of the image stayed behind"
 
 

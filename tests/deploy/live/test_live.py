@@ -142,7 +142,7 @@ async def scene(directory: Path) -> AsyncIterator[Scene]:
                 await asyncio.wait([load])
         assert nodes.surprises() == []
     shutil.rmtree(nodes.directory)
-    assert load.cancelled(), "no client failed by itself"
+    assert load.cancelled(), "no client failed"
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")

@@ -59,13 +59,13 @@ class Nodes:
     async def term(self) -> int:
         """Return the leader's term, which counts all won elections and some failed ones."""
         info = await self.ask(await self.leader(), "/cluster/info")
-        assert info is not None, "the leader does not answer"
+        assert info is not None, "the leader does not respond"
         return int(info["info"]["currentTerm"])
 
     async def members(self) -> Members:
         """Return each member's role, as listed by the leader."""
         found = await self.ask(await self.leader(), "/cluster/members")
-        assert found is not None, "the leader does not answer"
+        assert found is not None, "the leader does not respond"
         return {member["name"] or member["address"]: member["role"] for member in found["members"]}
 
     async def become(self, expected: Members) -> None:
@@ -78,7 +78,7 @@ class Nodes:
 
     async def revision(self, ordinal: int) -> int:
         info = await self.ask(ordinal, "/cluster/info")
-        assert info is not None, f"node {ordinal} does not answer"
+        assert info is not None, f"node {ordinal} does not respond"
         return int(info["info"]["revision"])
 
 

@@ -167,7 +167,7 @@ async def refused_upgrade(stage: Stage) -> None:
         before = stage.pids()
         with pytest.raises(JobFailed, match=pod.name):
             await stage.upgrade(config={**_config(stage), "SNAPSHOT_ENTRIES": 90_000})
-        assert stage.pids() == before, "the upgrade was refused and went on"
+        assert stage.pids() == before, "the upgrade continued after its rejection"
         stage.cluster.held.discard(ordinal)
         await stage.cluster.settled()
 
@@ -185,7 +185,7 @@ async def bad_upgrade(stage: Stage) -> None:
             return pod is not old and bool(pod.exit_codes)
 
         await eventually("the new pod has crashed", crashed)
-        assert stage.pids()[:last] == before[:last], "an upgrade went on past a broken pod"
+        assert stage.pids()[:last] == before[:last], "an upgrade continued past a broken pod"
         upgrade.cancel()
         await asyncio.gather(upgrade, return_exceptions=True)
         await stage.roll_back()

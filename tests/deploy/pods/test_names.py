@@ -38,8 +38,8 @@ def question(name: str, kind: int) -> bytes:
 def understood(answer: bytes) -> tuple[int, list[str]]:
     number, flags, _, records, authority, _ = struct.unpack_from("!6H", answer)
     assert number == 7
-    assert flags & 0x8000, "it says that it is an answer"
-    assert bool(records) != bool(authority), "what has no addresses tells how long that holds"
+    assert flags & 0x8000, "the response flag is set"
+    assert bool(records) != bool(authority), "an empty response has a negative TTL"
     ends = [len(answer) - 16 * left for left in reversed(range(records))]
     return flags & 15, [".".join(map(str, answer[end - 4 : end])) for end in ends]
 

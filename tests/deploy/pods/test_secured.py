@@ -73,7 +73,7 @@ async def test_the_etcd_port_serves_only_the_public_methods_without_credentials(
     responses = await scan.ask_all(pod.ip, ETCD_PORT, scan.etcd_requests(), scan.stranger())
     served = {path for (_, path), (status, _) in responses.items() if status == 200}
     assert served == NAMED_OF_ETCD | {"/v3/watch"}
-    assert '"canceled":true' in responses["POST", "/v3/watch"][1], "as etcd refuses a watch"
+    assert '"canceled":true' in responses["POST", "/v3/watch"][1], "as etcd rejects a watch"
     output = await scan.call_all(pod.ip, ETCD_PORT, scan.stranger())
     served = {path for path, each in output.items() if scan.is_served(path, each)}
     assert served == NAMED_CALLS

@@ -77,7 +77,7 @@ async def storm(places: list[Place]) -> None:
     took_s = [await user for user in users]
     after = (await leader.ask("GET", "/cluster/info", None, token)).body["info"]["currentTerm"]
     print(f"{responses}, others: {[(len(each), max(each)) for each in took_s]}")
-    assert ann.status == 200, "who was in before is let in meanwhile"
+    assert ann.status == 200, "a cached password is still accepted"
     assert responses.keys() == {401, 429}
     assert after == before, "there was an election"
     assert min(map(len, took_s)) >= ANSWERS_MIN

@@ -1,4 +1,4 @@
-"""`kvorum top` and the log name a client that hurts a real cluster, whose other clients go on.
+"""`kvorum top` and the log name a client that hurts a real cluster, while others are still served.
 
 Each client has its own loopback address.
 """

@@ -187,7 +187,7 @@ def test_only_the_leader_exports_quorum_and_peer_metrics(nodes: LocalCluster) ->
     def margin() -> bool:
         return _value(_scrape(leader), "kvorum_quorum_margin") == 2
 
-    eventually("all voters answer", margin)
+    eventually("all voters respond", margin)
     shown = _scrape(leader)
     assert _value(shown, "kvorum_active_voters") == 5
     assert _value(shown, "kvorum_leader", leader=name) == 1

@@ -253,7 +253,7 @@ def test_a_second_rotation_says_that_it_ends_the_first_secret(node: NodeProcess)
         "was still valid and has now been revoked"
         in run("token", "rotate", token, "--overlap=1h").err
     )
-    assert run("token", "rotate", token).err == "", "whoever wants no overlap knows it"
+    assert run("token", "rotate", token).err == "", "no warning if no overlap was requested"
 
 
 def test_a_permission_may_be_for_a_range(node: NodeProcess) -> None:

@@ -81,7 +81,7 @@ class ClosedNode:
         if not answering.done():
             answering.cancel()
             talking.result()
-            raise AssertionError(f"{name} ended without an answer")
+            raise AssertionError(f"{name} ended without a response")
         talking.cancel()
         await asyncio.wait((talking,))
         return answering.result()

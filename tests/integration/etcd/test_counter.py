@@ -106,4 +106,4 @@ async def test_concurrent_increments_never_write_the_same_number(seed: int) -> N
     assert len(set(counting.put)) == len(counting.put), "two have put the same number"
     assert max(counting.put) <= final
     missing = set(range(1, final + 1)) - set(counting.put)
-    assert missing <= set(counting.doubtful), "numbers that nobody has put"
+    assert missing <= set(counting.doubtful), "numbers that no client has put"

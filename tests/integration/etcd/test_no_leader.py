@@ -55,7 +55,7 @@ class IsolatedFollower:
         return call
 
     async def call(self, name: str, request: Message, metadata: Mapping[str, str] = PATIENT) -> Any:
-        """Make a call that ends by itself, and return its first response."""
+        """Make a call that ends without cancellation, and return its first response."""
         method = METHODS[name]
         if method.path in self.handlers.unary:
             return method.response.FromString(await self.unary(name, request, metadata).result)

@@ -66,7 +66,7 @@ class Watcher:
     def _take(self, answer: pb.WatchResponse) -> None:
         assert not answer.canceled
         for event in answer.events:
-            assert event.kv.mod_revision > self.progress, "older than a progress that was told"
+            assert event.kv.mod_revision > self.progress, "older than a reported progress"
             self.told.append((event.kv.mod_revision, event.kv.key))
         if not (answer.events or answer.created):
             self.progress = max(self.progress, answer.header.revision)

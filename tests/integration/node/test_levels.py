@@ -58,7 +58,7 @@ async def test_a_learner_counts_too() -> None:
         cluster.start(leader)
         await cluster.leader()
         await asyncio.sleep(LONG_S)
-        assert levels(cluster) == {FIRST_LEVEL}, "nobody knows what it will run"
+        assert levels(cluster) == {FIRST_LEVEL}, "its release is not known yet"
         cluster.join(new)
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
 

@@ -53,7 +53,7 @@ async def test_waiters_acquire_in_order_with_increasing_tokens() -> None:
             assert claim.is_held
             order.append((lease, claim.token))
             await asyncio.sleep(0.2)
-            assert order[-1][0] == lease, "nobody came in between"
+            assert order[-1][0] == lease, "no other waiter came in between"
             assert await locks(cluster, node).release(NAME, lease)
 
         tasks = []

@@ -116,7 +116,7 @@ async def test_a_node_that_missed_too_much_gets_a_snapshot(loss: float) -> None:
         cluster.start(late)
         end = cluster[leader].machine.applied_index
         await cluster.until(lambda: cluster[late].applied >= end)
-        assert cluster.disks[late].base.index > 0, "its log began anew behind the snapshot"
+        assert cluster.disks[late].base.index > 0, "its log was reset to the snapshot"
         cluster.network.loss = 0.0
         await write(cluster, late, b"after", b"1", "after")
         await assert_same_state(cluster)

@@ -85,7 +85,7 @@ async def test_the_spans_of_a_write_form_the_expected_tree() -> None:
     async with cluster_of(3, spans.make) as cluster:
         leader = await cluster.leader()
         await cluster.level()
-        assert not spans.all, "nobody asked for any"
+        assert not spans.all, "no request was traced"
         await put(cluster, spans, cluster.others(leader)[0], "a")
         await cluster.level()
         await cluster.until(lambda: forgets_everything(cluster))

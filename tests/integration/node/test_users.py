@@ -93,7 +93,7 @@ async def test_a_user_may_do_what_the_roles_allow() -> None:
 async def test_anonymous_clients_are_rejected_once_authentication_is_on() -> None:
     async with bench_of(1, Mode.OFF) as bench:
         held = await bench.service(Caller())
-        assert held is await bench.service(Caller(b"whatever")), "nobody looks at credentials"
+        assert held is await bench.service(Caller(b"whatever")), "credentials are ignored"
         assert (await held.put("p", b"k", b"1")).success
         await bench.change(SetMode(Mode.ON))
         with pytest.raises(Unauthenticated, match="Authorization"):

@@ -41,7 +41,7 @@ def test_every_node_reports_the_status_of_all_members(nodes: LocalCluster) -> No
     leader = nodes.leader()
     leader.request("PUT", "/key/a", json={"value": 1})
     for node in nodes.nodes:
-        reported = eventually("all is well", partial(_well, node))
+        reported = eventually("the cluster is healthy", partial(_well, node))
         assert (reported["nodeId"], reported["leaderId"]) == (name(node), name(leader))
         for member in reported["members"]:
             is_leader = member["name"] == name(leader)
@@ -86,9 +86,7 @@ def test_a_crash_shows_as_silence_and_an_election(nodes: LocalCluster) -> None:
     former = nodes.leader()
     nodes.kill(former)
     new = nodes.leader()
-    reported = eventually(
-        "somebody else is seen to lead", lambda: _silent(status(new), name(former))
-    )
+    reported = eventually("another leader is reported", lambda: _silent(status(new), name(former)))
     by_name = {member["name"]: member for member in reported["members"]}
     silent = by_name[name(former)]
     assert (silent["state"], silent["term"]) == ("unknown", None)

@@ -222,7 +222,7 @@ async def test_each_route_requires_exactly_its_permission(is_reading: bool) -> N
             await front.prepare()
             anonymous = await front.ask(row)
             assert (anonymous.status == 401) is (row.takes is not None), row
-            assert b'"n1"' not in anonymous.body, "strangers are not told who leads"
+            assert b'"n1"' not in anonymous.body, "a 401 does not name the leader"
             without = await front.ask(row, await front.token())
             assert (without.status == 403) is bool(row.takes), (row, without)
             if row.takes:

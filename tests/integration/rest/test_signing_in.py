@@ -265,7 +265,7 @@ async def test_a_revocation_returns_the_number_of_revoked_tokens(
             await ask("POST", "/auth/tokens", {"name": "a", "user": "root"}, root, status=201)
         ).json
         await ask("PUT", "/auth/mode", {"mode": "off"}, root)
-        assert await ended(made["id"], ann) == 1, "everybody may do everything"
+        assert await ended(made["id"], ann) == 1, "authentication is disabled"
 
 
 @in_virtual_time

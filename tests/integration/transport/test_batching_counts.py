@@ -49,7 +49,7 @@ TURNS_PER_BATCH = 5
 async def unexpected_watch(
     caller: Caller, keys: KeyRange, *, from_revision: int | None, puts: bool, deletes: bool
 ) -> Watch:
-    raise AssertionError("nobody calls for watches here")
+    raise AssertionError("no watch is expected")
 
 
 class Machine:

@@ -91,7 +91,7 @@ async def test_request_for_vote(node: Peer, channel: aio.Channel) -> None:
             pre=True,
         )
     ]
-    assert not node.recorder.drops, "the answer must not go to the (absent) peer's stream"
+    assert not node.recorder.drops, "the response must not go to the (absent) peer's stream"
 
 
 async def test_append_entries(node: Peer, channel: aio.Channel) -> None:

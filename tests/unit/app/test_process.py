@@ -69,7 +69,9 @@ def test_a_stop_signal_cancels_the_restart(
         },
     )
     assert process._run_once(settings) == (process.STOPPED, None if is_reported else JOINED)
-    assert recorded(tmp_path).member_id == JOINED.member_id, "the next start goes on as that one"
+    assert recorded(tmp_path).member_id == JOINED.member_id, (
+        "the next start continues as that member"
+    )
 
 
 def test_frozen_objects_are_released_before_a_restart(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -261,5 +263,5 @@ print(freed - before, resident_kib() - before)
 def test_freed_memory_leaves_the_process() -> None:
     printed = subprocess.check_output([sys.executable, "-c", PROGRAM], text=True)
     kept_kib, left_kib = map(int, printed.split())
-    assert kept_kib > 50_000, "the library keeps it by itself"
+    assert kept_kib > 50_000, "the library retains it"
     assert left_kib < 20_000

@@ -127,7 +127,7 @@ def test_another_command_says_what_to_install(command: str) -> None:
     assert done.returncode == 1
     [line] = done.stderr.splitlines()
     assert line.startswith("kvorum: this command needs the full kvorum package (module ")
-    assert "pip install kvorum" not in line, "a package index may have a stranger's"
+    assert "pip install kvorum" not in line, "a package index may have an unrelated package"
     assert line.endswith(" missing). See docs/getting-started/install.md in the kvorum repository.")
 
 

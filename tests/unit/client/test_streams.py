@@ -380,7 +380,7 @@ async def test_two_missed_heartbeats_cause_a_reconnect(
     async with entered(client):
         watch = client.watch("k", heartbeat_s=1)
         reader = asyncio.create_task(first_of(watch))
-        await asyncio.to_thread(eventually, "it connects anew", lambda: len(quiet.connections) > 1)
+        await asyncio.to_thread(eventually, "it reconnects", lambda: len(quiet.connections) > 1)
         await settled(watch.close())
         assert await asyncio.wait_for(reader, 10) is None
 

@@ -70,13 +70,13 @@ ENDS = {
         Status.NOT_FOUND,
     ),
     "an error alone": (_headers(*OPENING, ("grpc-status", "9"), flags=ALL), Status(9)),
-    "a status that nobody knows": (
+    "an unknown status": (
         _headers(*OPENING, ("grpc-status", "99"), flags=ALL),
         Status.UNKNOWN,
     ),
     "no status": (_headers(*OPENING, flags=ALL), Status.UNKNOWN),
     "no trailers": (_headers(*OPENING) + data(b"", 1), Status.INTERNAL),
-    "an answer of HTTP": (_headers((":status", "503"), flags=ALL), Status.UNKNOWN),
+    "a plain HTTP response": (_headers((":status", "503"), flags=ALL), Status.UNKNOWN),
     "a refused stream": (frames.reset(1, ErrorCode.REFUSED_STREAM), Status.UNAVAILABLE),
     "a reset": (frames.reset(1, ErrorCode.PROTOCOL_ERROR), Status.INTERNAL),
     "a server that goes": (frames.go_away(0, ErrorCode.NO_ERROR), Status.UNAVAILABLE),
@@ -128,7 +128,7 @@ async def test_the_stream_limit_and_goaway_of_the_server_are_respected() -> None
     wire.connection.receive(frames.go_away(3, ErrorCode.NO_ERROR))
     with pytest.raises(CallFailed, match="UNAVAILABLE"):
         wire.begin()
-    assert wire.connection.streams.keys() == {3}, "it is still answered"
+    assert wire.connection.streams.keys() == {3}, "it still gets its response"
 
 
 @pytest.mark.parametrize(

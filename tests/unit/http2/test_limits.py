@@ -65,7 +65,7 @@ EFFORTS: dict[str, tuple[Callable[[], Iterator[bytes]], int]] = {
         1000,
     ),
     "PRIORITY": (lambda: iter([frame(frames.PRIORITY, 0, 1, bytes(5))] * 2000), 1000),
-    "frames that nobody knows": (lambda: iter([frame(0xBB, 0, 0)] * 2000), 1000),
+    "unknown frames": (lambda: iter([frame(0xBB, 0, 0)] * 2000), 1000),
     "WINDOW_UPDATE": (lambda: iter([frames.window_update(0, 1)] * 2000), 1000),
     "empty DATA": (
         lambda: iter([headers()] + [frame(frames.DATA, 0, 1)] * 2000),

@@ -15,7 +15,7 @@ BROKEN = {
         ErrorCode.FRAME_SIZE_ERROR,
     ),
     "DATA without a stream": (frame(frames.DATA, 0, 0, b"a"), ErrorCode.PROTOCOL_ERROR),
-    "DATA on a stream that nobody opened": (data(b"a", 5), ErrorCode.PROTOCOL_ERROR),
+    "DATA on an idle stream": (data(b"a", 5), ErrorCode.PROTOCOL_ERROR),
     "DATA with more padding than bytes": (
         OPEN + frame(frames.DATA, frames.PADDED, 1, b"\x05abcd"),
         ErrorCode.PROTOCOL_ERROR,
@@ -43,7 +43,7 @@ BROKEN = {
         frame(frames.PRIORITY, 0, 0, bytes(5)),
         ErrorCode.PROTOCOL_ERROR,
     ),
-    "RST_STREAM of a stream that nobody opened": (
+    "RST_STREAM of an idle stream": (
         frames.reset(1, ErrorCode.CANCEL),
         ErrorCode.PROTOCOL_ERROR,
     ),
@@ -74,7 +74,7 @@ BROKEN = {
         frame(frames.WINDOW_UPDATE, 0, 0, bytes(3)),
         ErrorCode.FRAME_SIZE_ERROR,
     ),
-    "WINDOW_UPDATE of a stream that nobody opened": (
+    "WINDOW_UPDATE of an idle stream": (
         frames.window_update(1, 1),
         ErrorCode.PROTOCOL_ERROR,
     ),
@@ -106,7 +106,7 @@ def _request(*fields: hpack.Field) -> bytes:
 MALFORMED = {
     "no path": _request(*(field for field in HEADERS if field[0] != ":path")),
     "two paths": _request(*HEADERS[:3], *HEADERS[2:]),
-    "a pseudo-header of answers": _request((":status", "200"), *HEADERS),
+    "a response pseudo-header": _request((":status", "200"), *HEADERS),
     "a pseudo-header behind others": _request(*HEADERS[1:], HEADERS[0]),
     "a header of HTTP/1.1": headers(more=[("connection", "close")]),
     "te for something else": _request(*HEADERS[:5], ("te", "gzip")),

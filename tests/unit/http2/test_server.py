@@ -402,7 +402,7 @@ def test_a_client_may_ping_for_long_before_it_calls() -> None:
     first.receive(headers() + PING)
     assert first.path == "/test/echo"
     assert first.is_whole
-    assert first.ping_acks == [PONG], "whoever takes over answers the second one"
+    assert first.ping_acks == [PONG], "the next protocol responds to the second one"
     assert first.all_bytes() == PREFACE + settings(ENABLE_PUSH=0) + headers() + PING
 
 

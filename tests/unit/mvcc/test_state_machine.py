@@ -209,7 +209,7 @@ def test_a_command_whose_earlier_outcome_may_be_evicted_is_rejected() -> None:
     record = machine.get(b"k")
     assert record is not None
     assert record.version == 1
-    assert machine.outcome("late") is None, "a refusal is no outcome"
+    assert machine.outcome("late") is None, "a rejection leaves no outcome"
 
 
 def test_a_command_newer_than_all_evicted_outcomes_is_executed() -> None:

@@ -47,7 +47,7 @@ def test_a_login_ends_some_time_after_its_last_use(bench: UsersBench) -> None:
     pass_ms(bench, 4999)
     bench.do(UseTokens(("t2", "gone")))
     changed = bench.table.counters.changed_index
-    assert changed < bench.machine.applied_index, "nobody needs to look at rights for that"
+    assert changed < bench.machine.applied_index, "permissions need no recheck"
     pass_ms(bench, 1)
     assert names(bench) == {"t2"}
     assert bench.table.counters.changed_index > changed

@@ -63,7 +63,7 @@ def test_the_burst_is_one_second_of_requests() -> None:
     assert rates.take(1) == 0.0
     assert rates.take(1)
     clock.advance(3600)
-    assert sum(not rates.take(1) for _ in range(30)) == 10, "nobody saves up"
+    assert sum(not rates.take(1) for _ in range(30)) == 10, "unused capacity does not accumulate"
 
 
 def test_the_long_term_rate_matches_the_limit() -> None:
@@ -90,7 +90,7 @@ def test_the_delay_of_a_reservation_is_bounded() -> None:
     rates = RateLimiter(20, clock)
     assert max(rates.reserve(1) for _ in range(400)) == WAIT_S_MAX
     clock.advance(WAIT_S_MAX + 0.1)
-    assert not rates.take(1), "and soon it is everybody's turn again"
+    assert not rates.take(1), "and requests are soon admitted again"
 
 
 def test_memory_is_bounded() -> None:

@@ -645,7 +645,7 @@ async def test_an_idle_scheduler_sleeps_until_woken() -> None:
     async with asyncio.timeout(5), running(scheduler, turn, tick_s=0.001):
         await events[0].wait()
         await asyncio.sleep(0.02)
-        assert taken == [0], "it rests, and nobody asked"
+        assert taken == [0], "it is idle, with no request"
         scheduler.wake()
         await events[3].wait()
         await asyncio.sleep(0.02)

@@ -211,7 +211,7 @@ def test_a_leader_is_fresh_as_of_its_last_confirmed_request() -> None:
     ticket = freshness.request_confirmation()
     assert ticket is not None
     freshness.on_read_state(log, ReadState(Ticket(ticket - 1), Index(1)), TERM)
-    assert freshness.age_s(log) is None, "an answer to somebody else"
+    assert freshness.age_s(log) is None, "a response to another request"
     assert freshness.request_confirmation() is None
     clock.advance(3)
     freshness.on_read_state(log, ReadState(ticket, Index(1)), TERM)

@@ -213,7 +213,7 @@ async def test_costly_reads_are_served_over_several_steps_in_order() -> None:
     while bench.reads.pending:
         wakes = bench.wakes
         bench.reads.serve(Index(1))
-        assert (bench.wakes > wakes) == (bench.reads.pending > 0), "it goes on by itself"
+        assert (bench.wakes > wakes) == (bench.reads.pending > 0), "it continues without a wake-up"
         turns.append(([read.served for read in reads], later.served))
     assert turns == [([1, 1, 0, 0, 0], 0), ([1, 1, 1, 1, 0], 0), ([1, 1, 1, 1, 1], 1)]
 

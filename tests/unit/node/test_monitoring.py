@@ -157,7 +157,7 @@ def test_a_lost_heartbeat_does_not_distort_later_samples() -> None:
     trips.send(5)
     trips.now_s += 1
     trips.answer(5)
-    assert trips.seen() == (0, 0), "whose answer is it?"
+    assert trips.seen() == (0, 0), "the response is ambiguous"
     trips.send(5)
     trips.now_s += 2
     trips.answer(5)

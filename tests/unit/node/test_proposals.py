@@ -464,7 +464,7 @@ async def test_a_batch_that_was_appended_nowhere_is_proposed_again_in_order() ->
     ticket, _ = send(bench)
     _ = bench.submit("younger", put_command("younger"))
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
-    assert bench.proposals.take_batches(STAMP) == [], "whoever refused would refuse again"
+    assert bench.proposals.take_batches(STAMP) == [], "the same leader would reject it again"
     bench.clock.advance(bench.options.heartbeat_ticks * bench.options.tick_s / 2 + 0.001)
     bench.proposals.expire()
     again, data = send(bench)

@@ -155,7 +155,7 @@ async def test_a_stale_read_is_local_and_reports_its_staleness() -> None:
     assert result.record == Record(b"1", 1, 1, 1)
     assert result.staleness == Staleness(250, 1, 2)
     bench.leadership.report(SELF)
-    assert bench.service.staleness() == Staleness(0, 1, 2, None), "nobody has confirmed it"
+    assert bench.service.staleness() == Staleness(0, 1, 2, None), "no quorum has confirmed it"
 
 
 async def test_the_staleness_of_a_leader_grows_until_it_is_confirmed_again() -> None:

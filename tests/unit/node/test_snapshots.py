@@ -188,7 +188,9 @@ async def test_an_unreadable_snapshot_replaces_no_local_one() -> None:
     assert (bench.installed, bench.failures) == ([], 2)
     assert list(storage.snapshots.kept) == own
     await take(storage, 60)
-    assert [one.last.index for one in storage.snapshots.kept] == [40, 60], "its own go on"
+    assert [one.last.index for one in storage.snapshots.kept] == [40, 60], (
+        "local snapshots continue"
+    )
     await storage.close()
     again = await opened(fs)
     assert again.snapshot is not None

@@ -68,7 +68,7 @@ def test_a_committed_entry_is_never_replaced() -> None:
 @pytest.mark.parametrize(
     ("prev", "conflict"),
     [
-        (eid(9, 3), eid(2, 2)),  # a foreign entry: its term begins at 2
+        (eid(9, 3), eid(2, 2)),  # a foreign entry: its term starts at 2
         (eid(9, 4), eid(2, 2)),
         (eid(9, 1), eid(1, 1)),
         (eid(9, 5), eid(0, 5)),  # one past the end

@@ -17,7 +17,7 @@ def test_a_new_follower_is_probed_and_due_a_heartbeat() -> None:
     progress = make_progress()
     assert (progress.state, progress.next, progress.match) == (ProgressState.PROBE, 5, 0)
     assert progress.due
-    assert progress.recent_active, "it has the whole election timeout to answer"
+    assert progress.recent_active, "it has the whole election timeout to respond"
 
 
 def test_a_probe_waits_for_its_response() -> None:
@@ -113,7 +113,7 @@ def test_no_entries_while_a_snapshot_is_sent() -> None:
     progress = sending_snapshot()
     assert (progress.state, progress.inflight) == (ProgressState.SNAPSHOT, 0)
     assert not progress.may_send_entries()
-    assert progress.is_stale_rejection(Index(5)), "it refuses what was sent before"
+    assert progress.is_stale_rejection(Index(5)), "it rejects an earlier append"
 
 
 def test_an_acknowledgement_ends_a_snapshot() -> None:
@@ -140,7 +140,7 @@ def test_after_a_resend_any_response_counts_once() -> None:
     progress.chunk_acknowledged(40)
     progress.chunk_ticks, progress.silent_ticks = 5, 1
     assert progress.should_resend_chunk(5)
-    assert not progress.should_resend_chunk(5), "the patience begins anew"
+    assert not progress.should_resend_chunk(5), "the timeout restarts"
     assert progress.chunk_acknowledged(20)
     assert not progress.chunk_acknowledged(10)
 

@@ -149,7 +149,7 @@ def refused(fs: MemoryFileSystem) -> CorruptLog:
     before = {path: fs.read(path) for path in segments(fs)}
     with pytest.raises(CorruptLog) as caught:
         recover(fs, WAL)
-    assert {path: fs.read(path) for path in segments(fs)} == before, "refusing changes nothing"
+    assert {path: fs.read(path) for path in segments(fs)} == before, "a rejection changes nothing"
     return caught.value
 
 

@@ -239,7 +239,7 @@ class TestOfARunningNode:
         recovered = verdict(fs).recovered
         assert recovered is not None
         assert (len(recovered.entries), recovered.warnings) == (20, [])
-        assert len(segments(fs)) > before, "it went on in a new segment"
+        assert len(segments(fs)) > before, "it continued in a new segment"
 
     def test_released_segments_are_not_mistaken_for_damage(self) -> None:
         for look in (damage, lambda fs: verdict(fs).refusal):

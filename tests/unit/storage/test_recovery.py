@@ -199,7 +199,7 @@ def test_recovery_fails_if_unwritten_pages_cannot_be_dropped() -> None:
     with pytest.raises(OSError, match="page cache differ from the disk") as caught:
         recover(fs, WAL)
     assert caught.value.filename == str(FIRST)
-    assert fs.after_crash(lambda: True).read(FIRST) == before, "refusing changes nothing"
+    assert fs.after_crash(lambda: True).read(FIRST) == before, "a rejection changes nothing"
     fs.in_use.clear()
     assert content_of(recover(fs, WAL)) == contents(THREE)[-1]
 
@@ -528,7 +528,7 @@ def test_a_log_without_the_last_entry_of_the_snapshot_is_discarded(
     assert (found.void, found.entries) == (void, [])
     append(fs, found, [])
     again = recover(fs, WAL, base)
-    assert not again.void, "the log begins anew behind the snapshot"
+    assert not again.void, "the log restarts after the snapshot"
     assert again.hard_state == found.hard_state
     assert again.tail.sequence == 4 + void
 

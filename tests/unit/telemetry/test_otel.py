@@ -460,7 +460,7 @@ def test_closing_sends_what_waits() -> None:
         bench.queue.close(30)
         assert bench.counts["exported"] == 3
         bench.end()
-        assert bench.counts["dropped"] == 1, "nobody sends it any more"
+        assert bench.counts["dropped"] == 1, "it is never sent"
 
 
 def test_closing_does_not_wait_for_a_collector_that_hangs() -> None:

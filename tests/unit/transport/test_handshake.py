@@ -291,7 +291,7 @@ def test_a_lost_disk_remains_the_reason_for_exclusion() -> None:
     [
         ("it has a past itself", Party(TWO), Party(ONE, commit=9, cluster_id="cluster-b")),
         (
-            "the other one is nobody either: one of both is configured wrongly",
+            "the other is no member either: one of them is configured wrongly",
             emptied(TWO),
             Party(ONE, (ONE, TWO), has_empty_log=True, cluster_id="cluster-b"),
         ),

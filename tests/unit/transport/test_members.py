@@ -42,7 +42,7 @@ def test_generation_is_the_index_in_a_member_id() -> None:
         ("back before its first entry", member_one(), fresh(TWO, uid="uid-2"), None),
         ("nobody's address", member_one(), fresh(FOUR), RejectionKind.NOT_A_MEMBER),
         (
-            "nobody's address, configured as if it were a member",
+            "an unknown address, configured as if it were a member",
             member_one(),
             fresh(FOUR, members=(*FIRST, FOUR), cluster_id="cluster-b"),
             RejectionKind.OTHER_CLUSTER,
@@ -88,7 +88,7 @@ def test_generation_is_the_index_in_a_member_id() -> None:
             RejectionKind.LOST_DISK,
         ),
         (
-            "added, and votes by now: whoever was given the id has introduced itself",
+            "added, and votes by now: the owner of the id has introduced itself",
             member_one(members=FIVE, index=0x17, voters=[FOUR_17]),
             fresh(FOUR),
             RejectionKind.LOST_DISK,
@@ -185,7 +185,7 @@ def test_a_newcomer_without_peers_learns_its_later_id_from_a_call() -> None:
     assert rejection is not None
     assert rejection.kind == RejectionKind.RENAMED
     assert rejection.assigned == later
-    assert four.own_node.is_excluded, "before the answer has left"
+    assert four.own_node.is_excluded, "before the response is sent"
     reported = one.handshake.check_reply(later, four.handshake.reply(rejection))
     assert reported is not None
     assert reported.kind == RejectionKind.RENAMED
@@ -281,7 +281,7 @@ def test_no_other_call_renames_a_newcomer(what: str, changes: dict[str, object])
     ("what", "state"),
     [
         ("it votes by now", {"voters": [NodeId(f"{FOUR}#2a")]}),
-        ("somebody introduced himself with it", {"uids": {NodeId(f"{FOUR}#2a"): "uid-4"}}),
+        ("another directory is registered for it", {"uids": {NodeId(f"{FOUR}#2a"): "uid-4"}}),
     ],
 )
 def test_an_id_that_is_not_vacant_is_not_taken(what: str, state: dict[str, object]) -> None:
@@ -473,7 +473,7 @@ ONE_A = NodeId(f"{ONE}#a")
             RejectionKind.REMOVED,
         ),
         (
-            "removed, though it knows later entries: it will be told by those who do, too",
+            "removed, though it knows later entries: peers with those entries will notify it",
             member_one(members=(ONE, THREE), index=0x20),
             Party(TWO, index=0x21),
             None,
@@ -497,12 +497,12 @@ ONE_A = NodeId(f"{ONE}#a")
             None,
         ),
         (
-            "we know nobody",
+            "no member is known",
             Party(ONE, members=(), index=0, commit=5),
             Party(TWO, index=0x17),
             None,
         ),
-        ("we know nobody, and it is behind, too", Party(ONE, members=()), Party(TWO), None),
+        ("no member is known, and it is behind, too", Party(ONE, members=()), Party(TWO), None),
         ("never a member", member_one(), Party(FOUR), RejectionKind.NOT_A_MEMBER),
     ],
     ids=lambda value: value.replace(" ", "-") if isinstance(value, str) else "",
@@ -553,11 +553,11 @@ def test_a_removed_node_whose_address_was_added_again_starts_over() -> None:
         ("not yet decided", {"members": READDED, "index": 0x1E, "commit": 0x1D}),
         ("a voter", {"members": READDED, "index": 0x1E, "voters": (TWO_1E,)}),
         (
-            "somebody introduced himself with it",
+            "another directory is registered for it",
             {"members": READDED, "index": 0x1E, "uids": KNOWN | {TWO_1E: "uid-other"}},
         ),
         (
-            "somebody is about to",
+            "a registration is pending",
             {"members": READDED, "index": 0x1E, "undecided": {TWO_1E: ["uid-other"]}},
         ),
         ("the removal is under way", {"members": (*FIRST, TWO_1E), "index": 0x1E}),
@@ -595,7 +595,7 @@ def test_an_emptied_removed_member_does_not_bootstrap_again() -> None:
     """Two of three first members, emptied, would be a majority beside the third."""
     one = member_one(members=(ONE,), index=0x0A, commit=0x0A)
     two, three = fresh(TWO), fresh(THREE)
-    assert dial(two, three) is None, "nobody told them yet"
+    assert dial(two, three) is None, "they were not notified yet"
     assert kind_of(dial(two, one)) == RejectionKind.REMOVED
     assert f"without this node. To join it, run `kvorum member add {TWO}`" in (two.known.exclusion)
     assert kind_of(two.check(three.hello(TWO))) == RejectionKind.DISOWNED

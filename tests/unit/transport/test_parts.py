@@ -109,7 +109,7 @@ def test_a_removed_members_id_is_free_again() -> None:
     names.learn(TWO, "Node-2")
     names.keep([THREE])
     assert names.may_use(THREE, "Node-2")
-    assert names.id_of(ONE) == "Node-1", "this node stays, whoever the members are"
+    assert names.id_of(ONE) == "Node-1", "this node stays, whatever the membership"
     assert not names.may_use(THREE, "Node-1")
 
 

@@ -284,7 +284,7 @@ class TestInterruptedImport:
         """Interrupt an import and return the number of keys that it reports as done."""
         words = ("import", str(path), "--prefix", own, "--batch", "1", "--parallel", "1")
         with kvorum.started(*words) as process:
-            eventually("it has begun", lambda: int(kvorum("ls", own, "--count").out) > 9)
+            eventually("the import has started", lambda: int(kvorum("ls", own, "--count").out) > 9)
             process.send_signal(signal.SIGINT)
             code, out, err = ended(process)
         assert (code, out) == (130, "")

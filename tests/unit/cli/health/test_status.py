@@ -196,7 +196,7 @@ class TestNotes:
             "Node-3": Health.UNKNOWN,
         }
         assert "note: the leader, Node-1, was not queried" in shown(sample)
-        assert kinds(sample) == [], "nobody knows of a failure"
+        assert kinds(sample) == [], "no node reports a failure"
         assert "leader Node-1, term 3, 3 voters" in shown(sample)
 
     def test_one_voter(self) -> None:

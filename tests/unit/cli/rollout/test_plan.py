@@ -135,7 +135,7 @@ def test_a_voter_with_a_reported_problem_is_unhealthy() -> None:
         a_view(3, *voters(0, 1, 2, leader=1)), problems={ORDINALS.address(0): "rejects requests"}
     )
     assert "kv-0 rejects requests" in brief(before(view))
-    assert brief(before(view, force=True)) == "Finished", "nobody else would lead any better"
+    assert brief(before(view, force=True)) == "Finished", "no other voter is a better leader"
     assert brief(next_after(view)) == "Wait: kv-0 rejects requests"
 
 

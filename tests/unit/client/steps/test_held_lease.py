@@ -301,7 +301,7 @@ async def test_a_closed_client_keeps_no_lease_alive(kind: str, cluster: FakeClus
     lease = await settled(client.lease(0.6).grant())
     await settled(client.close())
     seen = cluster.leases[lease.id]
-    assert await is_set(lease.lost), "its time is over, and nobody is left who would say so"
+    assert await is_set(lease.lost), "its time is over, and no renewal task is left to report it"
     assert cluster.leases[lease.id] <= seen + 1
 
 

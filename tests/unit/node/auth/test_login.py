@@ -189,7 +189,7 @@ async def test_a_trusted_password_is_exempt_from_throttling() -> None:
     recorded = [await sign_in(bench, f"guess {number}") for number in range(FREE_FAILURES + 2)]
     assert recorded[-1] == "Overloaded"
     assert await sign_in(bench, "secret") == "in"
-    assert await sign_in(bench, "one more guess") == "Overloaded", "that has freed nobody else"
+    assert await sign_in(bench, "one more guess") == "Overloaded", "other users are still throttled"
     bench.clock.advance(PASSWORD_CACHE_S)
     for number in range(FREE_FAILURES_TRUSTED):
         await sign_in(bench, f"another guess {number}")
@@ -416,6 +416,6 @@ async def test_token_usage_is_recorded_once_and_in_batches() -> None:
     third = recorded()
     assert sorted(first + second + third) == sorted(used)
     bench.clock.advance(USAGE_PAUSE_S)
-    assert recorded() == [], "what was used since then is told after the interval"
+    assert recorded() == [], "what was used since then is recorded after the interval"
     bench.clock.advance(USAGE_INTERVAL_S)
     assert len(recorded()) == USAGE_BATCH_MAX

@@ -68,7 +68,7 @@ async def measure(what: str, keys: Callable[[int], KeyRange], events: int = EVEN
         watch.close()
     with timed("open", WATCHES):
         watches = [kit.hub.open(keys(number)) for number in range(WATCHES)]
-    await apply(kit, "event, nobody reads", events)
+    await apply(kit, "event, no reader", events)
     with timed("read, per watch", WATCHES):
         for watch in watches:
             while await watch.next(0):
@@ -77,7 +77,7 @@ async def measure(what: str, keys: Callable[[int], KeyRange], events: int = EVEN
     with timed("close", WATCHES):
         for watch in watches:
             watch.close()
-    with timed("event, nobody watches", EVENTS):
+    with timed("event, no watcher", EVENTS):
         for number in range(EVENTS):
             kit.hub.applied(number, 0)
 
