@@ -261,7 +261,7 @@ class UnreadResponses:
         self._stream_lock = asyncio.Lock()  # Held by the stream that is next to send.
         self._freed = asyncio.Event()
 
-    def fell_behind(self, transport: Transport) -> None:
+    def track_slow_client(self, transport: Transport) -> None:
         """Count a slow client's write buffer toward the memory limit, or disconnect it if over."""
         self.caught_up(transport)
         size = transport.get_write_buffer_size()
@@ -276,7 +276,7 @@ class UnreadResponses:
         self.bytes -= size
         self._freed.set()
 
-    def make_room(self, size: int) -> None:
+    def ensure_capacity(self, size: int) -> None:
         """Raise ``Overloaded`` if a read response of ``size`` bytes exceeds the memory left."""
         self.check_memory(size)
         if not self._has_room(size, self._bytes_max * 3 // 4):

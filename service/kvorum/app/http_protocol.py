@@ -82,7 +82,7 @@ class PipelineFlow(FlowControl):
 
     def pause_writing(self) -> None:
         super().pause_writing()
-        self._unread.fell_behind(self._transport)
+        self._unread.track_slow_client(self._transport)
 
     def resume_writing(self) -> None:
         self._unread.caught_up(self._transport)

@@ -248,8 +248,8 @@ class Quota:
 class Writes:
     """Writes keys while keeping each lease's set of attached keys up to date.
 
-    Call :meth:`tidy` after the writes of each revision. An implicit lease that lost its last key is
-    not removed earlier, because it may gain another at the same revision.
+    Call :meth:`remove_empty_leases` after the writes of each revision. An implicit lease that lost
+    its last key is not removed earlier, because it may gain another at the same revision.
     """
 
     __slots__ = ("_emptied", "_leases", "_store", "thresholds")
@@ -285,7 +285,7 @@ class Writes:
             return False
         for key, lease_id in self._store.put_all(puts, together=True):
             self._detach(lease_id, key)
-        self.tidy()
+        self.remove_empty_leases()
         return True
 
     def delete(self, revision: int, key: bytes) -> None:
@@ -301,9 +301,9 @@ class Writes:
         Use this only after a revision's only write.
         """
         self._detach(lease_id, key)
-        self.tidy()
+        self.remove_empty_leases()
 
-    def tidy(self) -> None:
+    def remove_empty_leases(self) -> None:
         """Remove the expired, revoked or implicit (per-key TTL) leases left without keys."""
         while self._emptied:
             lease = self._emptied.pop()
@@ -320,7 +320,7 @@ class Writes:
             self._delete_all(self._store.next_revision(), keys)
         if not lease.key_count:
             self._emptied.append(lease)
-        self.tidy()
+        self.remove_empty_leases()
         return len(keys)
 
     def end_whole(self, lease: Lease) -> Generator[None, None, int]:
@@ -363,7 +363,7 @@ class Writes:
                     yield
         if changed:
             store.next_revision()
-        self.tidy()
+        self.remove_empty_leases()
         if store.shadow is not None:
             yield from store.show_changes()
         return changed
@@ -478,7 +478,7 @@ class Branch:
                 lease = leases.grant(implicit_lease_id(revision, own), put.ttl_ms, now_ms)
                 own += 1
             writes.put(revision, key, put.value, lease, put.content_type)
-        writes.tidy()
+        writes.remove_empty_leases()
         return len(self._changes)
 
     def _delete(self, op: DeleteOp) -> None:
@@ -624,7 +624,7 @@ class Execution:
         if command.ttl_ms and lease is None:
             lease = self._leases.grant(implicit_lease_id(revision), command.ttl_ms, time_ms)
         self._writes.put(revision, command.key, command.value, lease, command.content_type)
-        self._writes.tidy()
+        self._writes.remove_empty_leases()
         return self._success(command, time_ms, 1, result)
 
     def _compare_and_set(self, command: CompareAndSet, time_ms: int) -> Outcome:

@@ -829,7 +829,7 @@ def _response(request: FastRequest) -> EncodedResponse:
     try:
         response = request.response()
         if len(response.body) > LARGE_BYTES and request.method == "GET":
-            request.connection.unread.make_room(len(response.body))
+            request.connection.unread.ensure_capacity(len(response.body))
     except Exception as error:  # noqa: BLE001 - the other requests must still get responses
         return request.problem(error)
     return response

@@ -250,7 +250,7 @@ class Response(litestar.Response[T]):
         if len(response.body) > LARGE_BYTES and response.status == 200 and request.method == "GET":
             unread: UnreadResponses | None = request.scope["state"].get(UNREAD)
             if unread is not None:
-                unread.make_room(len(response.body))
+                unread.ensure_capacity(len(response.body))
         return cast("ASGIResponse", response)  # Litestar only calls it as an ASGI application.
 
 

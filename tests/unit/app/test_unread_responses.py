@@ -13,7 +13,7 @@ from kvorum.mvcc.commands import Put
 from kvorum.rest.fastpath import FastPath
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
-from tests.unit.app.test_fast_path import GET, Requests, general
+from tests.unit.app.test_fast_path import GET, Requests, framework_app
 from tests.unit.app.wire import MemoryTransport, connected
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled
@@ -40,14 +40,14 @@ def test_above_the_limit_the_latest_slow_client_is_disconnected(
     unread = UnreadResponses(100)
     connections = [Unread(40) for _ in range(4)]
     for each in connections:
-        unread.fell_behind(each)
+        unread.track_slow_client(each)
     assert [each.is_aborted for each in connections] == [False, False, True, True]
     assert (unread.bytes, len(caplog.messages)) == (80, 1)
     for each in connections:
         unread.caught_up(each)
     assert unread.bytes == 0
     alone = Unread(200)
-    unread.fell_behind(alone)
+    unread.track_slow_client(alone)
     assert not alone.is_aborted
 
 
@@ -55,20 +55,20 @@ def test_a_read_disconnects_only_stalled_clients() -> None:
     now_s = 0.0
     unread = UnreadResponses(100, lambda: now_s)
     idle, reading, other = Unread(30), Unread(30), Unread(15)
-    unread.fell_behind(idle)
-    unread.fell_behind(reading)
+    unread.track_slow_client(idle)
+    unread.track_slow_client(reading)
     now_s = STALLED_S - 1
-    unread.fell_behind(other)
+    unread.track_slow_client(other)
     reading.size -= 1
     with pytest.raises(Overloaded):
-        unread.make_room(10)
+        unread.ensure_capacity(10)
     now_s = STALLED_S
-    unread.make_room(30)
+    unread.ensure_capacity(30)
     assert (idle.is_aborted, reading.is_aborted, other.is_aborted) == (True, False, False)
     with pytest.raises(Overloaded):
-        unread.make_room(32)
+        unread.ensure_capacity(32)
     now_s = 2 * STALLED_S
-    unread.make_room(60)
+    unread.ensure_capacity(60)
     assert (reading.is_aborted, other.is_aborted) == (True, True)
 
 
@@ -76,7 +76,7 @@ def test_a_read_disconnects_only_stalled_clients() -> None:
 async def test_a_stream_waits_until_stalled_clients_are_disconnected() -> None:
     unread = UnreadResponses(100, asyncio.get_running_loop().time)
     idle = Unread(60)
-    unread.fell_behind(idle)
+    unread.track_slow_client(idle)
     was_cut_off = [idle.is_aborted async for _ in unread.wait_for_capacity(0.4 * STALLED_S)]
     assert was_cut_off == [False, False]
     assert idle.is_aborted
@@ -115,7 +115,9 @@ async def test_a_large_response_is_rejected_while_unread_responses_fill_the_limi
 
     async def respond(request: bytes) -> tuple[bytes, HttpProtocol]:
         transport = Behind()
-        protocol, _ = connected(general(service), direct, limiter=limiter, transport=transport)
+        protocol, _ = connected(
+            framework_app(service), direct, limiter=limiter, transport=transport
+        )
         transport.protocol = protocol
         protocol.data_received(request)
         await soon(lambda: b"\r\n\r\n" in transport.written)
@@ -137,12 +139,12 @@ async def test_a_large_response_is_rejected_while_unread_responses_fill_the_limi
 async def test_a_watch_waiting_for_memory_gets_heartbeats() -> None:
     service, limiter, transport = FakeService(), ConnectionLimiter(100), Behind()
     unread = limiter.unread = UnreadResponses(100, lambda: 0.0)
-    protocol, _ = connected(general(service), None, limiter=limiter, transport=transport)
+    protocol, _ = connected(framework_app(service), None, limiter=limiter, transport=transport)
     transport.protocol = protocol
     protocol.data_received(b"GET /watch?prefix=&heartbeatSeconds=1 HTTP/1.1\r\nhost: k\r\n\r\n")
     await soon(lambda: b"event: opened" in transport.written)
     reading = Unread(60)
-    unread.fell_behind(reading)
+    unread.track_slow_client(reading)
     service.append(Put("p", b"colour", b'"%b"' % (b"x" * 2 * LARGE_BYTES)))
     await asyncio.sleep(2.5)
     assert transport.read().endswith(b": heartbeat\n\n\r\n")
@@ -156,10 +158,10 @@ async def test_a_waiting_watch_keeps_its_position_across_heartbeats() -> None:
     service, limiter = FakeService(), ConnectionLimiter(100)
     unread = limiter.unread = UnreadResponses(100, lambda: 0.0)
     reading = Unread(60)
-    unread.fell_behind(reading)
+    unread.track_slow_client(reading)
     clients = [Behind() for _ in range(4)]
     for heartbeat_s, each in zip((300, 1, 1, 300), clients, strict=True):
-        each.protocol, _ = connected(general(service), None, limiter=limiter, transport=each)
+        each.protocol, _ = connected(framework_app(service), None, limiter=limiter, transport=each)
         target = b"/watch?prefix=&heartbeatSeconds=%d" % heartbeat_s
         each.protocol.data_received(b"GET %b HTTP/1.1\r\nhost: k\r\n\r\n" % target)
     await soon(lambda: all(b"event: opened" in each.written for each in clients))
@@ -181,7 +183,7 @@ async def test_a_large_change_reaches_all_watchers_within_the_memory_limit() -> 
     unread = limiter.unread = UnreadResponses(bytes_max)
     clients = [Behind() for _ in range(20)]
     for each in clients:
-        each.protocol, _ = connected(general(service), None, limiter=limiter, transport=each)
+        each.protocol, _ = connected(framework_app(service), None, limiter=limiter, transport=each)
         each.protocol.data_received(b"GET /watch?prefix= HTTP/1.1\r\nhost: k\r\n\r\n")
     await soon(lambda: all(b"event: opened" in each.written for each in clients))
     for each in clients:
