@@ -257,10 +257,10 @@ def refusals(etcd_address: str) -> None:
     etcd = EtcdKeys(etcd_address)
     for number in range(4):
         etcd.change({"refusals": b"%d" % number})
-    asyncio.run(_refusals(etcd, FailoverClient([split_address(etcd_address)], 10)))
+    asyncio.run(_check_errors(etcd, FailoverClient([split_address(etcd_address)], 10)))
 
 
-async def _refusals(etcd: EtcdKeys, calls: FailoverClient) -> None:
+async def _check_errors(etcd: EtcdKeys, calls: FailoverClient) -> None:
     store, key = EtcdStore(calls, b"", print), f"{PREFIX}refused".encode()
     revision, mark = await store.revision(), Mark(b"_moves/refusals", b"1", 0)
     await asyncio.to_thread(etcd.ask, "kv/compaction", revision=revision - 1)

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.storage.snapshot_store import SUFFIX
-from tests.properties.test_wal_crash import ends, go_on_after_failures
+from tests.properties.test_wal_crash import check_survives_failures, ends
 from tests.properties.test_wal_damage import changed_copies
 from tests.properties.test_wal_storage import (
     Install,
@@ -19,8 +19,8 @@ from tests.properties.test_wal_storage import (
     Step,
     do,
     from_leader,
-    is_as_told,
     lives,
+    matches_model,
     start,
     suffer,
 )
@@ -38,7 +38,7 @@ def cut_power(seed: int) -> None:
     cuts = st.lists(st.integers(0, 60), min_size=1, max_size=4)
     numbers = st.integers(0, 2**32)
     _try(seed, _live, life=lives(), cuts=cuts, number=numbers)
-    _try(seed, go_on_after_failures, history=histories(), ends=ends(), number=numbers)
+    _try(seed, check_survives_failures, history=histories(), ends=ends(), number=numbers)
     _try(seed, _damage_log, history=histories(), number=numbers)
     _try(seed, _damage_snapshot, life=lives(), number=numbers)
     asyncio.run(_receive(Random(seed)))
@@ -116,5 +116,5 @@ async def _damage_one(life: list[Step], random: Random) -> None:
     except DataDirectoryError as refusal:
         require(may_refuse, "the older snapshot takes the place of a damaged one", refusal)
         return
-    require(is_as_told(storage, model), "a damaged snapshot is not used", path)
+    require(matches_model(storage, model), "a damaged snapshot is not used", path)
     await storage.close()

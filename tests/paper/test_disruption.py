@@ -19,8 +19,8 @@ from tests.support.raft_cores import (
     node_id,
     refusal,
     time_out,
-    vote_answer,
     vote_request,
+    vote_response,
 )
 
 
@@ -74,9 +74,9 @@ def test_no_campaign_without_a_majority_of_pre_votes() -> None:
     core = make_core(voters=5, term=4)
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(2), core, term=5, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=5, granted=True, pre=True))
     assert (core.state.role, core.state.term) == (Role.PRE_CANDIDATE, 4)
-    feed(core, vote_answer(node_id(3), core, term=5, granted=True, pre=True))
+    feed(core, vote_response(node_id(3), core, term=5, granted=True, pre=True))
     assert (core.state.role, core.state.term) == (Role.CANDIDATE, 5)
 
 
@@ -85,7 +85,7 @@ def test_pre_votes_granted_to_an_earlier_term_do_not_count() -> None:
     core = make_core(voters=3, term=4)
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(2), core, term=4, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=4, granted=True, pre=True))
     assert core.state.role is Role.PRE_CANDIDATE
 
 
@@ -94,11 +94,11 @@ def test_pre_votes_are_not_votes() -> None:
     core = make_core(voters=5, term=0)
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(2), core, term=1, granted=True, pre=True))
-    feed(core, vote_answer(node_id(3), core, term=1, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=1, granted=True, pre=True))
+    feed(core, vote_response(node_id(3), core, term=1, granted=True, pre=True))
     assert core.state.role is Role.CANDIDATE
     for sender in (4, 5):
-        feed(core, vote_answer(node_id(sender), core, term=1, granted=True, pre=True))
+        feed(core, vote_response(node_id(sender), core, term=1, granted=True, pre=True))
     assert core.state.role is Role.CANDIDATE
 
 
@@ -108,7 +108,7 @@ def test_rejected_pre_votes_end_the_attempt() -> None:
     time_out(core)
     drain(core)
     for sender in (2, 3):
-        feed(core, vote_answer(node_id(sender), core, term=4, granted=False, pre=True))
+        feed(core, vote_response(node_id(sender), core, term=4, granted=False, pre=True))
     assert (core.state.role, core.state.term) == (Role.FOLLOWER, 4)
 
 

@@ -16,8 +16,8 @@ from tests.support.raft_cores import (
     make_leader,
     node_id,
     time_out,
-    vote_answer,
     vote_request,
+    vote_response,
 )
 
 
@@ -39,7 +39,7 @@ def test_a_campaign_waits_for_its_own_vote() -> None:
     core = make_core()
     time_out(core)
     drain(core)
-    core.step(vote_answer(node_id(2), core, term=1, granted=True, pre=True))
+    core.step(vote_response(node_id(2), core, term=1, granted=True, pre=True))
     ready = core.ready()
     assert core.state.role is Role.CANDIDATE
     assert ready.messages == ()

@@ -25,8 +25,8 @@ from tests.support.raft_cores import (
     options,
     refusal,
     time_out,
-    vote_answer,
     vote_request,
+    vote_response,
 )
 
 SPLIT = {("1", "4"), ("2", "3")}  # Dropped, so that 3 votes for 1 and 4 votes for 2.
@@ -107,7 +107,7 @@ def test_a_candidate_votes_for_itself_and_asks_all_others() -> None:
     time_out(core)
     drain(core)
     for peer in core.state.peers[:2]:
-        core.step(vote_answer(peer, core, term=5, granted=True, pre=True))
+        core.step(vote_response(peer, core, term=5, granted=True, pre=True))
     requests = drain(core).of(RequestVote)
     assert [r.to for r in requests] == list(core.state.peers)
     assert {(r.term, r.last, r.pre) for r in requests} == {(5, eid(3, 2), False)}
@@ -119,7 +119,7 @@ def test_a_candidate_that_hears_the_leader_of_its_term_follows_it() -> None:
     core = make_core()
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(2), core, term=1, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=1, granted=True, pre=True))
     assert core.state.role is Role.CANDIDATE
     feed(core, append_entries(3, 1, term=1))
     assert (core.state.role, core.state.leader, core.state.term) == (Role.FOLLOWER, "3", 1)
@@ -131,10 +131,10 @@ def test_a_minority_of_votes_does_not_elect() -> None:
     time_out(core)
     drain(core)
     for peer in ("2", "3"):
-        feed(core, vote_answer(node_id(int(peer)), core, term=1, granted=True, pre=True))
+        feed(core, vote_response(node_id(int(peer)), core, term=1, granted=True, pre=True))
     roles = []
     for sender in (2, 2, 3):
-        feed(core, vote_answer(node_id(sender), core, term=1, granted=True))
+        feed(core, vote_response(node_id(sender), core, term=1, granted=True))
         roles.append(core.state.role)
     assert roles == [Role.CANDIDATE, Role.CANDIDATE, Role.LEADER], "a repeated vote counts once"
 
@@ -144,10 +144,10 @@ def test_a_majority_of_rejections_ends_a_campaign() -> None:
     core = make_core()
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(2), core, term=1, granted=True, pre=True))
-    feed(core, vote_answer(node_id(2), core, term=1, granted=False))
+    feed(core, vote_response(node_id(2), core, term=1, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=1, granted=False))
     assert core.state.role is Role.CANDIDATE
-    feed(core, vote_answer(node_id(3), core, term=1, granted=False))
+    feed(core, vote_response(node_id(3), core, term=1, granted=False))
     assert (core.state.role, core.state.leader) == (Role.FOLLOWER, None)
 
 
@@ -159,7 +159,7 @@ def test_a_lost_campaign_waits_a_whole_timeout() -> None:
     for _ in range(ELECTION_TICKS_MAX - 1):
         core.tick()
     for sender in (2, 3):
-        feed(core, vote_answer(node_id(sender), core, term=0, granted=False, pre=True))
+        feed(core, vote_response(node_id(sender), core, term=0, granted=False, pre=True))
     for _ in range(ELECTION_TICKS_MAX - 1):
         core.tick()
     assert core.state.role is Role.FOLLOWER
@@ -175,7 +175,7 @@ def contested_candidate(*news: Message, ticks: int = 0) -> Core:
     core = make_core(random_ticks=shortest_wait)
     time_out(core)
     drain(core)
-    core.step(vote_answer(node_id(2), core, term=1, granted=True, pre=True))
+    core.step(vote_response(node_id(2), core, term=1, granted=True, pre=True))
     save = core.ready().save
     assert save is not None
     for message in news:
@@ -231,12 +231,12 @@ def test_votes_of_an_earlier_campaign_do_not_count() -> None:
     core = make_core(term=1)
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(2), core, term=2, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=2, granted=True, pre=True))
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(2), core, term=3, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=3, granted=True, pre=True))
     assert (core.state.role, core.state.term) == (Role.CANDIDATE, 3)
-    feed(core, vote_answer(node_id(2), core, term=2, granted=True))
+    feed(core, vote_response(node_id(2), core, term=2, granted=True))
     assert core.state.role is Role.CANDIDATE
 
 
@@ -297,7 +297,7 @@ def test_short_restart_timeouts_end_with_a_campaign() -> None:
     core = started_again()
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(2), core, term=4, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=4, granted=True, pre=True))
     assert (core.state.role, core.state.election_timeout) == (Role.CANDIDATE, ELECTION_TICKS_MAX)
 
 
@@ -363,7 +363,7 @@ def test_a_campaign_has_a_whole_timeout() -> None:
     drain(core)
     for _ in range(ELECTION_TICKS_MAX - 1):
         core.tick()
-    feed(core, vote_answer(node_id(2), core, term=1, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=1, granted=True, pre=True))
     for _ in range(ELECTION_TICKS_MAX - 1):
         core.tick()
     assert core.state.role is Role.CANDIDATE
@@ -429,5 +429,5 @@ def test_a_non_member_can_get_a_vote_but_its_own_does_not_count() -> None:
     assert response.granted
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(9), core, term=6, granted=True, pre=True))
+    feed(core, vote_response(node_id(9), core, term=6, granted=True, pre=True))
     assert core.state.role is Role.PRE_CANDIDATE

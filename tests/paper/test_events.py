@@ -11,8 +11,8 @@ from tests.support.raft_cores import (
     make_core,
     node_id,
     time_out,
-    vote_answer,
     vote_request,
+    vote_response,
 )
 
 
@@ -29,9 +29,9 @@ def test_a_campaign_emits_its_events() -> None:
     core = make_core(term=4)
     time_out(core)
     assert [e.kind for e in drain(core).events] == [EventKind.PRE_CAMPAIGN]
-    out = feed(core, vote_answer(node_id(2), core, term=5, granted=True, pre=True))
+    out = feed(core, vote_response(node_id(2), core, term=5, granted=True, pre=True))
     assert [(e.kind, e.term) for e in out.events] == [(EventKind.CAMPAIGN, 5)]
-    out = feed(core, vote_answer(node_id(2), core, term=5, granted=True))
+    out = feed(core, vote_response(node_id(2), core, term=5, granted=True))
     assert [(e.kind, e.term) for e in out.events] == [(EventKind.LEADER, 5)]
 
 
@@ -66,5 +66,5 @@ def test_granting_a_vote_ends_an_own_attempt() -> None:
     assert core.state.vote == "2"
     assert core.state.role is Role.FOLLOWER
     for sender in (3, 4):
-        feed(core, vote_answer(node_id(sender), core, term=5, granted=True, pre=True))
+        feed(core, vote_response(node_id(sender), core, term=5, granted=True, pre=True))
     assert core.state.term == 4

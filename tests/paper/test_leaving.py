@@ -29,7 +29,7 @@ from tests.support.raft_cores import (
     node_id,
     options,
     time_out,
-    vote_answer,
+    vote_response,
     voters_up_to,
 )
 
@@ -121,10 +121,10 @@ def test_a_voter_that_is_leaving_may_still_be_elected() -> None:
     core = make_core(term=1, log=(*log, membership_entry(1, 2, Membership(ids(2, 3)))))
     time_out(core)
     assert {request.to for request in drain(core).of(RequestVote)} == set(ids(2, 3))
-    feed(core, vote_answer(node_id(2), core, term=2, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=2, granted=True, pre=True))
     assert role(core) is Role.PRE_CANDIDATE
-    feed(core, vote_answer(node_id(3), core, term=2, granted=True, pre=True))
-    feed(core, *(vote_answer(node_id(n), core, term=2, granted=True) for n in (2, 3)))
+    feed(core, vote_response(node_id(3), core, term=2, granted=True, pre=True))
+    feed(core, *(vote_response(node_id(n), core, term=2, granted=True) for n in (2, 3)))
     assert role(core) is Role.LEADER
 
 

@@ -48,8 +48,8 @@ from tests.support.raft_cores import (
     node_id,
     options,
     time_out,
-    vote_answer,
     vote_request,
+    vote_response,
     voters_up_to,
 )
 
@@ -164,13 +164,13 @@ def test_a_joint_election_needs_both_majorities() -> None:
     core = make_core(membership=JOINT)
     time_out(core)
     assert {request.to for request in drain(core).of(RequestVote)} == set(ids(2, 3, 4, 5))
-    feed(core, *(vote_answer(node_id(n), core, term=1, granted=True, pre=True) for n in (4, 5)))
+    feed(core, *(vote_response(node_id(n), core, term=1, granted=True, pre=True) for n in (4, 5)))
     assert role(core) is Role.PRE_CANDIDATE
-    feed(core, vote_answer(node_id(2), core, term=1, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=1, granted=True, pre=True))
     assert role(core) is Role.CANDIDATE
-    feed(core, *(vote_answer(node_id(n), core, term=1, granted=True) for n in (2, 3)))
+    feed(core, *(vote_response(node_id(n), core, term=1, granted=True) for n in (2, 3)))
     assert role(core) is Role.CANDIDATE
-    feed(core, vote_answer(node_id(5), core, term=1, granted=True))
+    feed(core, vote_response(node_id(5), core, term=1, granted=True))
     assert role(core) is Role.LEADER
 
 
@@ -179,8 +179,8 @@ def test_a_joint_election_is_lost_with_either_majority() -> None:
     core = make_core(membership=JOINT)
     time_out(core)
     drain(core)
-    feed(core, *(vote_answer(node_id(n), core, term=1, granted=True, pre=True) for n in (2, 3)))
-    feed(core, *(vote_answer(node_id(n), core, term=0, granted=False, pre=True) for n in (4, 5)))
+    feed(core, *(vote_response(node_id(n), core, term=1, granted=True, pre=True) for n in (2, 3)))
+    feed(core, *(vote_response(node_id(n), core, term=0, granted=False, pre=True) for n in (4, 5)))
     assert core.state.role is Role.FOLLOWER
 
 
@@ -396,7 +396,7 @@ def test_a_learner_is_not_asked_for_its_vote_and_its_vote_does_not_count() -> No
     core = make_core(membership=WITH_LEARNER)
     time_out(core)
     assert {request.to for request in drain(core).of(RequestVote)} == set(ids(2, 3))
-    feed(core, vote_answer(LEARNER, core, term=1, granted=True, pre=True))
+    feed(core, vote_response(LEARNER, core, term=1, granted=True, pre=True))
     assert core.state.role is Role.PRE_CANDIDATE
 
 

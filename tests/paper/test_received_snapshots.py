@@ -18,7 +18,7 @@ from tests.support.raft_cores import (
     node_id,
     refusal,
     time_out,
-    vote_answer,
+    vote_response,
     voters_up_to,
 )
 
@@ -151,7 +151,7 @@ def test_a_node_that_installed_a_snapshot_may_send_it() -> None:
     time_out(core)
     drain(core)
     for pre in (True, False):
-        feed(core, vote_answer(node_id(3), core, term=4, granted=True, pre=pre))
+        feed(core, vote_response(node_id(3), core, term=4, granted=True, pre=pre))
     assert core.state.role is Role.LEADER
     out = feed(core, refusal(2, term=4, rejected=5, conflict=eid(0, 3)))
     assert [one.snapshot for one in out.chunks_wanted] == [snapshot(3, 5)]

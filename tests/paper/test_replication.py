@@ -20,7 +20,7 @@ from tests.support.raft_cores import (
     node_id,
     refusal,
     time_out,
-    vote_answer,
+    vote_response,
 )
 from tests.support.raft_invariants import log_matching
 from tests.support.raft_trace import kind_of
@@ -174,7 +174,7 @@ def test_figure_7_each_follower_alone(follower: int) -> None:
     time_out(leader)
     drain(leader)
     for pre in (True, False):
-        feed(leader, vote_answer(node_id(2), leader, term=8, granted=True, pre=pre))
+        feed(leader, vote_response(node_id(2), leader, term=8, granted=True, pre=pre))
     assert repair(leader, core) <= len(set(FIGURE_7[follower]))
     assert terms_of(core.state.log.page(Index(1), 99)) == [1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 8]
 

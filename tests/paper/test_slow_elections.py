@@ -14,15 +14,15 @@ from tests.support.raft_cores import (
     make_core,
     node_id,
     time_out,
-    vote_answer,
     vote_request,
+    vote_response,
 )
 
 SLOW = Delays(silence_ticks=40, election_ticks=40)
 
 
 def grant(core: Core, voter: int, *, term: int, pre: bool = False) -> None:
-    core.step(vote_answer(node_id(voter), core, term=term, granted=True, pre=pre))
+    core.step(vote_response(node_id(voter), core, term=term, granted=True, pre=pre))
 
 
 def candidate() -> Core:

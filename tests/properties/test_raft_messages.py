@@ -40,7 +40,7 @@ from tests.support.raft_cores import (
     make_core,
     node_id,
     time_out,
-    vote_answer,
+    vote_response,
     voters_up_to,
 )
 from tests.support.raft_disk import Recovered
@@ -185,7 +185,7 @@ def core_in(role: Role, terms: Sequence[int], compacted: int) -> Core:
         time_out(core)
         drain(core)
     if role is Role.CANDIDATE:
-        granted = vote_answer(node_id(2), core, term=core.state.term + 1, granted=True, pre=True)
+        granted = vote_response(node_id(2), core, term=core.state.term + 1, granted=True, pre=True)
         core.step(granted)
         drain(core)
     assert core.state.role is role

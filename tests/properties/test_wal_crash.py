@@ -73,10 +73,12 @@ def ends() -> st.SearchStrategy[list[tuple[int, bool]]]:
 def test_acknowledged_batches_survive_failed_syncs(
     history: list[Batch], ends: list[tuple[int, bool]], seed: int
 ) -> None:
-    go_on_after_failures(history, ends, seed)
+    check_survives_failures(history, ends, seed)
 
 
-def go_on_after_failures(history: list[Batch], ends: list[tuple[int, bool]], number: int) -> None:
+def check_survives_failures(
+    history: list[Batch], ends: list[tuple[int, bool]], number: int
+) -> None:
     """Check that acknowledged batches survive repeated I/O errors, restarts and power cuts."""
     random = Random(number)
 

@@ -178,7 +178,7 @@ def found_in(storage: Storage[Terms]) -> Terms:
     return terms
 
 
-def is_as_told(storage: Storage[Terms], model: Model) -> bool:
+def matches_model(storage: Storage[Terms], model: Model) -> bool:
     state = storage.recovered.hard_state
     assert state.commit >= storage.recovered.base.index
     return found_in(storage) == model.terms and state.term >= model.hard_term
@@ -189,7 +189,7 @@ async def live(fs: MemoryFileSystem, model: Model, steps: list[Step]) -> tuple[M
     left = list(steps)
     try:
         storage = await start(fs)
-        assert is_as_told(storage, model)
+        assert matches_model(storage, model)
         while left:
             await do(storage, model, left[0])
             model = model.after(left.pop(0))
@@ -226,13 +226,13 @@ async def suffer(life: list[Step], cuts: list[int], random: Random) -> None:
         model, left = await live(fs, model, left)
         fs = fs.after_crash(partial(_happens, random, likely))
         storage = await start(fs)
-        if left and not is_as_told(storage, model):
+        if left and not matches_model(storage, model):
             model = model.after(left.pop(0))
-        assert is_as_told(storage, model)
+        assert matches_model(storage, model)
         await storage.close()
     storage = await start(fs)
     for step in left:
         await do(storage, model, step)
         model = model.after(step)
     await storage.close()
-    assert is_as_told(await start(fs), model)
+    assert matches_model(await start(fs), model)

@@ -191,7 +191,7 @@ def elect(core: Core) -> None:
     wanted = core.state.term + 1
     for pre in (True, False):
         for peer in core.state.peers:
-            core.step(vote_answer(peer, core, term=wanted, granted=True, pre=pre))
+            core.step(vote_response(peer, core, term=wanted, granted=True, pre=pre))
         drain(core)
     assert core.state.role is Role.LEADER
 
@@ -199,7 +199,7 @@ def elect(core: Core) -> None:
 # --- messages ------------------------------------------------------------------------
 
 
-def vote_answer(
+def vote_response(
     sender: NodeId, core: Core, *, term: int, granted: bool, pre: bool = False
 ) -> VoteResponse:
     return VoteResponse(

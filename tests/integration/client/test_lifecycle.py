@@ -25,7 +25,7 @@ from kvorum.client.aio import recipes as async_recipes
 from kvorum.client.leasing import lease_clock
 from kvorum.client.sync import recipes as sync_recipes
 from tests.support.wait import eventually, soon
-from tests.unit.client.scripted import call, client_of, entered, refusal
+from tests.unit.client.scripted import call, client_of, entered, problem_response
 
 
 @dataclass
@@ -50,7 +50,7 @@ class Link(httpx.BaseTransport, httpx.AsyncBaseTransport):
         if self.fault == "outage":
             raise httpx.ConnectError("connection refused")
         status = {"unauthenticated": 401, "permission-denied": 403}.get(self.fault)
-        return refusal(status, self.fault) if status else None
+        return problem_response(status, self.fault) if status else None
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
         return self._faulty() or self._sync.handle_request(request)

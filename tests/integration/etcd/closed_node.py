@@ -27,7 +27,7 @@ from tests.unit.etcd.node_services import authenticated_services
 LEASE = 7
 
 
-class ClosedNode:
+class SecuredNode:
     """A secured node. ``tokens`` maps user names to their tokens."""
 
     def __init__(self, auth: Authenticator) -> None:
@@ -76,7 +76,7 @@ class ClosedNode:
             return method.response.FromString(await call.result)
         stream, talking = self.stream(name, user)
         stream.request(request)
-        answering = asyncio.ensure_future(stream.answered(method.response))
+        answering = asyncio.ensure_future(stream.next_response(method.response))
         await asyncio.wait((talking, answering), return_when=asyncio.FIRST_COMPLETED)
         if not answering.done():
             answering.cancel()
@@ -90,13 +90,13 @@ class ClosedNode:
 @asynccontextmanager
 async def closed_node(
     mode: Mode = Mode.ON, audit: Audit | None = None, /, **options: int
-) -> AsyncIterator[ClosedNode]:
+) -> AsyncIterator[SecuredNode]:
     """Run a one-node cluster with the user ``root`` and the given authentication mode."""
     async with cluster_of(1, None, audit, **options) as cluster:
         member = cluster[await cluster.leader()].member
         await cluster.until(lambda: member.machine.level >= USERS_LEVEL)
         await cluster.until(lambda: not member.service.cluster_uid.is_awaited)
-        node = ClosedNode(member.auth)
+        node = SecuredNode(member.auth)
         await node.add_user("root", role="root")
         await member.auth.internal.users.change(SetMode(mode))
         yield node

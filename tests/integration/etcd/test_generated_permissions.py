@@ -10,7 +10,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Access, Permission
 from kvorum.mvcc.types import KeyRange
-from tests.integration.etcd.closed_node import ClosedNode, closed_node
+from tests.integration.etcd.closed_node import SecuredNode, closed_node
 from tests.support.virtual_time import in_virtual_time
 
 EDGES = (b"a", b"ab", b"b", b"c", b"cc", b"d")
@@ -87,7 +87,7 @@ class Chance:
         return txn, [Need(READ, key, end), *first, *second]
 
 
-async def is_served(node: ClosedNode, user: str, op: pb.RequestOp) -> bool:
+async def is_served(node: SecuredNode, user: str, op: pb.RequestOp) -> bool:
     names = {
         "request_range": "Range",
         "request_put": "Put",

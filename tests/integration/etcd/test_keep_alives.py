@@ -7,7 +7,7 @@ import pytest
 from kvorum.etcd.convert import lease_id, lease_number
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from tests.integration.etcd.closed_node import LEASE, ClosedNode, closed_node
+from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
 from tests.integration.node.users_bench import JOBS
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -16,7 +16,7 @@ from tests.unit.etcd.fake_calls import FakeStreamCall
 LEVELS = [8, NEWEST_LEVEL]
 
 
-async def renew(node: ClosedNode, numbers: list[int], user: str = "stranger") -> list[int]:
+async def renew(node: SecuredNode, numbers: list[int], user: str = "stranger") -> list[int]:
     """Send all renewals on one stream at once, and return the TTLs of the responses."""
     call, serving = node.stream("LeaseKeepAlive", user)
     request(call, numbers)
@@ -52,7 +52,7 @@ async def test_thousands_of_renewals_on_one_stream_take_a_few_commits(
         sent_ms = node.member.log_time.now_ms()
         cluster.disks[node.id].sync_s = (1.0, 1.0)
         async with asyncio.timeout(7.5):  # Rounds of 256 requests would take 12 commits.
-            assert await renew(ClosedNode(node.member.auth), numbers) == [60 + n for n in numbers]
+            assert await renew(SecuredNode(node.member.auth), numbers) == [60 + n for n in numbers]
         leases = node.machine.leases("", len(numbers))
         assert min(lease.deadline_ms - lease.ttl_ms for lease in leases) >= sent_ms
 
@@ -87,7 +87,7 @@ async def test_a_lagging_node_reports_the_ttl_of_the_renewed_lease(level: int, c
         for number in numbers:
             await leader.service.revoke_lease(f"revoke {number}", lease_id(number))
             await leader.service.grant_lease(f"new {number}", lease_id(number), 5000)
-        renewing = asyncio.ensure_future(renew(ClosedNode(follower.member.auth), numbers))
+        renewing = asyncio.ensure_future(renew(SecuredNode(follower.member.auth), numbers))
         await asyncio.sleep(0.01)
         cluster.network.release()
         assert await renewing == [5] * count

@@ -8,7 +8,7 @@ from google.protobuf.message import Message
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.http2.calls import CallFailed, Status
-from tests.integration.etcd.closed_node import LEASE, ClosedNode
+from tests.integration.etcd.closed_node import LEASE, SecuredNode
 from tests.integration.node.users_bench import ANN, ROOT, bench_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -27,7 +27,7 @@ async def test_revoking_or_renewing_a_lease_needs_write_permission_on_its_keys(
     async with bench_of(3) as bench:
         cluster, follower = bench.cluster, bench.follower
         root, ann = await bench.service(ROOT), await bench.service(ANN)
-        node = ClosedNode(cluster[follower].member.auth)
+        node = SecuredNode(cluster[follower].member.auth)
         node.tokens["ann"] = (await ann.users.create_token("ann", "ci")).text
         assert (await root.grant_lease("g", lease_id(LEASE), 60_000)).success
         renewal = pb.LeaseKeepAliveRequest(ID=LEASE)

@@ -48,19 +48,19 @@ class Clients:
             unlock = pb.UnlockRequest(key=held.key)
             await self._ask("/v3lockpb.Lock/Unlock", unlock, pb.HeaderResponse)
 
-    async def _ask(self, path: str, request: Message, answer_type: type[_Answer]) -> _Answer:
+    async def _ask(self, path: str, request: Message, response_type: type[_Answer]) -> _Answer:
         """Send a request to random nodes, with random timeouts, until one responds."""
         while True:
             node = self._random.choice(sorted(self._cluster.running))
             handlers = node_services(self._cluster[node].service)
             try:
                 async with asyncio.timeout(self._random.uniform(0.1, 1)):
-                    return await ask(handlers, path, request, answer_type)
+                    return await ask(handlers, path, request, response_type)
             except TimeoutError:
                 continue
             except CallFailed as failure:
                 if failure.text.endswith("lease already exists"):
-                    return answer_type()  # An earlier attempt succeeded.
+                    return response_type()  # An earlier attempt succeeded.
                 if failure.status is not Status.UNAVAILABLE:
                     raise
                 await asyncio.sleep(0.01)

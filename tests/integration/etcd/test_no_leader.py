@@ -61,7 +61,7 @@ class IsolatedFollower:
             return method.response.FromString(await self.unary(name, request, metadata).result)
         call = self.stream(name, request, metadata)
         await self.tasks[-1]
-        return await call.answered(method.response)
+        return await call.next_response(method.response)
 
     async def version(self) -> int:
         return int((await self.call("Range", GET)).kvs[0].version)
@@ -213,7 +213,7 @@ async def test_streams_stay_open_unless_they_require_a_leader() -> None:
         }
         calls = [node.stream(*each, wish) for wish in ({}, LEADER) for each in requests.items()]
         for call in calls:
-            await call.answered_bytes()
+            await call.next_response_bytes()
         watch, keep_alive, observe = calls[:3]
         node.isolate()
         keep_alive.request(renewal)  # its outcome becomes unknown

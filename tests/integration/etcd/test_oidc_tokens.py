@@ -13,7 +13,7 @@ from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import AddRole, GrantRole, RevokeRole
 from kvorum.node.auth.login import Caller
 from kvorum.node.authenticator import OIDC_CHECK_S
-from tests.integration.etcd.closed_node import LEASE, ClosedNode, closed_node
+from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
 from tests.integration.node.users_bench import JOBS
 from tests.support.virtual_time import in_virtual_time
 
@@ -28,7 +28,7 @@ class Token:
 
 
 @asynccontextmanager
-async def oidc_node() -> AsyncIterator[tuple[ClosedNode, Token]]:
+async def oidc_node() -> AsyncIterator[tuple[SecuredNode, Token]]:
     """Yield a node on which ann logs in with ``FIRST`` or ``SECOND``, and the first token."""
     tokens = {FIRST: Token(), SECOND: Token()}
 
@@ -57,12 +57,12 @@ async def test_streams_end_retryably_at_expiry_and_resume_with_the_next_token() 
         renewals, renewing = node.stream("LeaseKeepAlive", "ann")
         watch.request(create)
         renewals.request(renewal)
-        assert not (await watch.answered(pb.WatchResponse)).canceled
-        assert (await renewals.answered(pb.LeaseKeepAliveResponse)).TTL
+        assert not (await watch.next_response(pb.WatchResponse)).canceled
+        assert (await renewals.next_response(pb.LeaseKeepAliveResponse)).TTL
         node.tokens["ann"] = SECOND
         other, other_watching = node.stream("Watch", "ann")
         other.request(create)
-        await other.answered(pb.WatchResponse)
+        await other.next_response(pb.WatchResponse)
 
         first.left_s = 0
         with pytest.raises(CallFailed) as ended:
@@ -74,7 +74,7 @@ async def test_streams_end_retryably_at_expiry_and_resume_with_the_next_token() 
 
         assert (await node.ask("LeaseKeepAlive", "ann", renewal)).TTL
         await node.ask("Put", "ann", pb.PutRequest(key=b"jobs/1", value=b"2"))
-        assert (await other.answered(pb.WatchResponse)).events
+        assert (await other.next_response(pb.WatchResponse)).events
         other_watching.cancel()
 
 
@@ -85,7 +85,7 @@ async def test_a_watch_added_just_after_the_expiry_is_not_cancelled_for_good() -
         create = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"jobs/1"))
         watch, watching = node.stream("Watch", "ann")
         watch.request(create)
-        await watch.answered(pb.WatchResponse)
+        await watch.next_response(pb.WatchResponse)
         await asyncio.sleep(2 * first.left_s)
         first.left_s = 0
         watch.request(create)

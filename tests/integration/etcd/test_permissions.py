@@ -14,7 +14,7 @@ from kvorum.mvcc.commands import (
     Permission,
 )
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from tests.integration.etcd.closed_node import LEASE, ClosedNode, closed_node
+from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
 from tests.support.virtual_time import in_virtual_time
 
 OPERATOR, BACKUP, ROOT = "kvorum:operator", "kvorum:backup", "root"
@@ -170,7 +170,7 @@ def test_every_method_has_a_row() -> None:
 # --- all users ---------------------------------------------------------------------------------
 
 
-async def is_refused(node: ClosedNode, name: str, user: str, request: Message) -> bool:
+async def is_refused(node: SecuredNode, name: str, user: str, request: Message) -> bool:
     """Return whether the request is denied. Other failures do not count."""
     try:
         response = await node.ask(name, user, request)

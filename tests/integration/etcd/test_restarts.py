@@ -87,10 +87,10 @@ async def test_a_new_watch_omits_changes_made_while_the_node_was_down() -> None:
         call, serving = start_stream(handlers, "Watch/Watch", wish)
         await cluster.until(lambda: cluster.network.held)
         cluster.network.release()
-        created = await call.answered(pb.WatchResponse)
+        created = await call.next_response(pb.WatchResponse)
         assert created.created
         made = await write(cluster, await cluster.leader(), KEY, b'"next"', "after")
-        [event] = (await call.answered(pb.WatchResponse)).events
+        [event] = (await call.next_response(pb.WatchResponse)).events
         assert event.kv.mod_revision == made.revision == created.header.revision + 1
         serving.cancel()
 
@@ -125,7 +125,7 @@ async def test_a_restarted_node_without_peers_holds_calls_until_they_return() ->
         reading = asyncio.ensure_future(read(handlers))
         cluster.start(*cluster.others(leader))
         assert await reading == b'"old"'
-        assert not (await watching.answered(pb.WatchResponse)).canceled
+        assert not (await watching.next_response(pb.WatchResponse)).canceled
         await saved
         assert saving.sent(pb.SnapshotResponse)
         serving.cancel()

@@ -28,7 +28,7 @@ from kvorum.node.authenticator import Authenticator
 from kvorum.node.types import ADDRESS
 from kvorum.security import NAME_CHARACTERS_MAX
 from kvorum.telemetry.audit import Event
-from tests.integration.etcd.closed_node import LEASE, ClosedNode, closed_node
+from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.asgi_client import Client
 from tests.unit.etcd.fake_calls import FakeStreamCall
@@ -40,14 +40,14 @@ WATCH = pb.WatchRequest(
 )
 
 
-async def sign_in(node: ClosedNode, name: str, password: str) -> None:
+async def sign_in(node: SecuredNode, name: str, password: str) -> None:
     request = pb.AuthenticateRequest(name=name, password=password)
     response = await node.ask("Authenticate", "stranger", request)
     assert isinstance(response, pb.AuthenticateResponse)
     node.tokens[name] = response.token
 
 
-async def failure_of(node: ClosedNode, name: str, user: str, request: pb.PutRequest) -> CallFailed:
+async def failure_of(node: SecuredNode, name: str, user: str, request: pb.PutRequest) -> CallFailed:
     with pytest.raises(CallFailed) as failed:
         await node.ask(name, user, request)
     return failed.value
@@ -87,7 +87,7 @@ async def test_the_audit_log_has_the_client_address_of_a_watch() -> None:
         call.peer = "10.0.0.7:50000"
         for key in (b"jobs/1", b"secret"):
             call.request(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=key)))
-            await call.answered(pb.WatchResponse)
+            await call.next_response(pb.WatchResponse)
         talking.cancel()
     assert [(event.operation, event.address) for event in events] == [
         ("watch", "10.0.0.7"),
@@ -292,10 +292,10 @@ async def test_a_watch_is_cancelled_when_read_permission_is_revoked() -> None:
         await node.add_user("ann", [JOBS])
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
-        assert (await call.answered(pb.WatchResponse)).created
+        assert (await call.next_response(pb.WatchResponse)).created
         await node.auth.internal.users.change(RevokePermission("ann", JOBS.keys))
         await node.ask("Put", "root", PUT)
-        ended = await call.answered(pb.WatchResponse)
+        ended = await call.next_response(pb.WatchResponse)
         assert ended.canceled
         assert not ended.events
         assert ended.cancel_reason == (
@@ -310,14 +310,14 @@ async def test_a_revoked_token_ends_a_stream_as_unavailable() -> None:
         await node.add_user("ann", [JOBS])
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
-        assert (await call.answered(pb.WatchResponse)).created
+        assert (await call.next_response(pb.WatchResponse)).created
         await node.auth.internal.users.change(RevokeAllTokens("ann"))
         with pytest.raises(CallFailed) as failed:
             await talking
         assert failed.value.status is Status.UNAVAILABLE
 
 
-async def lag(node: ClosedNode, call: FakeStreamCall) -> None:
+async def lag(node: SecuredNode, call: FakeStreamCall) -> None:
     """Write to jobs/1 until a client that does not read has fallen behind."""
     call.reads.clear()
     for _ in range(40):
@@ -331,16 +331,18 @@ async def test_a_revocation_on_a_slow_watch_does_not_affect_other_watches() -> N
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
         call.request(pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"other")))
-        assert [(await call.answered(pb.WatchResponse)).created for _ in range(2)] == [True] * 2
+        assert [(await call.next_response(pb.WatchResponse)).created for _ in range(2)] == [
+            True
+        ] * 2
         await lag(node, call)
         await node.auth.internal.users.change(RevokePermission("ann", JOBS.keys))
         call.reads.set()
         async with asyncio.timeout(60):
-            while not (response := await call.answered(pb.WatchResponse)).canceled:
+            while not (response := await call.next_response(pb.WatchResponse)).canceled:
                 assert response.events
         assert (response.watch_id, "PermissionDenied" in response.cancel_reason) == (0, True)
         await node.ask("Put", "root", pb.PutRequest(key=b"other"))
-        assert (await call.answered(pb.WatchResponse)).watch_id == 1
+        assert (await call.next_response(pb.WatchResponse)).watch_id == 1
         talking.cancel()
 
 
@@ -350,7 +352,7 @@ async def test_a_slow_stream_ends_with_its_token_like_any_other() -> None:
         await node.add_user("ann", [JOBS])
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
-        assert (await call.answered(pb.WatchResponse)).created
+        assert (await call.next_response(pb.WatchResponse)).created
         await lag(node, call)
         await node.auth.internal.users.change(RevokeAllTokens("ann"))
         call.reads.set()
@@ -368,7 +370,7 @@ async def test_a_lease_is_not_renewed_after_a_revocation() -> None:
 
         async def renewed_s() -> int:
             call.request(pb.LeaseKeepAliveRequest(ID=LEASE))
-            return (await call.answered(pb.LeaseKeepAliveResponse)).TTL
+            return (await call.next_response(pb.LeaseKeepAliveResponse)).TTL
 
         assert await renewed_s() == 60
         await node.auth.internal.users.change(RevokePermission("ann", JOBS.keys))

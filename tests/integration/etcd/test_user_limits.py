@@ -42,11 +42,11 @@ async def test_watches_get_events_while_watch_creation_is_throttled() -> None:
         call, talking = node.stream("Watch", "root")
         for _ in range(10):
             call.request(WATCH)
-        assert (await call.answered(pb.WatchResponse)).created
+        assert (await call.next_response(pb.WatchResponse)).created
         own = node.auth.internal
         await own.put(own.new_request_id(), b"jobs/1", b"2")
-        assert (await call.answered(pb.WatchResponse)).events[0].kv.value == b"2"
-        late = [await call.answered(pb.WatchResponse) for _ in range(9)]
+        assert (await call.next_response(pb.WatchResponse)).events[0].kv.value == b"2"
+        late = [await call.next_response(pb.WatchResponse) for _ in range(9)]
         assert [(response.created, response.canceled) for response in late] == [(True, False)] * 9
         talking.cancel()
 
@@ -56,11 +56,11 @@ async def test_one_watch_too_many_leaves_the_others_alone() -> None:
     async with closed_node(user_watches_max=1) as node:
         call, talking = node.stream("Watch", "root")
         call.request(WATCH)
-        assert not (await call.answered(pb.WatchResponse)).canceled
+        assert not (await call.next_response(pb.WatchResponse)).canceled
         call.request(WATCH)
-        refused = await call.answered(pb.WatchResponse)
+        refused = await call.next_response(pb.WatchResponse)
         assert refused.canceled
         assert "USER_WATCHES_MAX" in refused.cancel_reason
         await node.ask("Put", "root", PUT)
-        assert (await call.answered(pb.WatchResponse)).events[0].kv.value == b"1"
+        assert (await call.next_response(pb.WatchResponse)).events[0].kv.value == b"1"
         talking.cancel()

@@ -25,7 +25,7 @@ from kvorum.node.auth.login import Caller, Passwords
 from kvorum.node.housekeeping import LEVEL_WAIT_S
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
-from tests.integration.etcd.closed_node import ClosedNode
+from tests.integration.etcd.closed_node import SecuredNode
 from tests.integration.node.clients import write
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -141,7 +141,7 @@ async def test_metrics_are_served_while_a_cluster_waits_for_its_initial_users() 
         await cluster.crash(*absent)
         auth, registry = cluster[one].member.auth, CollectorRegistry()
         rest = create_app(auth, RestOptions(version="0"), registry=registry)
-        etcd = EtcdHttp(auth, ClosedNode(auth).handlers, registry, check=lambda _: None)
+        etcd = EtcdHttp(auth, SecuredNode(auth).handlers, registry, check=lambda _: None)
 
         async def statuses() -> tuple[int, int, int]:
             client = Client("GET", "/metrics")
@@ -167,7 +167,7 @@ async def test_etcd_clients_do_not_advance_the_revision_before_users_exist() -> 
         await cluster.crash(absent)
         await cluster.leader()
         await asyncio.sleep(LEVEL_WAIT_S + 1)
-        node = ClosedNode(cluster[one].member.auth)
+        node = SecuredNode(cluster[one].member.auth)
         with pytest.raises(CallFailed):
             await node.ask("Range", "stranger", pb.RangeRequest(key=b"k"))
         assert cluster[one].machine.revision == 0
@@ -181,7 +181,7 @@ async def test_logins_are_unavailable_until_the_initial_users_exist() -> None:
             await auth.login("jobs", "battery staple")
         request = pb.AuthenticateRequest(name="jobs", password="battery staple")
         with pytest.raises(CallFailed, match="initial users") as failed:
-            await ClosedNode(auth).ask("Authenticate", "stranger", request)
+            await SecuredNode(auth).ask("Authenticate", "stranger", request)
         assert failed.value.status is Status.UNAVAILABLE
 
 

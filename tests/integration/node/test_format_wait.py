@@ -13,7 +13,7 @@ from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.raft.membership import Move
-from tests.integration.etcd.closed_node import ClosedNode
+from tests.integration.etcd.closed_node import SecuredNode
 from tests.support.node_cluster import NodeCluster, RunningNode, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -24,7 +24,7 @@ BCRYPT_HASH = b64encode(b"$2a$04$" + b"a" * 53).decode()
 async def set_hashed_password(node: RunningNode) -> None:
     change = pb.AuthUserChangePasswordRequest(name="ann", hashedPassword=BCRYPT_HASH)
     with pytest.raises(CallFailed, match="user name not found"):
-        await ClosedNode(node.member.auth).ask("UserChangePassword", "stranger", change)
+        await SecuredNode(node.member.auth).ask("UserChangePassword", "stranger", change)
 
 
 REQUESTS: dict[str, Request] = {

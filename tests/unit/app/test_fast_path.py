@@ -70,7 +70,7 @@ class Requests:
         self.seen.append((route, method, status))
 
 
-def general(service: FakeService) -> ASGIApp:
+def framework_app(service: FakeService) -> ASGIApp:
     return create_app(auth_disabled(service), OPTIONS, registry=CollectorRegistry())
 
 
@@ -146,7 +146,7 @@ async def response_to(case: Case, *, is_direct: bool, taken: int | None = None) 
     direct = Counting(
         auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
     )
-    protocol, transport = connected(general(service), direct if is_direct else None)
+    protocol, transport = connected(framework_app(service), direct if is_direct else None)
     protocol.data_received(put(b'"green"'))
     await soon(lambda: protocol.cycle.response_complete)
     case.prepare(service)
@@ -184,7 +184,7 @@ async def test_a_transaction_whose_reads_were_compacted_responds_without_results
     direct = Counting(
         auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
     )
-    protocol, transport = connected(general(service), direct)
+    protocol, transport = connected(framework_app(service), direct)
     body = b'{"then":[{"put":{"key":"a","value":1}},{"get":{"key":"a"}}]}'
     service.append(Put("before", b"a", b"0"))
     protocol.data_received(posted(b"/txn", body))
@@ -277,7 +277,7 @@ async def test_retries_with_a_separate_body_are_served_as_litestar_would(
         fast = Counting(
             auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
         )
-        protocol, transport = connected(general(service), fast if is_fast else None)
+        protocol, transport = connected(framework_app(service), fast if is_fast else None)
         for _ in range(2):
             for piece in filter(None, pieces):
                 protocol.data_received(piece)
@@ -293,7 +293,7 @@ async def test_a_body_that_never_arrives_gets_408() -> None:
     fast = Counting(
         auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
     )
-    protocol, transport = connected(general(service), fast)
+    protocol, transport = connected(framework_app(service), fast)
     protocol.REQUEST_TIMEOUT_S = 0.001
     protocol.data_received(put(b"1")[:-3])
     await soon(transport.is_closing)
@@ -306,7 +306,7 @@ async def test_a_stopping_server_serves_a_request_whose_head_has_arrived() -> No
     fast = Counting(
         auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
     )
-    protocol, transport = connected(general(service), fast)
+    protocol, transport = connected(framework_app(service), fast)
     protocol.data_received(put(b"1")[:-3])
     protocol.shutdown()
     protocol.data_received(put(b"1")[-3:])
@@ -436,7 +436,7 @@ async def test_an_error_in_one_response_does_not_affect_others_in_the_batch(
     direct = Counting(
         auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
     )
-    clients = [connected(general(service), direct) for _ in range(2)]
+    clients = [connected(framework_app(service), direct) for _ in range(2)]
     for (protocol, _), request in zip(clients, (put(b"1"), GET), strict=True):
         protocol.data_received(request)
     service.release()

@@ -8,7 +8,7 @@ import pytest
 from kvorum.app.http_protocol import HEAD_BYTES_MAX, PIECE_BYTES, HttpProtocol
 from kvorum.asgi import EncodedResponse
 from tests.support.wait import soon
-from tests.unit.app.test_fast_path import GET, Counting, Requests, general, put
+from tests.unit.app.test_fast_path import GET, Counting, Requests, framework_app, put
 from tests.unit.app.wire import MemoryTransport, connected
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled
@@ -21,7 +21,7 @@ def client_of(service: FakeService) -> tuple[HttpProtocol, MemoryTransport]:
     direct = Counting(
         auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
     )
-    return connected(general(service), direct)
+    return connected(framework_app(service), direct)
 
 
 async def test_earlier_pipelined_requests_do_not_count_toward_the_head_limit() -> None:
@@ -117,7 +117,7 @@ async def test_a_connection_that_was_refused_has_no_deadline_to_miss() -> None:
 @pytest.mark.parametrize("is_late", [False, True], ids=["together", "later"])
 async def test_a_watch_ends_with_its_client_also_if_a_request_waits_behind(is_late: bool) -> None:
     service = FakeService()
-    protocol, transport = connected(general(service), None)
+    protocol, transport = connected(framework_app(service), None)
     protocol.data_received(WATCH if is_late else WATCH + GET)
     await soon(lambda: bool(service.hub.watchers))
     if is_late:

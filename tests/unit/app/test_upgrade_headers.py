@@ -7,7 +7,7 @@ import pytest
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.mvcc.commands import Delete
 from tests.support.wait import soon
-from tests.unit.app.test_fast_path import GET, Counting, Requests, general
+from tests.unit.app.test_fast_path import GET, Counting, Requests, framework_app
 from tests.unit.app.wire import MemoryTransport, connected
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled
@@ -32,7 +32,7 @@ def client_of(service: FakeService) -> tuple[HttpProtocol, MemoryTransport]:
     direct = Counting(
         auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
     )
-    return connected(general(service), direct)
+    return connected(framework_app(service), direct)
 
 
 async def stored(service: FakeService, *parts: bytes) -> bytes:

@@ -9,7 +9,7 @@ from kvorum.cli import session
 from kvorum.cli.console import Exit
 from kvorum.client import Client
 from tests.support.command_line import CommandLine, Ran
-from tests.unit.client.scripted import ok, refusal
+from tests.unit.client.scripted import ok, problem_response
 
 ATTEMPT_S = 10.0
 
@@ -31,7 +31,7 @@ def exported(monkeypatch: pytest.MonkeyPatch, outage_s: float, *options: str, co
             return ok(items=[{"key": "a", "value": 1}], revision=7, more=True, cursor="next")
         if clock() < back_s:
             skipped_s += ATTEMPT_S
-            return refusal(503, "unavailable", "there is no leader")
+            return problem_response(503, "unavailable", "there is no leader")
         return ok(items=[{"key": "b", "value": 2}], revision=7)
 
     def client(endpoints: str, **given: object) -> Client:

@@ -13,10 +13,10 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.keys import run_del
 from kvorum.client import Client
 from tests.support.command_line import CommandLine
-from tests.unit.client.scripted import Handler, ok, refusal, written
+from tests.unit.client.scripted import Handler, ok, problem_response, written
 
-NOBODY = refusal(503, "unavailable", "there is no leader")
-UNKNOWN = refusal(504, "timeout", "the outcome is unknown")
+NOBODY = problem_response(503, "unavailable", "there is no leader")
+UNKNOWN = problem_response(504, "timeout", "the outcome is unknown")
 
 
 def run_of(monkeypatch: pytest.MonkeyPatch, handler: Handler) -> CommandLine:

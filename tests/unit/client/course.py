@@ -12,7 +12,9 @@ T = TypeVar("T")
 LIMITS = Limits(timeout_s=10.0, connect_s=1.0, attempt_s=4.0)
 
 
-def answer(status: int = 200, *, headers: dict[str, str] | None = None, **fields: Any) -> Response:
+def json_response(
+    status: int = 200, *, headers: dict[str, str] | None = None, **fields: Any
+) -> Response:
     return Response(status, headers or {}, json.dumps(fields).encode(), "http://x")
 
 
@@ -20,12 +22,12 @@ def problem(
     status: int, kind: str, *, retry_after: str = "", detail: str = "why", **fields: Any
 ) -> Response:
     headers = {"retry-after": retry_after} if retry_after else {}
-    return answer(
+    return json_response(
         status, headers=headers, type=f"urn:kvorum:problem:{kind}", detail=detail, **fields
     )
 
 
-DONE = answer(revision=1, requestId="r")
+DONE = json_response(revision=1, requestId="r")
 NO_LEADER = problem(503, "no-leader")
 UNKNOWN = problem(504, "outcome-unknown")
 REFUSED = NoResponse("cannot be reached: refused", was_sent=False)

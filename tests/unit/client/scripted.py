@@ -90,7 +90,7 @@ def written(revision: int = 1) -> httpx.Response:
     return ok(revision=revision, requestId="r", success=True, message="success")
 
 
-def refusal(status: int, kind: str, detail: str = "why", **fields: Any) -> httpx.Response:
+def problem_response(status: int, kind: str, detail: str = "why", **fields: Any) -> httpx.Response:
     body = {"type": f"urn:kvorum:problem:{kind}", "detail": detail, "status": status, **fields}
     return httpx.Response(status, json=body)
 
@@ -107,7 +107,7 @@ class Log:
     def __call__(self, request: httpx.Request) -> httpx.Response:
         self.requests.append(request)
         if self.refuses:
-            return refusal(401, "unauthenticated")
+            return problem_response(401, "unauthenticated")
         return self._handler(request)
 
     @property

@@ -28,7 +28,7 @@ from tests.unit.client.scripted import (
     listed,
     make_client,
     ok,
-    refusal,
+    problem_response,
     settled,
     written,
 )
@@ -70,11 +70,13 @@ async def test_raw_values_are_bytes(kind: str) -> None:
 
 
 async def test_value_gives_the_default_only_for_missing_keys(kind: str) -> None:
-    async with entered(make_client(kind, lambda _: refusal(404, "key-not-found"))) as client:
+    async with entered(
+        make_client(kind, lambda _: problem_response(404, "key-not-found"))
+    ) as client:
         assert await settled(client.value("k", None)) is None
         with pytest.raises(NotFound):
             await settled(client.value("k"))
-    async with entered(make_client(kind, lambda _: refusal(410, "compacted"))) as client:
+    async with entered(make_client(kind, lambda _: problem_response(410, "compacted"))) as client:
         with pytest.raises(Compacted):
             await settled(client.value("k", None, revision=1))
 
@@ -177,12 +179,12 @@ async def test_keys_prefixes_and_names_are_text_or_its_bytes(kind: str) -> None:
 
 async def test_each_problem_type_raises_its_own_error(kind: str) -> None:
     cases: list[tuple[httpx.Response, type[ClientError]]] = [
-        (refusal(404, "key-not-found", revision=4), NotFound),
-        (refusal(412, "precondition-failed", modRevision=12), PreconditionFailed),
-        (refusal(410, "compacted", oldestRevision=30), Compacted),
-        (refusal(413, "too-large"), TooLarge),
-        (refusal(400, "malformed-json"), InvalidRequest),
-        (refusal(404, "unknown-route"), InvalidRequest),
+        (problem_response(404, "key-not-found", revision=4), NotFound),
+        (problem_response(412, "precondition-failed", modRevision=12), PreconditionFailed),
+        (problem_response(410, "compacted", oldestRevision=30), Compacted),
+        (problem_response(413, "too-large"), TooLarge),
+        (problem_response(400, "malformed-json"), InvalidRequest),
+        (problem_response(404, "unknown-route"), InvalidRequest),
         (httpx.Response(404, text="<html>nginx"), UnexpectedAnswer),
         (httpx.Response(200, text="<html>nginx"), UnexpectedAnswer),
         (httpx.Response(200, json={"some": "thing"}), UnexpectedAnswer),
@@ -201,11 +203,11 @@ def _always(response: httpx.Response, _request: httpx.Request) -> httpx.Response
 
 
 async def test_deleting_what_is_not_there_can_be_fine(kind: str) -> None:
-    node = Log(lambda _: refusal(404, "key-not-found", revision=4, requestId="r"))
+    node = Log(lambda _: problem_response(404, "key-not-found", revision=4, requestId="r"))
     async with entered(make_client(kind, node)) as client:
         result = await settled(client.delete("k", missing_ok=True))
         assert (result.changed, result.revision, result.request_id) == (False, 4, "r")
-    other = Log(lambda _: refusal(412, "precondition-failed"))
+    other = Log(lambda _: problem_response(412, "precondition-failed"))
     async with entered(make_client(kind, other)) as client:
         with pytest.raises(PreconditionFailed):
             await settled(client.delete("k", missing_ok=True, if_revision=1))
@@ -357,7 +359,9 @@ async def test_a_replayed_outcome_is_marked(kind: str) -> None:
 
     def handler(request: httpx.Request) -> httpx.Response:
         response = (
-            refusal(404, "key-not-found") if request.url.path == "/key/none" else ok(**fields)
+            problem_response(404, "key-not-found")
+            if request.url.path == "/key/none"
+            else ok(**fields)
         )
         if request.headers["idempotency-key"] == "again":
             response.headers["idempotent-replayed"] = "true"
@@ -384,7 +388,7 @@ async def test_a_held_lock_raises_taken(kind: str) -> None:
             return ok(id=json.loads(request.content)["id"], ttlSeconds=10, revision=1)
         if request.method == "DELETE":
             return ok(deleted=0, revision=1)
-        return refusal(409, "conflict", detail="lease abc holds it")
+        return problem_response(409, "conflict", detail="lease abc holds it")
 
     log = Log(node)
     async with entered(make_client(kind, log)) as client:

@@ -17,7 +17,7 @@ from tests.unit.client.scripted import (
     listed,
     make_client,
     ok,
-    refusal,
+    problem_response,
     settled,
 )
 
@@ -83,7 +83,7 @@ async def test_a_membership_call_fails_over_to_a_node_that_can_serve_it(kind: st
     def handler(request: httpx.Request) -> httpx.Response:
         if request.url.host == "a":
             raise httpx.ConnectError("refused")
-        return refusal(503, "no-leader") if request.url.host == "b" else ok(leaderId="n2")
+        return problem_response(503, "no-leader") if request.url.host == "b" else ok(leaderId="n2")
 
     log = Log(handler)
     async with entered(make_client(kind, log)) as client:

@@ -14,7 +14,7 @@ from tests.unit.client.scripted import (
     first_of,
     make_client,
     ok,
-    refusal,
+    problem_response,
     written,
 )
 
@@ -95,7 +95,7 @@ class Nodes:
 
     def _respond(self, request: httpx.Request, tag: str) -> httpx.Response:
         if tag and request.headers.get("x-kvorum-cluster", tag) != tag:
-            return refusal(421, "wrong-cluster")
+            return problem_response(421, "wrong-cluster")
         if request.url.path == "/livez":
             return ok()
         if request.url.path == "/watch":
@@ -103,7 +103,7 @@ class Nodes:
             return httpx.Response(200, headers={"content-type": "text/event-stream"})
         self.indexes.append(request.headers["x-kvorum-after-index"])
         if int(self.indexes[-1]) < self.forgotten_index:
-            response = refusal(412, "attempt-too-old")
+            response = problem_response(412, "attempt-too-old")
             response.headers["kvorum-index"] = str(self.forgotten_index + 10)
             return response
         self.served.append((request.url.host, request.url.path.removeprefix("/key/")))

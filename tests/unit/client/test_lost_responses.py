@@ -20,7 +20,7 @@ from tests.unit.client.scripted import (
     Pieces,
     entered,
     make_client,
-    refusal,
+    problem_response,
     settled,
     written,
 )
@@ -71,7 +71,7 @@ async def test_a_put_that_a_proxy_lost_is_not_called_unapplied(kind: str) -> Non
 
     def nginx(request: httpx.Request) -> httpx.Response:
         if request.method in {"GET", "HEAD", "PUT", "DELETE", "OPTIONS", "TRACE"}:
-            return refusal(503, "no-leader")
+            return problem_response(503, "no-leader")
         return httpx.Response(502, text="Bad Gateway")
 
     async with entered(make_client(kind, nginx, timeout_s=0.3)) as client:

@@ -30,15 +30,15 @@ from tests.unit.client.course import (
     SILENT,
     UNKNOWN,
     Course,
-    answer,
     by_endpoint,
     in_turn,
+    json_response,
     problem,
 )
 
 # --- The retry loop --------------------------------------------------------------------------
 
-FOUND = answer(
+FOUND = json_response(
     value=1, revision=3, createRevision=1, modRevision=3, version=2, isLeader=True, leaderId="A"
 )
 
@@ -102,7 +102,7 @@ def test_a_write_is_repeated_after_a_status_of_a_proxy_s_own(status: int) -> Non
 
 def test_the_endpoint_that_worked_is_kept() -> None:
     course = Course()
-    plain = answer(value=1, revision=1)
+    plain = json_response(value=1, revision=1)
     course.run(calls.get("k"), by_endpoint(a=REFUSED, b=plain, c=plain))
     course.now_s += 100
     course.run(calls.get("k"), by_endpoint(a=plain, b=plain, c=plain))
@@ -189,7 +189,7 @@ PROXY = Response(503, {}, b"upstream connect error or disconnect/reset", "http:/
 
 
 @pytest.mark.parametrize(
-    "unsure", [BROKEN, UNKNOWN, problem(500, "internal-error"), SILENT, PROXY, answer(429)]
+    "unsure", [BROKEN, UNKNOWN, problem(500, "internal-error"), SILENT, PROXY, json_response(429)]
 )
 def test_a_write_that_may_have_been_accepted_stays_unknown(
     unsure: Reply,
@@ -339,12 +339,14 @@ def test_calls_go_to_the_leader_once_it_has_shown_itself() -> None:
     course = Course()
 
     def follower_or_leader(step: Send) -> Reply:
-        return answer(isLeader=step.endpoint == "b", leaderId="B", revision=1, requestId="r")
+        return json_response(isLeader=step.endpoint == "b", leaderId="B", revision=1, requestId="r")
 
     for _ in range(4):
         course.run(calls.put("k", 1), follower_or_leader)
     assert course.asked == ["a", "b", "b", "b"]
-    course.run(calls.node_status(), lambda _step: answer(isLeader=True, leaderId="B", info={}))
+    course.run(
+        calls.node_status(), lambda _step: json_response(isLeader=True, leaderId="B", info={})
+    )
     assert course.asked[-1] == "b"
 
 
@@ -432,7 +434,7 @@ class TestBackup:
 
     def test_the_snapshot_request_gets_its_whole_timeout(self) -> None:
         course = Course()
-        head = answer()
+        head = json_response()
         course.latency_s = 500.0
         assert course.run(calls.snapshot(600.0), in_turn(head)) is head
         assert [step.read_timeout_s for step in course.sent] == [600.0]

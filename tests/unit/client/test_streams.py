@@ -32,7 +32,7 @@ from tests.unit.client.scripted import (
     frame,
     make_client,
     ok,
-    refusal,
+    problem_response,
     settled,
     streamed,
 )
@@ -222,7 +222,7 @@ async def test_a_compacted_revision_raises(kind: str) -> None:
     end = frame("cancelled", reason="compacted", resumeRevision=40, detail="too late")
     for log in (
         in_turn(streamed(opened(4), end)),
-        in_turn(streamed(opened(4), CUT), refusal(410, "compacted", oldestRevision=40)),
+        in_turn(streamed(opened(4), CUT), problem_response(410, "compacted", oldestRevision=40)),
     ):
         with pytest.raises(Compacted) as caught:
             await revisions(kind, log, 1, key="k")

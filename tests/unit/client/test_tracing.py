@@ -18,7 +18,7 @@ from tests.unit.client.scripted import (
     first_of,
     frame,
     make_client,
-    refusal,
+    problem_response,
     settled,
     streamed,
     written,
@@ -46,7 +46,7 @@ def traced() -> Traced:
 
 async def test_a_call_is_one_span_whatever_it_took(kind: str, traced: Traced) -> None:
     def node(request: httpx.Request) -> httpx.Response:
-        return refusal(503, "no-leader") if request.url.host == "a" else written()
+        return problem_response(503, "no-leader") if request.url.host == "a" else written()
 
     async with entered(traced.client(kind, node)) as client:
         await settled(client.put("secret-key", "secret-value"))
@@ -72,7 +72,7 @@ async def test_an_error_span_has_only_the_error_type(
     kind: str, traced: Traced, problem: tuple[int, str], error: type[Exception], error_type: str
 ) -> None:
     def node(_: httpx.Request) -> httpx.Response:
-        return refusal(*problem, "about secret-key")
+        return problem_response(*problem, "about secret-key")
 
     async with entered(traced.client(kind, node, timeout_s=0.1)) as client:
         with pytest.raises(error) as caught:

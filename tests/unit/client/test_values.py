@@ -25,7 +25,15 @@ from kvorum.client.request import json_text
 from kvorum.client.txn import key
 from kvorum.client.values import decode
 from kvorum.mvcc.json_compare import json_less
-from tests.unit.client.scripted import Log, entered, make_client, ok, refusal, settled, written
+from tests.unit.client.scripted import (
+    Log,
+    entered,
+    make_client,
+    ok,
+    problem_response,
+    settled,
+    written,
+)
 
 NOON = datetime(2030, 1, 2, 12, tzinfo=UTC)
 
@@ -162,7 +170,7 @@ async def test_from_env_connects_and_rereads_the_token(
         lambda request: (
             written()
             if request.headers["authorization"] == "Bearer new"
-            else refusal(401, "unauthenticated")
+            else problem_response(401, "unauthenticated")
         )
     )
     made = (Client if kind == "sync" else AsyncClient).from_env(transport=httpx.MockTransport(log))

@@ -10,7 +10,7 @@ from kvorum.etcd.gateway import GatewayMemory
 from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.tls.peer_certificate import PeerCertificate
 
-_Answer = TypeVar("_Answer", bound=Message)
+_Response = TypeVar("_Response", bound=Message)
 
 
 class FakeCall:
@@ -56,7 +56,7 @@ class FakeStreamCall(FakeCall):
     def __init__(self, path: str = "", metadata: Mapping[str, str] | None = None) -> None:
         super().__init__(path, metadata)
         self._requests: asyncio.Queue[bytes | None] = asyncio.Queue()
-        self._answers: asyncio.Queue[bytes] = asyncio.Queue()
+        self._responses: asyncio.Queue[bytes] = asyncio.Queue()
         self.reads = asyncio.Event()
         """The client reads responses only while this is set."""
         self.reads.set()
@@ -66,7 +66,7 @@ class FakeStreamCall(FakeCall):
 
     async def send(self, message: bytes) -> None:
         await self.reads.wait()
-        await self._answers.put(message)
+        await self._responses.put(message)
 
     def request(self, message: Message) -> None:
         self.request_bytes(message.SerializeToString())
@@ -77,31 +77,32 @@ class FakeStreamCall(FakeCall):
     def finish(self) -> None:
         self._requests.put_nowait(None)
 
-    async def answered(self, answer_type: type[_Answer]) -> _Answer:
+    async def next_response(self, response_type: type[_Response]) -> _Response:
         """Wait for the next response and return it."""
-        return answer_type.FromString(await self.answered_bytes())
+        return response_type.FromString(await self.next_response_bytes())
 
-    async def answered_bytes(self) -> bytes:
-        return await self._answers.get()
+    async def next_response_bytes(self) -> bytes:
+        return await self._responses.get()
 
-    def sent(self, answer_type: type[_Answer]) -> Sequence[_Answer]:
+    def sent(self, response_type: type[_Response]) -> Sequence[_Response]:
         """Return the responses that the test has not read yet."""
         return [
-            answer_type.FromString(self._answers.get_nowait()) for _ in range(self._answers.qsize())
+            response_type.FromString(self._responses.get_nowait())
+            for _ in range(self._responses.qsize())
         ]
 
 
 async def ask(
-    handlers: Handlers, path: str, request: Message, answer_type: type[_Answer]
-) -> _Answer:
+    handlers: Handlers, path: str, request: Message, response_type: type[_Response]
+) -> _Response:
     """Send one request to a unary or stream handler, and return its response or raise its error."""
     if path in handlers.unary:
         unary = FakeUnaryCall(path)
         handlers.unary[path](unary, request.SerializeToString())
-        return answer_type.FromString(await unary.result)
+        return response_type.FromString(await unary.result)
     stream = FakeStreamCall(path)
     stream.request(request)
     stream.finish()
     await handlers.stream[path](stream)
-    [response] = stream.sent(answer_type)
+    [response] = stream.sent(response_type)
     return response

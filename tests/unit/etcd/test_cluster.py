@@ -94,18 +94,18 @@ class LaggingService(FakeService):
 
 
 @pytest.mark.parametrize(
-    ("method", "request_type", "answer_type"),
+    ("method", "request_type", "response_type"),
     [
         ("MemberRemove", pb.MemberRemoveRequest, pb.MemberRemoveResponse),
         ("MemberPromote", pb.MemberPromoteRequest, pb.MemberPromoteResponse),
     ],
 )
 async def test_a_node_that_lags_knows_the_member_that_is_to_change(
-    method: str, request_type: type[Message], answer_type: type[Message]
+    method: str, request_type: type[Message], response_type: type[Message]
 ) -> None:
     node = LaggingService()
     request = request_type(ID=member_number(node.new))
-    await ask(node_services(node), f"{PATH}{method}", request, answer_type)
+    await ask(node_services(node), f"{PATH}{method}", request, response_type)
 
 
 async def test_a_node_that_lags_knows_which_addresses_are_taken() -> None:
@@ -164,6 +164,6 @@ async def test_member_urls_show_which_ports_use_tls() -> None:
     call.is_tls = True
     call.request(pb.MemberAddRequest(peerURLs=["https://localhost:8004"]))
     await node_services(node).stream[call.path](call)
-    response = await call.answered(pb.MemberAddResponse)
+    response = await call.next_response(pb.MemberAddResponse)
     assert response.member.peerURLs == ["https://localhost:8004"]
     assert response.members[0].clientURLs == [f"https://{ETCD_ADDRESS}"]

@@ -30,8 +30,8 @@ class Clients:
         for lease in (1, 2, 3):
             node.append(LeaseGrant(f"lease-{lease}", lease_id(lease), 60_000))
 
-    def begin(self, path: str, request: Message, answer_type: type[_Answer]) -> "Task[_Answer]":
-        return asyncio.create_task(ask(self._services, path, request, answer_type))
+    def begin(self, path: str, request: Message, response_type: type[_Answer]) -> "Task[_Answer]":
+        return asyncio.create_task(ask(self._services, path, request, response_type))
 
     def lock(self, lease: int) -> "Task[pb.LockResponse]":
         request = pb.LockRequest(name=b"n", lease=lease)

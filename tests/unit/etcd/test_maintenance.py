@@ -187,9 +187,9 @@ async def test_a_health_watch_reports_only_changes() -> None:
     call.request(pb.HealthCheckRequest())
     watching = asyncio.ensure_future(watch(call))
     try:
-        first = await call.answered(pb.HealthCheckResponse)
+        first = await call.next_response(pb.HealthCheckResponse)
         node.ready = (False, "leaving")
-        second = await call.answered(pb.HealthCheckResponse)
+        second = await call.next_response(pb.HealthCheckResponse)
     finally:
         watching.cancel()
     assert [first.status, second.status] == [

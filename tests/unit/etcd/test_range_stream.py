@@ -72,7 +72,7 @@ async def test_large_values_are_split_by_size() -> None:
 async def test_a_slow_reader_stays_at_its_revision(*, is_compacted: bool) -> None:
     node = filled()
     call, serving = start(node)
-    first = await call.answered(pb.RangeStreamResponse)
+    first = await call.next_response(pb.RangeStreamResponse)
     node.append(Delete("d", b"k%04d" % KEYS), Put("p", b"kz", b"1"))
     if is_compacted:
         node.append(Compact("c", node.revision))

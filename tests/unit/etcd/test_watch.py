@@ -46,7 +46,7 @@ class Client:
         self.call.request(pb.WatchRequest(progress_request=pb.WatchProgressRequest()))
 
     async def next(self) -> pb.WatchResponse:
-        return await self.call.answered(pb.WatchResponse)
+        return await self.call.next_response(pb.WatchResponse)
 
     async def revisions(self, count: int) -> Sequence[int]:
         """Return the revisions of the next events."""

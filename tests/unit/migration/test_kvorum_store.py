@@ -6,14 +6,14 @@ import pytest
 from kvorum.client.errors import NotSignedIn
 from kvorum.etcd.remote import Entry, Mark, WriteRejected
 from kvorum.migration.kvorum_store import KvorumStore
-from tests.unit.client.scripted import make_client, refusal
+from tests.unit.client.scripted import make_client, problem_response
 
 
 @pytest.mark.parametrize(
     ("response", "error"),
     [
-        (refusal(403, "permission-denied"), WriteRejected),  # It may concern only one key.
-        (refusal(401, "unauthenticated"), NotSignedIn),
+        (problem_response(403, "permission-denied"), WriteRejected),  # It may concern only one key.
+        (problem_response(401, "unauthenticated"), NotSignedIn),
     ],
 )
 async def test_a_failed_login_is_not_blamed_on_a_key(
@@ -29,8 +29,8 @@ async def test_a_lease_may_be_granted_twice_at_once() -> None:
 
     def node(request: httpx.Request) -> httpx.Response:
         if request.url.path.endswith("/keepalive"):
-            return refusal(404, "lease-not-found")
-        return refusal(409, "conflict", "this lease id is taken")
+            return problem_response(404, "lease-not-found")
+        return problem_response(409, "conflict", "this lease id is taken")
 
     async with make_client("async", node) as client:
         assert await KvorumStore(client, "").hold("w", 60)
@@ -39,7 +39,7 @@ async def test_a_lease_may_be_granted_twice_at_once() -> None:
 async def test_reading_the_revision_needs_only_permission_for_the_prefix() -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if not request.url.params.get("start", "").startswith("app/"):
-            return refusal(403, "permission-denied")
+            return problem_response(403, "permission-denied")
         return httpx.Response(200, json={"items": [], "more": False, "revision": 7})
 
     async with make_client("async", node) as client:

@@ -142,7 +142,7 @@ class DriverBench:
         await self.deliver(append_from(OTHER, term=term))
         await self.saved()
         own, *_ = self.sent(ReadIndex)  # Client reads come after the node's own.
-        await self.deliver(answer_to(own, index=self.core.state.log.commit))
+        await self.deliver(read_index_response(own, index=self.core.state.log.commit))
         self.peers.take()
         self.log.writes.clear()
 
@@ -175,7 +175,7 @@ def _vote(term: int, *, pre: bool) -> VoteResponse:
     return VoteResponse(to=SELF, sender=OTHER, term=Term(term), granted=True, pre=pre)
 
 
-def answer_to(asked: ReadIndex, *, index: int) -> ReadIndexResponse:
+def read_index_response(asked: ReadIndex, *, index: int) -> ReadIndexResponse:
     """Return the response of the leader OTHER to a ReadIndex request."""
     return ReadIndexResponse(
         to=SELF, sender=OTHER, term=asked.term, ticket=asked.ticket, index=Index(index)

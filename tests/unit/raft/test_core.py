@@ -19,7 +19,7 @@ from tests.support.raft_cores import (
     node_id,
     options,
     time_out,
-    vote_answer,
+    vote_response,
 )
 
 
@@ -100,10 +100,10 @@ def test_a_new_leader_has_the_whole_timeout_to_hear_a_majority() -> None:
     core = make_core()
     time_out(core)
     drain(core)
-    feed(core, vote_answer(node_id(2), core, term=1, granted=True, pre=True))
+    feed(core, vote_response(node_id(2), core, term=1, granted=True, pre=True))
     for _ in range(ELECTION_TICKS_MAX - 1):
         core.tick()
-    feed(core, vote_answer(node_id(2), core, term=1, granted=True))
+    feed(core, vote_response(node_id(2), core, term=1, granted=True))
     roles = []
     for _ in range(2 * ELECTION_TICKS_MAX):
         core.tick()

@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.mvcc.format_level import INCREMENT_LEVEL
 from tests.support.wait import soon
-from tests.unit.app.test_fast_path import Counting, Requests, connected, general
+from tests.unit.app.test_fast_path import Counting, Requests, connected, framework_app
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
@@ -41,7 +41,7 @@ class FrontEnd:
         fields = {"host": "k", "content_length": len(content), **headers}
         head = "".join(f"{name.replace('_', '-')}: {value}\r\n" for name, value in fields.items())
         protocol, transport = connected(
-            general(self.service), self.fast_path if self._is_fast else None
+            framework_app(self.service), self.fast_path if self._is_fast else None
         )
         protocol.data_received(f"{line} HTTP/1.1\r\n{head}\r\n{content}".encode())
         await soon(lambda: protocol.cycle.response_complete)

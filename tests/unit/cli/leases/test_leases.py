@@ -10,15 +10,15 @@ from kvorum.cli import leases
 from kvorum.client import leasing
 from tests.support.command_line import CommandLine
 from tests.unit.cli.leases.conftest import InterceptedCluster
-from tests.unit.client.scripted import ok, refusal
+from tests.unit.client.scripted import ok, problem_response
 
 # --- lease keepalive -------------------------------------------------------------------------
 
 KEEPALIVE = ("lease", "keepalive", "l", "--forever")
 RENEWED = ok(id="l", ttlSeconds=9.0, remainingSeconds=9.0)
-REFUSED = refusal(401, "unauthenticated", "the token has ended")
-FAULT = refusal(500, "internal-error", "a fault")
-ENDED = refusal(404, "lease-not-found", "there is no lease l")
+REFUSED = problem_response(401, "unauthenticated", "the token has ended")
+FAULT = problem_response(500, "internal-error", "a fault")
+ENDED = problem_response(404, "lease-not-found", "there is no lease l")
 
 
 class Waiting:
@@ -77,7 +77,7 @@ def test_a_rejected_token_ends_keepalive_when_the_lease_expires(
 def test_keepalive_retries_through_an_outage_longer_than_the_ttl(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
-    away = refusal(503, "no-leader")
+    away = problem_response(503, "no-leader")
     away.headers["retry-after"] = "30"  # Longer than a call's timeout, so each tries once.
     script_keepalives(cluster, RENEWED, *[away] * 20, RENEWED, ENDED)
     kvorum(*KEEPALIVE, code=3)
@@ -90,7 +90,7 @@ def test_a_failed_revocation_keeps_the_original_exit_code(
 ) -> None:
     def respond(request: httpx.Request) -> httpx.Response | None:
         if request.method == "DELETE":
-            return refusal(403, "permission-denied", "it is not yours")
+            return problem_response(403, "permission-denied", "it is not yours")
         return ENDED if waiting.pauses else RENEWED
 
     cluster.instead = respond
@@ -109,7 +109,7 @@ def test_a_lock_that_cannot_be_released_leaves_the_exit_code_as_it_is(
     response: tuple[int, str],
 ) -> None:
     def refuse(request: httpx.Request) -> httpx.Response | None:
-        return refusal(*response, "not now") if request.method == "DELETE" else None
+        return problem_response(*response, "not now") if request.method == "DELETE" else None
 
     cluster.instead = refuse
     for code in (0, 7):

@@ -39,7 +39,7 @@ def voters(*numbers: int, leader: int = 0) -> list[Member]:
     return [a_member(number, is_leader=number == leader) for number in numbers]
 
 
-def an_answer(*members: Member, is_joint: bool = False, is_leader: bool = True) -> Members:
+def members_response(*members: Member, is_joint: bool = False, is_leader: bool = True) -> Members:
     return Members(
         is_leader=is_leader,
         leader_id="kv-0",
@@ -51,4 +51,4 @@ def an_answer(*members: Member, is_joint: bool = False, is_leader: bool = True) 
 
 
 def a_view(replicas: int, *members: Member, is_joint: bool = False) -> View:
-    return View(ORDINALS, replicas, an_answer(*members, is_joint=is_joint))
+    return View(ORDINALS, replicas, members_response(*members, is_joint=is_joint))

@@ -24,7 +24,14 @@ from kvorum.client.model import Members
 from kvorum.client.request import Call, Response
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.unit.cli.health.test_cluster_view import documented
-from tests.unit.cli.rollout.clusters import ORDINALS, a_learner, an_answer, silent, to_come, voters
+from tests.unit.cli.rollout.clusters import (
+    ORDINALS,
+    a_learner,
+    members_response,
+    silent,
+    to_come,
+    voters,
+)
 
 # --- The reconciliation loop -----------------------------------------------------------------
 
@@ -147,14 +154,14 @@ def _before(view: View) -> Step:
     return next_before(view, may_move_lead=True, force=False)
 
 
-THREE = an_answer(*voters(0, 1, 2))
+THREE = members_response(*voters(0, 1, 2))
 
 
 def test_each_step_is_logged_with_its_time() -> None:
     run = Run(
-        an_answer(*voters(0, 1, 2, 3, 4, leader=4)),
-        an_answer(*voters(0, 1, 2, 3, 4)),
-        an_answer(*voters(0, 1, 2, 3)),
+        members_response(*voters(0, 1, 2, 3, 4, leader=4)),
+        members_response(*voters(0, 1, 2, 3, 4)),
+        members_response(*voters(0, 1, 2, 3)),
         THREE,
     ).before()
     assert run.cluster.asked == ["POST kv-0", "DELETE kv-4", "DELETE kv-3"]
@@ -171,7 +178,7 @@ def test_each_step_is_logged_with_its_time() -> None:
 
 
 def test_leaving_nodes_are_drained_before_removal() -> None:
-    states = [an_answer(*voters(*range(count))) for count in (5, 4, 3)]
+    states = [members_response(*voters(*range(count))) for count in (5, 4, 3)]
     run = Run(*states)
     run.cluster.undrainable = {ORDINALS.address(3)}  # an older release
     run.before()
@@ -181,7 +188,11 @@ def test_leaving_nodes_are_drained_before_removal() -> None:
 
 
 def test_unreachable_nodes_and_those_without_drain_support_are_not_awaited() -> None:
-    run = Run(an_answer(*voters(0, 1, 2, 3), silent(4)), an_answer(*voters(0, 1, 2, 3)), THREE)
+    run = Run(
+        members_response(*voters(0, 1, 2, 3), silent(4)),
+        members_response(*voters(0, 1, 2, 3)),
+        THREE,
+    )
     run.cluster.undrainable = {ORDINALS.address(3)}
     run.before()
     assert run.cluster.drained == []
@@ -190,7 +201,7 @@ def test_unreachable_nodes_and_those_without_drain_support_are_not_awaited() -> 
 
 def test_no_change_is_made_until_all_voters_have_been_healthy_for_a_while() -> None:
     """A leader briefly reports a member that has just died as active."""
-    run = Run(an_answer(*voters(0, 1), silent(2)), replicas=4)
+    run = Run(members_response(*voters(0, 1), silent(2)), replicas=4)
     run.cluster.at_first = [THREE] * 5
     failed = run.fails(run.before)
     assert run.cluster.asked == []
@@ -204,7 +215,7 @@ def test_no_change_is_made_until_all_voters_have_been_healthy_for_a_while() -> N
 
 def test_leadership_is_not_transferred_to_a_node_that_rejects_requests() -> None:
     """The transfer would fail, and each attempt blocks writes."""
-    run = Run(an_answer(*voters(0, 1, 2, leader=1)))
+    run = Run(members_response(*voters(0, 1, 2, leader=1)))
     run.cluster.told = {ORDINALS.address(0): "rejects requests: its state differs"}
     failed = run.fails(run.before)
     assert run.cluster.asked == []
@@ -213,7 +224,7 @@ def test_leadership_is_not_transferred_to_a_node_that_rejects_requests() -> None
 
 def test_only_lasting_waits_are_logged_periodically() -> None:
     run = Run(THREE)
-    run.cluster.at_first = [*[UNREACHED] * 2, *[an_answer(*voters(0, 1), silent(2))] * 25]
+    run.cluster.at_first = [*[UNREACHED] * 2, *[members_response(*voters(0, 1), silent(2))] * 25]
     run.before()
     waits = [line for line in run.told if line.startswith("waiting")]
     assert waits == ["waiting: a remaining voter is unhealthy: kv-2 is not responding"] * 2
@@ -222,7 +233,10 @@ def test_only_lasting_waits_are_logged_periodically() -> None:
 def test_each_problem_gets_its_own_timeout() -> None:
     """The leader repeatedly reports a member as unresponsive for a moment."""
     run = Run(THREE)
-    a_moment: list[Members | CommandFailed] = [an_answer(*voters(0, 1), silent(2)), *[THREE] * 30]
+    a_moment: list[Members | CommandFailed] = [
+        members_response(*voters(0, 1), silent(2)),
+        *[THREE] * 30,
+    ]
     run.cluster.at_first = a_moment * 4
     run.before()
     assert run.told[-1].startswith("the pods can now be changed")
@@ -246,7 +260,7 @@ def test_a_permanent_error_fails_at_once() -> None:
     assert run.clock_s == 100
 
 
-GROWN = an_answer(*voters(0, 1, 2), to_come(3))
+GROWN = members_response(*voters(0, 1, 2), to_come(3))
 
 
 @pytest.mark.parametrize("code", [Exit.UNAVAILABLE, Exit.UNKNOWN, Exit.FAILED])
@@ -276,7 +290,7 @@ def test_a_change_that_is_always_rejected_fails_with_its_reason() -> None:
 
 
 def test_after_times_out_and_names_the_missing_member() -> None:
-    run = Run(an_answer(*voters(0, 1, 2), silent(3, "learner")), replicas=4)
+    run = Run(members_response(*voters(0, 1, 2), silent(3, "learner")), replicas=4)
     failed = run.fails(run.after)
     assert run.clock_s == pytest.approx(160, abs=1)
     assert str(failed).startswith("not ready in time: kv-3 is not responding")
@@ -286,9 +300,9 @@ def test_after_times_out_and_names_the_missing_member() -> None:
 
 def test_after_lets_learners_vote_one_by_one() -> None:
     run = Run(
-        an_answer(*voters(0, 1, 2), a_learner(3), a_learner(4)),
-        an_answer(*voters(0, 1, 2, 3), a_learner(4)),
-        an_answer(*voters(0, 1, 2, 3, 4)),
+        members_response(*voters(0, 1, 2), a_learner(3), a_learner(4)),
+        members_response(*voters(0, 1, 2, 3), a_learner(4)),
+        members_response(*voters(0, 1, 2, 3, 4)),
         replicas=5,
     ).after()
     assert run.cluster.asked == ["POST kv-3", "POST kv-4"]
@@ -301,7 +315,7 @@ def test_after_lets_learners_vote_one_by_one() -> None:
 
 def test_unchanged_members_are_listed() -> None:
     elsewhere = replace(silent(9), id="vm:8001", address="vm:8001")
-    run = Run(an_answer(*voters(0, 1, 2, 3), elsewhere)).after()
+    run = Run(members_response(*voters(0, 1, 2, 3), elsewhere)).after()
     assert run.told[1:3] == [
         "vm:8001 does not match the address pattern and is left unchanged",
         ("kv-3 is still a member, beyond 3 replicas; run `kvorum rollout before` to remove it"),
@@ -309,7 +323,7 @@ def test_unchanged_members_are_listed() -> None:
 
 
 def test_as_json_each_step_is_an_object() -> None:
-    run = Run(an_answer(*voters(0, 1), a_learner(2)), THREE, as_json=True).after()
+    run = Run(members_response(*voters(0, 1), a_learner(2)), THREE, as_json=True).after()
     lines = [json.loads(line) for line in run.out.getvalue().splitlines()]
     assert [line["step"] for line in lines] == ["begin", "promote", "done"]
     assert lines[1] == {

@@ -9,7 +9,7 @@ import httpx
 
 from tests.unit.client.scripted import (
     ok,
-    refusal,
+    problem_response,
 )
 
 
@@ -39,11 +39,11 @@ class FakeCluster:
         if not lease:
             body, request_id = json.loads(request.content), request.headers["idempotency-key"]
             if self._grants.setdefault(body["id"], request_id) != request_id:
-                return refusal(409, "conflict", detail="this lease id is taken")
+                return problem_response(409, "conflict", detail="this lease id is taken")
             self.leases.setdefault(body["id"], 0)
             return ok(id=body["id"], ttlSeconds=body["ttlSeconds"], revision=1)
         if lease not in self.leases:
-            return refusal(404, "lease-not-found")
+            return problem_response(404, "lease-not-found")
         if action:
             self.leases[lease] += 1
             return ok(id=lease, ttlSeconds=0.6, remainingSeconds=0.6)
@@ -74,7 +74,7 @@ class FakeCluster:
         body = json.loads(request.content)
         if request.method == "PUT":
             if not queue or queue[0][0] != body["lease"]:
-                return refusal(409, "conflict", detail="it does not lead")
+                return problem_response(409, "conflict", detail="it does not lead")
             queue[0] = (body["lease"], queue[0][1], body["value"])
             return ok(lease=body["lease"], token=queue[0][1], position=0, value=body["value"])
         return self._acquire(queue, body, request.headers["idempotency-key"])
@@ -84,12 +84,12 @@ class FakeCluster:
     ) -> httpx.Response:
         lease = body["lease"]
         if request_id in self._releases:
-            return refusal(409, "conflict", detail="this request was carried out before")
+            return problem_response(409, "conflict", detail="this request was carried out before")
         if lease not in self.leases:
-            return refusal(404, "lease-not-found")
+            return problem_response(404, "lease-not-found")
         if lease not in [entry[0] for entry in queue]:
             if queue and not body["queue"]:
-                return refusal(409, "conflict", detail=f"lease {queue[0][0]} holds it")
+                return problem_response(409, "conflict", detail=f"lease {queue[0][0]} holds it")
             self.revision += 1
             queue.append((lease, self.revision, body["value"]))
         at = [entry[0] for entry in queue].index(lease)

@@ -22,7 +22,7 @@ from tests.unit.client.scripted import (
     listed,
     make_client,
     ok,
-    refusal,
+    problem_response,
     settled,
 )
 from tests.unit.client.steps.fake_cluster import FakeCluster, until
@@ -241,7 +241,11 @@ async def test_a_failed_cleanup_does_not_mask_the_exception_of_the_block(
     def respond(request: httpx.Request) -> httpx.Response:
         if request.method != "DELETE" or failure == "outage":
             return cluster(request)
-        return refusal(401, "unauthenticated") if failure == "token" else refusal(500, "internal")
+        return (
+            problem_response(401, "unauthenticated")
+            if failure == "token"
+            else problem_response(500, "internal")
+        )
 
     async with entered(make_client(kind, respond, timeout_s=0.2)) as client:
         await settled(client.leases.grant(30, lease_id="mine"))

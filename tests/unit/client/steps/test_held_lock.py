@@ -26,7 +26,7 @@ from tests.unit.client.scripted import (
     entered,
     is_set,
     make_client,
-    refusal,
+    problem_response,
     settled,
 )
 from tests.unit.client.steps.fake_cluster import FakeCluster, until
@@ -360,7 +360,7 @@ async def test_a_failed_withdrawal_is_retried(kind: str, cluster: FakeCluster) -
 
     def node(request: httpx.Request) -> httpx.Response:
         if is_failing.is_set() and request.url.path.startswith("/locks/"):
-            return refusal(500, "internal")
+            return problem_response(500, "internal")
         if request.method == "POST" and request.url.path == "/locks/l":
             is_failing.set()  # from the first claim on
         return cluster(request)
