@@ -16,15 +16,9 @@ from msgspec import Struct
 from kvorum.bulk.batching import Batch
 from kvorum.bulk.errors import BulkError
 from kvorum.bulk.ports import Progress
-from kvorum.bulk.readers import (
-    Entry,
-)
+from kvorum.bulk.readers import Entry
 from kvorum.client import Client
-from kvorum.client.errors import (
-    Full,
-    NotSignedIn,
-    Refused,
-)
+from kvorum.client.errors import Full, NotSignedIn, Refused
 from kvorum.client.txn import put
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import written

@@ -22,20 +22,11 @@ from kvorum.bulk.importer import (
     save_state,
 )
 from kvorum.bulk.ports import Reporter
-from kvorum.bulk.readers import (
-    Entry,
-    InvalidEntry,
-    Skipped,
-)
+from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
 from kvorum.bulk.replacing import Entries, Replacement, difference, overlaps
 from kvorum.bulk.source import Source
 from kvorum.client import Client
-from kvorum.client.errors import (
-    ClientError,
-    InvalidRequest,
-    PermissionDenied,
-    Refused,
-)
+from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, Refused
 from kvorum.client.txn import key
 from kvorum.storage.new_file import with_ending
 from kvorum.text import printable

@@ -9,19 +9,12 @@ from kvorum.cli.bulk_output import ConsoleReporter
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed, usage_error
-from kvorum.cli.output import (
-    counted,
-    json_block,
-)
+from kvorum.cli.output import counted, json_block
 from kvorum.cli.session import access_of, timeout_of
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.client import AsyncClient, errors
 from kvorum.client.http import tls_context
-from kvorum.etcd.remote import (
-    StoreFailed,
-    Unreachable,
-    WriteRejected,
-)
+from kvorum.etcd.remote import StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Migrator
 from kvorum.migration.session import Migration, MigrationOptions, key_text
 

@@ -11,13 +11,7 @@ from typing import Final
 
 from kvorum.bulk.ports import Reporter
 from kvorum.client import AsyncClient
-from kvorum.etcd.remote import (
-    EtcdStore,
-    FailoverClient,
-    Store,
-    StoreFailed,
-    Unreachable,
-)
+from kvorum.etcd.remote import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
 from kvorum.etcd.remote_auth import EtcdAuth
 from kvorum.migration.handover import Handover, revision_advice, users_left_in
 from kvorum.migration.kvorum_store import KvorumStore
