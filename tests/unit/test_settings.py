@@ -180,9 +180,7 @@ class TestForeignVariables:
             ),
         ],
     )
-    def test_what_is_not_understood_costs_a_warning(
-        self, name: str, value: str, warning: str
-    ) -> None:
+    def test_an_invalid_value_causes_a_warning(self, name: str, value: str, warning: str) -> None:
         settings = load(OTEL_EXPORTER_OTLP_ENDPOINT="http://c:4317", **{name: value})
         assert settings.otel_exporter_otlp_endpoint == "http://c:4317"
         [reported] = settings.warnings
@@ -213,7 +211,7 @@ class TestForeignVariables:
         [warning] = load(OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="http://c:4318/v1/traces").warnings
         assert warning.startswith("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT 'http://c:4318/v1/traces' ")
 
-    def test_the_nodes_own_file_is_held_to_its_word(self, write_env: WriteEnv) -> None:
+    def test_an_invalid_value_in_the_env_file_is_an_error(self, write_env: WriteEnv) -> None:
         output = file_complaint(write_env("OTEL_TRACES_SAMPLER=xray\n"))
         assert "'xray' is not one of" in output
 
@@ -221,11 +219,11 @@ class TestForeignVariables:
 class TestSingleNode:
     """The defaults of a node with missing or partial configuration."""
 
-    def test_nothing_at_all_is_a_node_alone_with_the_timing_of_the_examples(self) -> None:
+    def test_no_settings_give_a_single_node_with_default_timing(self) -> None:
         settings = load_settings(None, {}, name_in=lambda directory: f"in-{directory}")
         assert settings == load(SELF_ID="in-kvorum-data", OTHER_NODES="", DATA_DIR="kvorum-data")
 
-    def test_its_data_are_beside_the_file(self, write_env: WriteEnv) -> None:
+    def test_its_data_is_beside_the_file(self, write_env: WriteEnv) -> None:
         path = write_env("LOG_LEVEL=debug\n")
         asked: list[Path] = []
 
@@ -243,11 +241,13 @@ class TestSingleNode:
         ("written", "found"),
         [("audit.jsonl", "{}/audit.jsonl"), ("/var/a", "/var/a"), ("-", "-"), ("", "")],
     )
-    def test_so_is_its_audit_log(self, write_env: WriteEnv, written: str, found: str) -> None:
+    def test_the_audit_log_is_relative_to_the_env_file(
+        self, write_env: WriteEnv, written: str, found: str
+    ) -> None:
         path = write_env(f"AUDIT_LOG={written}\n")
         assert load_settings(path, CONTRACT).audit_log == found.format(path.parent)
 
-    def test_a_name_that_was_given_is_not_asked_for(self) -> None:
+    def test_an_explicit_name_is_not_looked_up(self) -> None:
         def name_in(directory: Path) -> str:
             raise AssertionError(f"asked for {directory}")
 
@@ -264,7 +264,7 @@ class TestSingleNode:
             ("SELF_ID SELF_ADDRESS BROADCAST_TIME_MS", ("OTHER_NODES",)),
         ],
     )
-    def test_half_a_cluster_is_not_taken_for_a_node_alone(
+    def test_partial_cluster_settings_are_rejected(
         self, given: str, missing: tuple[str, ...]
     ) -> None:
         environ = {name: CONTRACT[name] for name in given.split()}
@@ -275,19 +275,19 @@ class TestSingleNode:
         ]
         assert f"{len(missing)} problem" in str(caught.value)
 
-    def test_a_listening_address_speaks_of_a_cluster_too(self) -> None:
+    def test_a_listen_address_requires_cluster_settings(self) -> None:
         with pytest.raises(ConfigurationError, match="OTHER_NODES is missing, but LIST"):
             load_settings(None, {"LISTEN_ADDRESS": "0.0.0.0:8001"}, name_in=lambda _: "host")
 
     @pytest.mark.parametrize("others", ["", " "])
-    def test_no_others_may_be_said_in_so_many_words(self, others: str) -> None:
+    def test_other_nodes_may_be_explicitly_empty(self, others: str) -> None:
         environ = {"SELF_ADDRESS": "localhost:9001", "OTHER_NODES": others}
         settings = load_settings(None, environ, name_in=lambda _: "host")
         assert settings.members == ("localhost:9001",)
 
 
 class TestProblems:
-    def test_without_a_name_for_it_a_node_must_say_its_own(self) -> None:
+    def test_a_cluster_member_requires_self_id(self) -> None:
         with pytest.raises(ConfigurationError, match="SELF_ID is missing") as caught:
             load_settings(None, {"OTHER_NODES": "a:1", "SELF_ADDRESS": "b:1"})
         assert "1 problem in" in str(caught.value)
@@ -451,7 +451,7 @@ def test_every_variable_is_described_in_an_env_file(tmp_path: Path) -> None:
 
 
 class TestTls:
-    def test_it_is_required_as_soon_as_there_is_a_certificate(self) -> None:
+    def test_a_certificate_makes_tls_required_by_default(self) -> None:
         assert load().tls_mode == "off"
         assert load().peer_tls_mode == "off"
         with_files = load(TLS_CERT_FILE="a", TLS_KEY_FILE="b")
@@ -481,7 +481,9 @@ class TestTls:
             ({"TLS_MODE": "on"}, "TLS_MODE 'on' is not one of"),
         ],
     )
-    def test_what_belongs_together_is_asked_for(self, changes: dict[str, str], words: str) -> None:
+    def test_dependent_settings_are_required_together(
+        self, changes: dict[str, str], words: str
+    ) -> None:
         assert words in complaint(**changes)
 
     def test_files_are_looked_for_beside_the_env_file(self, write_env: WriteEnv) -> None:

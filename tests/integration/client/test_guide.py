@@ -79,7 +79,9 @@ def is_given(command: str) -> bool:
         "reference/python.md",
     ],
 )
-def test_the_page_is_true(page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_examples_of_the_guide_run(
+    page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     node = NodeProcess(tmp_path)
     namespace: dict[str, object] = {"__name__": "__main__"}

@@ -31,7 +31,7 @@ def url(node: NodeProcess, path: str) -> str:
     return f"http://{node.environ['REST_ADDRESS']}{path}"
 
 
-def told(source: EventSource) -> Iterator[ServerSentEvent]:
+def data_events(source: EventSource) -> Iterator[ServerSentEvent]:
     """Yield the events with data, because the client library also makes events of comments."""
     return (event for event in source.iter_sse() if event.data)
 
@@ -47,7 +47,7 @@ def test_a_standard_sse_client_follows_changes_and_resumes(node: NodeProcess) ->
         httpx.Client(timeout=10) as client,
         connect_sse(client, "GET", url(node, "/watch?prefix=")) as source,
     ):
-        events = told(source)
+        events = data_events(source)
         assert next(events).event == "opened"
         node.put("a", [1, 2])
         change = next(events)
@@ -60,7 +60,7 @@ def test_a_standard_sse_client_follows_changes_and_resumes(node: NodeProcess) ->
         httpx.Client(timeout=10) as client,
         connect_sse(client, "GET", url(node, "/watch?prefix="), headers=header) as source,
     ):
-        events = told(source)
+        events = data_events(source)
         assert next(events).event == "opened"
         assert [next(events).id for _ in range(2)] == ["2", "3"]
 
@@ -81,7 +81,7 @@ def test_a_stopping_node_cancels_all_streams(node: NodeProcess) -> None:
         connect_sse(client, "GET", url(node, "/watch?prefix=")) as watch,
         connect_sse(client, "GET", url(node, "/elections/e/observe")) as observe,
     ):
-        events, leaders = told(watch), told(observe)
+        events, leaders = data_events(watch), data_events(observe)
         assert [next(events).event, next(leaders).event] == ["opened", "leader"]
         assert node.stop() == 0
         end = next(events)

@@ -12,7 +12,7 @@ from tests.support.ports import free_port
 
 
 @contextmanager
-def refusing() -> Iterator[int]:
+def closed_port() -> Iterator[int]:
     """Yield a port on which nothing listens."""
     yield free_port()
 
@@ -24,7 +24,7 @@ def silent() -> Iterator[int]:
         yield listening.getsockname()[1]
 
 
-@pytest.mark.parametrize("collector", [refusing, silent])
+@pytest.mark.parametrize("collector", [closed_port, silent])
 def test_a_node_serves_and_stops_with_a_dead_collector(
     collector: Callable[[], AbstractContextManager[int]], tmp_path: Path
 ) -> None:

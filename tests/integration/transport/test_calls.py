@@ -49,7 +49,7 @@ def peer_of(node: Peer) -> str:
     return node.transport._links.by_member.copy().popitem()[0]
 
 
-def answer_like_a_core(node: Peer) -> None:
+def respond_like_a_core(node: Peer) -> None:
     """Make the node grant every vote and accept every append."""
 
     def respond(message: Message) -> None:
@@ -75,7 +75,7 @@ async def failure(call: Any) -> tuple[grpc.StatusCode, str]:
 
 
 async def test_request_for_vote(node: Peer, channel: aio.Channel) -> None:
-    answer_like_a_core(node)
+    respond_like_a_core(node)
     stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
     request = pb.RequestForVoteRequest(
         term=7, candidateId=peer_of(node), lastLogIndex=3, lastLogTerm=2, preVote=True
@@ -95,7 +95,7 @@ async def test_request_for_vote(node: Peer, channel: aio.Channel) -> None:
 
 
 async def test_append_entries(node: Peer, channel: aio.Channel) -> None:
-    answer_like_a_core(node)
+    respond_like_a_core(node)
     stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
     request = pb.AppendEntriesRequest(
         term=7,

@@ -109,7 +109,7 @@ def alone(program: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def test_its_commands_need_nothing_else() -> None:
+def test_client_commands_import_no_server_module() -> None:
     done = alone(COMMANDS, *ITS_COMMANDS)
     assert done.returncode == 0, done.stderr
 
