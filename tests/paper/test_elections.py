@@ -220,7 +220,7 @@ def test_a_split_vote_never_makes_a_candidate_wait_longer() -> None:
     assert ticks_until_it_asks_again(core) == ELECTION_TICKS_MAX - slow
 
 
-def test_a_candidate_without_a_rival_waits_a_whole_timeout() -> None:
+def test_an_uncontested_candidate_waits_a_whole_timeout() -> None:
     """§3.4, §9.6: another node's pre-vote does not split the vote."""
     core = contested_candidate(vote_request(3, term=1, pre=True), ticks=1)
     assert ticks_until_it_asks_again(core) == ELECTION_TICKS_MAX - 1

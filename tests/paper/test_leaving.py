@@ -87,7 +87,7 @@ def test_a_removed_follower_is_sent_the_commit_of_its_removal_once() -> None:
     assert {m.to for m in drain(leader).of(AppendEntries)} == {"2"}
 
 
-def test_a_removed_node_says_so_once_and_stops_campaigning() -> None:
+def test_a_removed_node_reports_it_once_and_stops_campaigning() -> None:
     """§4.2.3: after a restart it finds its removal in the log and reports it again."""
     final = Membership(ids(2, 3))
     log = (membership_entry(1, 1, Membership(ids(2, 3), outgoing=ids(1, 2, 3))),)

@@ -195,7 +195,7 @@ def test_a_read_needs_both_majorities() -> None:
     assert [state.index for state in out.read_states] == [1]
 
 
-def test_a_leader_needs_to_hear_both_majorities() -> None:
+def test_check_quorum_needs_both_majorities() -> None:
     """§6.2 with §4.3."""
     leader = leader_of(JOINT, 2, 4)
     for _ in range(2):

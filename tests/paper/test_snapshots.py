@@ -122,7 +122,7 @@ def test_entries_that_the_disk_lacks_are_not_compacted() -> None:
     assert (core.state.log.first_index, core.state.log.stable) == (4, 3)
 
 
-def test_what_a_snapshot_covers_is_skipped_in_an_append() -> None:
+def test_entries_covered_by_a_snapshot_are_skipped_in_an_append() -> None:
     """§5.1: those entries are committed, and therefore the same in every leader's log."""
     core = make_core(term=1, base=eid(1, 3), log=log_of(1, first=4))
     out = feed(core, append_entries(2, 1, 1, 1, 1, term=1, prev=eid(1, 1), commit=5))

@@ -53,7 +53,7 @@ def test_a_compacted_log_behaves_like_the_whole(terms: list[int], data: st.DataO
 
 
 @given(st.lists(st.binary(max_size=9), max_size=12), st.data())
-def test_what_stays_behind_a_snapshot_is_within_its_limits(
+def test_entries_kept_behind_a_snapshot_respect_the_limits(
     datas: list[bytes], data: st.DataObject
 ) -> None:
     log = RaftLog([entry(1, i, each) for i, each in enumerate(datas, 1)], Index(0))

@@ -132,7 +132,7 @@ async def test_messages_are_lost_and_repeated() -> None:
 
 
 @in_virtual_time
-async def test_what_is_under_way_dies_with_the_receiver() -> None:
+async def test_messages_in_flight_are_lost_with_their_receiver() -> None:
     network, a, b = new_network(NetworkOptions(delay_s=(1.0, 2.0)))
     network.carry(a, b, [message(1)], lambda: b.heard.append(1))
     network.leave("b")

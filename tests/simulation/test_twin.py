@@ -55,7 +55,7 @@ def test_the_end_of_a_large_lease_takes_several_batches() -> None:
     check_state(Oracle(log), machine, "n1")
 
 
-def test_a_full_store_has_room_again_below_nine_tenths() -> None:
+def test_a_full_store_accepts_writes_again_below_nine_tenths() -> None:
     store = PlainStore()
     store.begin(Stamp(1, quota_bytes=1000))
     most = 1000 - KEY_BYTES - 1

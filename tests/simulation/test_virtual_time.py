@@ -56,7 +56,7 @@ def test_waiting_for_nothing_is_an_error() -> None:
 
 
 @in_virtual_time
-async def test_what_a_process_does_while_it_is_paused_happens_afterwards_in_order() -> None:
+async def test_callbacks_of_a_paused_process_run_afterwards_in_order() -> None:
     gate = new_gate()
     times, task = ticking(gate)
     received: list[str] = []
@@ -99,7 +99,7 @@ async def test_a_killed_process_runs_no_cleanup() -> None:
 
 
 @in_virtual_time
-async def test_what_a_process_starts_belongs_to_it() -> None:
+async def test_tasks_belong_to_the_process_that_started_them() -> None:
     gate, seen = new_gate("n7"), list[str | None]()
 
     def look() -> None:

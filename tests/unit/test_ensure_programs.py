@@ -92,7 +92,7 @@ def test_without_a_package_the_helm_of_the_path_is_taken(
     assert (venv / "bin/helm").readlink() == found
 
 
-def test_what_is_missing_is_named_by_program_and_package(
+def test_missing_programs_are_named_with_their_package(
     path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in programs.PROGRAMS.keys() - {"promtool", "shellcheck"}:

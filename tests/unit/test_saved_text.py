@@ -11,7 +11,7 @@ TEXT = '{"é": "😀"}\r\n'
     "encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"]
 )
 @pytest.mark.parametrize("text", ["", "1", TEXT])
-def test_what_was_saved_is_read(text: str, encoding: str) -> None:
+def test_text_is_decoded_in_each_encoding(text: str, encoding: str) -> None:
     assert decoded(text.encode(encoding)) == text
 
 

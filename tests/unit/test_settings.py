@@ -202,7 +202,7 @@ class TestForeignVariables:
         assert settings.otel_exporter_otlp_endpoint == ""
         assert len(settings.warnings) == warnings
 
-    def test_the_endpoint_of_traces_goes_first(self) -> None:
+    def test_the_traces_endpoint_takes_precedence(self) -> None:
         settings = load(
             OTEL_EXPORTER_OTLP_ENDPOINT="http://all:4317",
             OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="https://otel.example",

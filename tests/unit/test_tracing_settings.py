@@ -22,7 +22,7 @@ def problem(file: Path) -> str:
     return str(caught.value)
 
 
-def test_it_is_off_by_default_and_costs_nothing() -> None:
+def test_tracing_is_off_by_default() -> None:
     registry = CollectorRegistry()
     assert open_tracing(load(), "1.0", SpanMetrics(registry)) is None
     labels = {"result": "exported"}
@@ -36,7 +36,7 @@ def test_it_is_off_by_default_and_costs_nothing() -> None:
         ("OTEL_ATTRIBUTE_COUNT_LIMIT", "many"),
     ],
 )
-def test_what_only_opentelemetry_reads_keeps_no_node_from_starting(
+def test_an_invalid_opentelemetry_variable_only_disables_tracing(
     name: str, value: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setenv(name, value)

@@ -114,7 +114,7 @@ def backup(manifests: list[Manifest]) -> Namespace:
     return understood(one(manifests, "CronJob")["spec"]["jobTemplate"]["spec"]["template"])
 
 
-def test_a_backup_goes_where_the_values_say(renders: dict[str, list[Manifest]]) -> None:
+def test_the_backup_destination_follows_the_values(renders: dict[str, list[Manifest]]) -> None:
     into_bucket = one(renders["full"], "CronJob")["spec"]["jobTemplate"]["spec"]["template"]
     container = into_bucket["spec"]["containers"][0]
 

@@ -92,7 +92,7 @@ def test_shellcheck_finds_nothing(script: str) -> None:
 
 
 @pytest.mark.parametrize("source", copied_from_context(INSTRUCTIONS))
-def test_what_is_copied_exists_and_is_not_ignored(source: str) -> None:
+def test_copied_files_exist_and_are_not_ignored(source: str) -> None:
     assert (ROOT / source).exists()
     assert not ignores(IGNORED, source)
     assert sent(source)

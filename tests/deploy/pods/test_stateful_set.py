@@ -114,7 +114,9 @@ def test_a_smaller_number_ends_the_highest_at_once(controller: Controller) -> No
     assert controller.set.is_settled()
 
 
-def test_an_update_goes_down_one_by_one_and_waits_for_readiness(controller: Controller) -> None:
+def test_an_update_replaces_pods_in_descending_order_as_they_become_ready(
+    controller: Controller,
+) -> None:
     controller.set.apply(manifest(3, "new"))
     controller.set.sync()
     assert controller.terminating() == [2]
@@ -182,7 +184,7 @@ def test_what_the_api_server_forbids_is_rejected(controller: Controller) -> None
 
 
 @pytest.mark.parametrize("event", ["whenScaled", "whenDeleted"])
-def test_claims_go_only_where_the_policy_says_so(
+def test_pvcs_are_deleted_only_as_the_retention_policy_says(
     event: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     spec: Manifest = {

@@ -47,7 +47,7 @@ def test_a_recovered_survivor_serves_all_its_data_alone(node: NodeProcess) -> No
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can write for others")
 @pytest.mark.deploy
-def test_what_root_writes_belongs_to_the_user_of_the_node(
+def test_files_written_by_root_belong_to_the_user_of_the_node(
     node: NodeProcess, tmp_path: Path
 ) -> None:
     node.start()

@@ -79,7 +79,7 @@ async def test_streams_end_retryably_at_expiry_and_resume_with_the_next_token() 
 
 
 @in_virtual_time
-async def test_a_watch_added_just_after_the_expiry_is_not_cancelled_for_good() -> None:
+async def test_a_watch_added_just_after_the_expiry_fails_as_unavailable() -> None:
     async with oidc_node() as (node, first):
         first.left_s = OIDC_CHECK_S / 10
         create = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"jobs/1"))
@@ -133,7 +133,7 @@ async def test_an_api_token_does_not_outlive_the_oidc_token_that_created_it() ->
 
 
 @in_virtual_time
-async def test_a_node_without_an_issuer_says_so() -> None:
+async def test_a_node_without_an_issuer_names_the_missing_setting() -> None:
     async with closed_node() as node:
         with pytest.raises(Unauthenticated, match="OIDC_ISSUER is not set"):
             await node.auth.service_for(BEARER)

@@ -141,7 +141,7 @@ async def test_a_request_that_is_repeated_elsewhere_keeps_its_place() -> None:
 
 
 @in_virtual_time
-async def test_a_client_that_leaves_a_node_that_is_cut_off_leaves_no_claim() -> None:
+async def test_a_waiter_cancelled_on_an_isolated_node_is_removed_later() -> None:
     async with cluster_of(3) as cluster:
         leader, asking = await cut_off(cluster)
         asking.cancel()
@@ -155,7 +155,7 @@ async def test_a_client_that_leaves_a_node_that_is_cut_off_leaves_no_claim() -> 
 
 
 @in_virtual_time
-async def test_a_later_claim_under_the_same_lease_stays() -> None:
+async def test_a_late_withdrawal_does_not_release_a_later_acquisition() -> None:
     async with cluster_of(3) as cluster:
         leader, asking = await cut_off(cluster)
         with pytest.raises(OutcomeUnknown):

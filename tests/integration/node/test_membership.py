@@ -99,7 +99,7 @@ async def test_every_member_is_replaced_while_a_client_writes() -> None:
 
 
 @in_virtual_time
-async def test_the_leader_removes_itself_and_says_so() -> None:
+async def test_a_leader_removes_itself_and_stops_campaigning() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         others = cluster.others(leader)

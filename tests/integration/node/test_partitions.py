@@ -162,7 +162,7 @@ async def test_a_forwarded_write_that_died_with_its_leader_is_soon_proposed_agai
 
 
 @in_virtual_time
-async def test_a_forwarded_write_that_was_lost_on_the_way_is_soon_proposed_again() -> None:
+async def test_a_lost_forwarded_write_is_soon_proposed_again() -> None:
     """A broken connection loses its messages even though the leader stays the same."""
     async with cluster_of(3, request_timeout_s=30.0) as cluster:
         leader = await cluster.leader()

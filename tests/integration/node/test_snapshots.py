@@ -76,7 +76,7 @@ async def test_a_quiet_node_takes_a_snapshot_early() -> None:
 
 
 @in_virtual_time
-async def test_what_was_deleted_leaves_the_disk_soon() -> None:
+async def test_deleted_data_soon_leaves_the_disk() -> None:
     """The node does not wait until the log is as large as the last snapshot."""
     async with cluster_of(1, snapshot_bytes=20_000, history_bytes_max=1) as cluster:
         leader = await cluster.leader()

@@ -18,7 +18,7 @@ from tests.support.virtual_time import in_virtual_time
 
 @pytest.mark.parametrize("through", ["leader", "target", "third"])
 @in_virtual_time
-async def test_leadership_goes_where_it_is_sent_and_no_write_fails(through: str) -> None:
+async def test_leadership_moves_to_the_target_and_no_write_fails(through: str) -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         [target, third] = cluster.others(leader)

@@ -46,7 +46,7 @@ async def received(node: Peer, count: int) -> None:
     await eventually(lambda: len(node.inbox) >= count)
 
 
-async def test_what_waits_leaves_in_one_frame(cluster: PeerGroup) -> None:
+async def test_queued_messages_are_sent_in_one_frame(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2)
     one.transport.send([ack(one.address, two.address, i) for i in range(1, 1001)])
     await eventually(lambda: len(two.inbox) == 1000)
@@ -258,7 +258,7 @@ async def test_a_single_node_needs_no_peers(cluster: PeerGroup) -> None:
     assert one.recorder.dials == {}
 
 
-def test_it_works_under_uvloop() -> None:
+def test_messages_are_exchanged_under_uvloop() -> None:
     async def exchange() -> None:
         cluster = PeerGroup()
         one, two = await cluster.start_linked(2)

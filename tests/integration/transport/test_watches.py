@@ -198,7 +198,7 @@ async def test_a_full_stream_counts(cluster: PeerGroup) -> None:
 
 
 class TestEnds:
-    async def test_a_node_that_stops_says_so(self, node: Peer, stub: Any) -> None:
+    async def test_a_stopping_node_cancels_the_watch(self, node: Peer, stub: Any) -> None:
         node.watches.put(b"a")
         call = await opened(stub, Request(prefix=b""))
         node.watches.hub.close()

@@ -40,7 +40,7 @@ def keep(fs: MemoryFileSystem, content: bytes) -> None:
     Directory(fs, PLACE, UNFINISHED).keep(stream, NAME, ignore_progress)
 
 
-def test_it_survives_a_crash_once_it_is_kept(fs: MemoryFileSystem, backup: bytes) -> None:
+def test_a_stored_backup_survives_a_crash(fs: MemoryFileSystem, backup: bytes) -> None:
     keep(fs, backup)
     assert fs.after_crash(lambda: False).read(PLACE / NAME) == backup
 
@@ -97,7 +97,7 @@ def test_a_read_back_mismatch_fails_the_backup(fs: MemoryFileSystem, backup: byt
     assert fs.names(PLACE) == []
 
 
-def test_damage_on_the_way_leaves_nothing(fs: MemoryFileSystem, backup: bytes) -> None:
+def test_a_damaged_download_leaves_no_file(fs: MemoryFileSystem, backup: bytes) -> None:
     with pytest.raises(SnapshotDamaged):
         keep(fs, flipped(backup, -30))
     assert fs.names(PLACE) == []
@@ -204,7 +204,7 @@ def test_bytes_beyond_the_announced_length_are_rejected(backup: bytes) -> None:
         passed(backup + b"!", announced=len(backup))
 
 
-def test_a_download_that_breaks_off_says_so(backup: bytes) -> None:
+def test_a_broken_download_raises_its_error(backup: bytes) -> None:
     def broken() -> Iterator[bytes]:
         yield backup
         raise ConnectionError("the connection was lost after the last byte")

@@ -56,7 +56,7 @@ def test_every_target_is_measured_by_a_step_of_the_full_plan() -> None:
     assert {(target.load, target.at) for target in TARGETS} <= measured
 
 
-def test_what_was_not_measured_has_no_verdict() -> None:
+def test_unmeasured_targets_have_no_verdict() -> None:
     assert set(verdicts().values()) == {None}
 
 

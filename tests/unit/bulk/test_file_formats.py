@@ -42,7 +42,7 @@ def read(text: str, form: str) -> list[Entry | InvalidEntry]:
         ("backup", "jsonl"),
     ],
 )
-def test_the_format_goes_by_the_name(name: str, form: str) -> None:
+def test_the_file_name_selects_the_format(name: str, form: str) -> None:
     assert format_of(name) == form
 
 
@@ -123,7 +123,7 @@ class TestLines:
         assert (wrong.line, entry) == (1, Entry(2, "b", b"2"))
 
     @pytest.mark.parametrize("form", ["json", "jsonl"])
-    def test_what_consul_exports(self, form: str) -> None:
+    def test_a_consul_export_is_read(self, form: str) -> None:
         values = {"port": "ODA4MA==", "empty": "", "name": "w6k=", "logo": "/wA="}
         dump = [{"key": key, "flags": 0, "value": value} for key, value in values.items()]
         port, empty, name, logo = entries(read(json.dumps(dump, indent="\t"), form))
@@ -133,7 +133,7 @@ class TestLines:
 
     @pytest.mark.parametrize("indent", [None, 2])
     @pytest.mark.parametrize("form", ["json", "jsonl"])
-    def test_what_etcdctl_prints(self, form: str, indent: int | None) -> None:
+    def test_etcdctl_output_is_read(self, form: str, indent: int | None) -> None:
         """The json format reads the output of `jq .kvs`."""
         pairs = {"YQ==": "aGVsbG8=", "w6k=": "eyJhIjogMX0=", "Yg==": "IDE=", "/w==": "MQ=="}
         notes: dict[str, object] = {"create_revision": 2, "mod_revision": 3, "version": 1}

@@ -37,7 +37,7 @@ def write(fs: MemoryFileSystem) -> None:
         assert fs.read(FILE) == OLD, "it is not replaced before the end"
 
 
-def test_it_survives_a_crash(fs: MemoryFileSystem) -> None:
+def test_a_written_file_survives_a_crash(fs: MemoryFileSystem) -> None:
     write(fs)
     assert fs.after_crash(lambda: False).read(FILE) == NEW
     assert fs.names(PLACE) == [FILE.name]

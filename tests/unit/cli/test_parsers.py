@@ -159,7 +159,7 @@ class TestCommandLineOfALock:
     @pytest.mark.parametrize(
         "line", ["lock a --ttl 5s -- cmd --ttl 9s -- x", "lock --ttl 5s a -- cmd --ttl 9s -- x"]
     )
-    def test_is_left_alone(self, line: str) -> None:
+    def test_is_passed_on_unparsed(self, line: str) -> None:
         found = parse(line.split(), {})
         assert (found.name, found.ttl) == ("a", 5.0)
         assert found.command_line == ["cmd", "--ttl", "9s", "--", "x"]

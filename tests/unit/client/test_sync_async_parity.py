@@ -44,6 +44,6 @@ def parameters(function: Any) -> list[tuple[str, Any, Any]]:
 
 
 @pytest.mark.parametrize("module", MODULES)
-def test_what_is_derived_is_up_to_date(module: str) -> None:
+def test_the_generated_sync_client_is_up_to_date(module: str) -> None:
     path = CLIENT / "sync" / f"{module}.py"
     assert path.read_text(encoding="utf-8") == derived(module), "run `make generate`"

@@ -107,7 +107,7 @@ def test_a_key_has_to_be_text(word: Callable[[Any], object]) -> None:
         word(b"\xff")
 
 
-def test_what_json_writes_as_text_can_be_a_key() -> None:
+def test_a_uuid_can_be_a_key() -> None:
     name: Any = UUID(int=7)
     assert msgspec.json.encode(delete(name).fields) == msgspec.json.encode({"key": str(name)})
 

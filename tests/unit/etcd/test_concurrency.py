@@ -73,7 +73,7 @@ async def turns() -> None:
         await asyncio.sleep(0)
 
 
-async def test_a_lock_goes_from_one_to_the_next(clients: Clients) -> None:
+async def test_a_lock_passes_to_waiters_in_order(clients: Clients) -> None:
     first = await clients.lock(1)
     second, third = clients.lock(2), clients.lock(3)
     await turns()

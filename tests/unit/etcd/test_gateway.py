@@ -192,7 +192,7 @@ async def test_a_stream_lasts_until_the_client_leaves() -> None:
     assert node.hub.watchers == 0
 
 
-async def test_a_stream_that_fails_later_says_so_on_its_last_line() -> None:
+async def test_a_stream_that_fails_later_ends_with_an_error_line() -> None:
     async def keep_alive(call: StreamCall) -> None:
         await call.send(pb.LeaseKeepAliveResponse(ID=1).SerializeToString())
         raise Refused

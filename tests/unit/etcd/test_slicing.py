@@ -57,7 +57,7 @@ async def test_a_delegated_call_is_not_completed() -> None:
     assert not call.result.done()
 
 
-async def test_whatever_goes_wrong_ends_the_call_and_not_the_node() -> None:
+async def test_any_error_fails_the_call_and_not_the_node() -> None:
     def refuse_later(_: int) -> Steps:
         yield None
         raise EtcdError.TOO_LARGE.error()

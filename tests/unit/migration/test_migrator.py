@@ -121,7 +121,7 @@ async def test_an_interrupted_copy_is_completed_by_the_next() -> None:
 
 
 @in_virtual_time
-async def test_what_is_there_already_is_not_put_again() -> None:
+async def test_unchanged_keys_are_not_written_again() -> None:
     move = Move()
     await move.old.put(a="1", b="1")
     await move.copy()

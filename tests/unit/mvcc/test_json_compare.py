@@ -86,7 +86,7 @@ def test_unequal(a: str, b: str) -> None:
 
 
 @pytest.mark.parametrize("text", NOT_JSON)
-def test_what_is_not_json_equals_only_itself(text: str) -> None:
+def test_invalid_json_equals_only_itself(text: str) -> None:
     assert json_equal(text.encode(), text.encode())
     assert not json_equal(text.encode(), f"{text} ".encode())
     assert not json_equal(text.encode(), b"1")

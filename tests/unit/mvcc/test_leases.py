@@ -122,7 +122,7 @@ def test_renewing_counts_from_the_batchs_time_and_leaves_no_outcome(
     assert (machine.outcome("k"), machine.outcome_count) == (None, 1)
 
 
-def test_renewing_is_not_refused_although_outcomes_are_forgotten(machine: StateMachine) -> None:
+def test_a_renewal_is_accepted_although_outcomes_were_evicted(machine: StateMachine) -> None:
     """A lease must not expire because other clients write heavily."""
     forget_all = Stamp(1, 0, 60)
     before: list[Command] = [LeaseGrant("g", "l", 1_000), Put("p", b"k", b"1")]

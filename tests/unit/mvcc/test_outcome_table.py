@@ -76,7 +76,7 @@ def test_lower_limits_take_effect_with_the_batch_that_brings_them() -> None:
     assert kept(table, *"abcdef") == ["e", "f"]
 
 
-def test_eviction_goes_over_segments() -> None:
+def test_eviction_crosses_segments() -> None:
     table, ids = OutcomeTable(), [f"r{number}" for number in range(3 * SEGMENT_OUTCOMES + 5)]
     batch(table, Stamp(1, 10_000, 60), *ids)
     batch(table, Stamp(2, SEGMENT_OUTCOMES + 7, 60))

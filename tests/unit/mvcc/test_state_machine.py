@@ -121,7 +121,7 @@ def test_duplicates_within_a_batch(machine: StateMachine, apply: Apply) -> None:
     assert machine.outcome("a") is None
 
 
-def test_forgotten_request_id_is_applied_again(machine: StateMachine, apply: Apply) -> None:
+def test_an_evicted_request_id_is_applied_again(machine: StateMachine, apply: Apply) -> None:
     """This is the cost of a bounded table. The bound is documented for clients."""
     apply(Put("a", b"k", b"1"))
     apply(stamp=Stamp(65_001, 100, 60))

@@ -124,7 +124,7 @@ def test_loading_gives_what_writing_gave() -> None:
     assert (len(loaded), loaded.size_bytes, loaded._sum) == (2, 2 * KEY_BYTES + 4, written._sum)
 
 
-def test_what_is_loaded_counts_as_what_was_put() -> None:
+def test_loaded_keys_have_the_size_and_digest_of_written_ones() -> None:
     written, loaded = Store(), Store()
     written.put(b"a", b"1")
     written.put(b"b", b"22", implicit_lease_id(2), "text/plain")
@@ -471,7 +471,7 @@ def test_a_recent_range_does_not_visit_keys_that_were_deleted_earlier(
     assert ([key for key, _ in page.items], page.more) == (expected, False)
 
 
-def test_deleted_keys_are_forgotten_with_their_events() -> None:
+def test_tombstones_are_dropped_with_their_events() -> None:
     store = Store()
     for number in range(100):
         store.put(b"%d" % number, b"1")
@@ -505,7 +505,7 @@ def test_deleting_everything_gives_all_memory_back() -> None:
     assert after - before < 300_000
 
 
-def test_a_key_that_comes_and_goes_within_one_revision() -> None:
+def test_a_key_is_deleted_and_recreated_within_one_revision() -> None:
     store = Store()
     store.put(b"k", b"1")
     revision = store.next_revision()

@@ -890,7 +890,7 @@ def test_ticks_missed_in_a_short_pause_are_made_up() -> None:
     assert ticker.take_due() == 7
 
 
-def test_a_long_pause_is_worth_no_more_than_the_cap_and_is_then_forgotten() -> None:
+def test_missed_ticks_are_capped() -> None:
     clock = FakeClock()
     ticker = Ticker(clock, TICK_S, 10)
     clock.advance(TICK_S * 1000)

@@ -230,7 +230,7 @@ def test_lowering_one_reason_keeps_a_fence_raised_for_another() -> None:
     assert fence.reason == "removed"
 
 
-def test_another_replica_that_differs_raises_the_alarm_here_and_no_more() -> None:
+def test_a_diverged_peer_is_counted_but_does_not_fence_this_node() -> None:
     bench = CheckBench()
     index = bench.apply(1000)
     bench.hear(OTHER, index, bench.machine.state_hash)

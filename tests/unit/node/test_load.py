@@ -95,7 +95,7 @@ def test_a_busy_node_estimates_from_a_bounded_sample() -> None:
     assert bench.recorded < 2 * 9 * SAMPLES_PER_S
 
 
-def test_old_load_is_forgotten_and_counting_becomes_exact_again() -> None:
+def test_old_load_expires_and_counting_becomes_exact_again() -> None:
     bench = LoadBench()
     for _ in range(20_000):
         bench.serve("ann", b"a/1")

@@ -344,7 +344,7 @@ def test_rejected_appends_are_routine(
     assert not raft_records(caplog)
 
 
-def test_a_node_that_is_cut_off_says_so_once(
+def test_an_isolated_node_logs_its_pre_vote_once(
     observer: NodeObserver, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO, "kvorum.raft")

@@ -389,7 +389,7 @@ class CheckedOnAFullDisk(CheckedDuringATick):
         return done(None)
 
 
-async def test_a_snapshot_that_could_not_be_checked_for_lack_of_room_is_sent_later() -> None:
+async def test_a_snapshot_whose_check_hit_a_full_disk_is_sent_later() -> None:
     store, peers = CheckedOnAFullDisk(), RecordingPeers()
     sender = sender_of(store, peers)
     chunk = ChunkWanted(OTHER, Term(1), SNAPSHOT, 0)

@@ -263,7 +263,7 @@ def test_old_open_spans_time_out() -> None:
     assert bench.replication.is_idle
 
 
-async def test_writes_are_bounded_and_forgotten() -> None:
+async def test_traced_writes_are_bounded_and_released() -> None:
     spans = RecordedSpans()
     writes = WriteTraces(spans)
     futures: list[Future[None]] = []

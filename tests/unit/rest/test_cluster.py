@@ -258,7 +258,9 @@ class TestUnconfirmed:
         assert "Idempotency-Key" not in reply.json["error"]
 
 
-async def test_a_node_that_was_removed_says_so(app: ASGIApp, service: FakeService) -> None:
+async def test_a_removed_node_returns_503_with_the_reason(
+    app: ASGIApp, service: FakeService
+) -> None:
     service.raised = Rejected("this node stopped serving: it was removed from the cluster")
     reply = await call(app, "GET", b"/cluster/members")
     assert reply.status == 503

@@ -80,7 +80,7 @@ def test_lines_and_columns_count_characters() -> None:
 
 
 @pytest.mark.parametrize("body", [b"", b"{", b'{"value"', b'{"value":"abc', b'{"value":[1'])
-def test_a_body_that_ends_too_early_says_so(body: bytes) -> None:
+def test_a_truncated_body_is_reported_at_its_end(body: bytes) -> None:
     with pytest.raises(MalformedJson, match="end of input") as caught:
         parse_put(body, LIMIT)
     assert caught.value.position.byte == len(body)

@@ -483,7 +483,7 @@ def test_a_list_cannot_be_required() -> None:
         preconditions(b"k", b'"1", "2"', b"")
 
 
-async def test_patch_needs_the_key_and_says_so(app: ASGIApp) -> None:
+async def test_patch_rejects_if_none_match(app: ASGIApp) -> None:
     reply = await write(app, "PATCH", if_none_match(b"*"))
     assert reply.status == 400
     assert "If-Match" in reply.json["detail"]

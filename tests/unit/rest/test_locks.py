@@ -41,7 +41,7 @@ def waiting(app: ASGIApp, target: bytes, body: bytes) -> StreamClient:
 
 
 @KINDS
-async def test_the_first_claim_holds_and_the_next_one_waits(app: ASGIApp, kind: bytes) -> None:
+async def test_the_first_request_holds_and_the_next_one_waits(app: ASGIApp, kind: bytes) -> None:
     first = (await post(app, b"/%b/n" % kind, b'{"lease":"a","value":{"x":1}}')).json
     assert first == {
         "isLeader": True,
@@ -175,7 +175,7 @@ async def test_a_lease_is_made_on_request(app: ASGIApp, service: FakeService) ->
     assert (await call(app, "GET", b"/locks/n")).json["holder"] is None
 
 
-async def test_a_claim_can_insist_on_holding_at_once(app: ASGIApp, service: FakeService) -> None:
+async def test_queue_false_fails_instead_of_waiting(app: ASGIApp, service: FakeService) -> None:
     body = b'{"lease":"%b","queue":false}'
     assert (await post(app, b"/locks/n", body % b"a")).json["held"] is True
     assert (await post(app, b"/locks/n", body % b"a")).json["held"] is True
@@ -188,7 +188,7 @@ async def test_a_claim_can_insist_on_holding_at_once(app: ASGIApp, service: Fake
     assert (await call(app, "GET", b"/locks/n")).json["queue"] == []
 
 
-async def test_a_claim_that_waits_already_does_not_hold_at_once(app: ASGIApp) -> None:
+async def test_queue_false_fails_for_an_existing_waiter(app: ASGIApp) -> None:
     for one in (b"a", b"b"):
         await post(app, b"/locks/n", b'{"lease":"%b"}' % one)
     reply = await post(app, b"/locks/n", b'{"lease":"b","queue":false}')
@@ -196,7 +196,7 @@ async def test_a_claim_that_waits_already_does_not_hold_at_once(app: ASGIApp) ->
     assert len((await call(app, "GET", b"/locks/n")).json["queue"]) == 1
 
 
-async def test_a_lease_that_does_not_exist_claims_nothing(app: ASGIApp) -> None:
+async def test_a_missing_lease_gets_404(app: ASGIApp) -> None:
     reply = await post(app, b"/locks/n", b'{"lease":"ghost"}')
     assert (reply.status, reply.json["type"]) == (404, "urn:kvorum:problem:lease-not-found")
 

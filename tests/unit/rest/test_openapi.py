@@ -362,7 +362,7 @@ async def test_it_is_rejected(app: ASGIApp, path: str, method: str, body: str, p
         b'{ "value" : 1                                   }',
     ],
 )
-async def test_what_a_value_holds_is_not_looked_at(app: ASGIApp, body: bytes) -> None:
+async def test_the_members_of_a_value_are_not_validated(app: ASGIApp, body: bytes) -> None:
     assert (await call(app, "PUT", b"/key/a", headers=[JSON], body=body)).status == 200
 
 

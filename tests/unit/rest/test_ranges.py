@@ -637,7 +637,7 @@ async def test_offset_selects_the_start_of_a_page(app: ASGIApp) -> None:
         assert (beyond["items"], beyond["more"], beyond["count"]) == ([], False, 9)
 
 
-async def test_an_offset_goes_with_no_cursor(app: ASGIApp) -> None:
+async def test_an_offset_cannot_be_combined_with_a_cursor(app: ASGIApp) -> None:
     await fill(app, "a", "b")
     cursor = (await keys(app, b"?limit=1")).json["cursor"].encode()
     assert (await keys(app, b"?offset=1&cursor=" + cursor)).status == 400

@@ -170,7 +170,7 @@ async def test_the_log_shows_memberships(app: ASGIApp, service: FakeService) -> 
     }
 
 
-async def test_the_log_shows_who_introduced_itself(app: ASGIApp, service: FakeService) -> None:
+async def test_the_log_shows_introductions(app: ASGIApp, service: FakeService) -> None:
     service.append(Introduce("i", "localhost:8002", uid="4f00", name="Node-2"))
     *_, item = (await call(app, "GET", b"/cluster/log")).json["entries"]
     assert item["command"] == {

@@ -207,7 +207,7 @@ async def test_a_batch_writes_all_at_one_revision(app: ASGIApp) -> None:
     }
 
 
-async def test_what_changes_nothing_makes_no_revision(app: ASGIApp) -> None:
+async def test_a_transaction_without_changes_makes_no_revision(app: ASGIApp) -> None:
     await fill(app, a=1)
     reply = await post(app, b"/batch", {"operations": [{"delete": {"key": "none"}}]})
     assert (reply.json["revision"], reply.json["changed"]) == (1, 0)
@@ -421,7 +421,7 @@ async def test_an_invalid_batch_field_is_named(app: ASGIApp, body: Any, named: s
         (b" " * 1_100_000, "the body is larger than"),
     ],
 )
-async def test_what_is_too_large_is_named_by_its_place(app: ASGIApp, body: Any, named: str) -> None:
+async def test_an_oversized_field_is_named_by_its_path(app: ASGIApp, body: Any, named: str) -> None:
     reply = await run_txn(app, body)
     assert reply.status == 413
     assert named in reply.json["detail"]

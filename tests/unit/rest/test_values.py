@@ -250,7 +250,7 @@ async def test_the_future_is_not_readable(app: ASGIApp) -> None:
     assert (reply.status, reply.json["type"]) == (400, "urn:kvorum:problem:future-revision")
 
 
-async def test_a_stale_read_of_the_past_says_so(app: ASGIApp) -> None:
+async def test_a_stale_historical_read_reports_the_applied_index(app: ASGIApp) -> None:
     await put(app, b'{"value":1}')
     reply = await call(app, "GET", b"/key/k?revision=1&consistency=stale")
     assert reply.json["appliedIndex"] == 2

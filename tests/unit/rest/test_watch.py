@@ -116,7 +116,7 @@ async def test_events_include_previous_values_on_request(
     ]
 
 
-async def test_what_one_revision_did_comes_in_one_event(app: ASGIApp, service: FakeService) -> None:
+async def test_one_revision_is_one_event(app: ASGIApp, service: FakeService) -> None:
     put(service, "x/gone")
     async with streaming(app, b"/watch?prefix=x/") as client:
         await client.event()
@@ -368,7 +368,7 @@ async def test_other_methods_are_rejected(app: ASGIApp) -> None:
     assert b"GET" in reply.headers[b"allow"]
 
 
-async def test_no_more_watches_than_allowed() -> None:
+async def test_the_number_of_watches_is_limited() -> None:
     service = FakeService(watchers_max=1)
     app = app_of(service)
     async with streaming(app, b"/watch?key=k"):

@@ -105,7 +105,7 @@ def test_short_reads_are_continued(
 
 
 @pytest.mark.parametrize("readers", [2, 12])
-def test_many_who_read_one_file_read_little_more_than_they_get(
+def test_concurrent_readers_of_one_file_cause_little_extra_io(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, readers: int
 ) -> None:
     """This happens when several followers receive one snapshot, each at its own pace."""

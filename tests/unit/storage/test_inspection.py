@@ -73,7 +73,7 @@ def test_an_intact_log_is_listed_as_recovery_reads_it() -> None:
     assert [entry.index for entry in recovered.entries] == indexes(fs)
 
 
-def test_records_lie_where_they_are_said_to_be() -> None:
+def test_reported_record_offsets_are_correct() -> None:
     fs = a_log()
     for one in read_log(fs, WAL_PATH):
         if isinstance(one, FoundRecord):

@@ -16,7 +16,7 @@ from kvorum.storage.memory_snapshot import (
 from tests.unit.storage.snaps import MEMBERSHIP, at, fails_with, new_fs, opened, written
 
 
-async def test_it_has_the_bytes_of_a_file_and_needs_no_disk() -> None:
+async def test_a_memory_snapshot_has_the_same_bytes_as_a_file() -> None:
     store = opened(fs := new_fs())
     on_disk = await written(store.create(at(5), MEMBERSHIP, keep=False))
     expected = await store.read(on_disk, 0, on_disk.size_bytes)

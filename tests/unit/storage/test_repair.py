@@ -59,7 +59,7 @@ def test_a_clock_that_stepped_back_does_not_allow_a_second_repair():
     assert "less than a day ago" in obstacle(Repairs(1, NOW_S + 7 * REPAIR_INTERVAL_S))
 
 
-def test_a_repair_needs_room_for_a_second_copy():
+def test_a_repair_needs_space_for_a_second_copy():
     assert not obstacle(space=Space(used_bytes=1 << 20, free_bytes=1 << 20))
     assert "needs 2.0 MiB" in obstacle(space=Space(used_bytes=2 << 20, free_bytes=1 << 20))
 

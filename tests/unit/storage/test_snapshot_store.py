@@ -119,7 +119,7 @@ async def test_a_snapshot_may_have_no_blocks() -> None:
     assert await blocks_of(store, await taken(store, at(1), [])) == []
 
 
-async def test_a_block_has_room_for_the_largest_role(tmp_path: Path, worker: Worker) -> None:
+async def test_a_block_can_hold_the_largest_role(tmp_path: Path, worker: Worker) -> None:
     """The last change that the users' limit allows may be as large as any command."""
     store = open_snapshots(OsFileSystem(), tmp_path / "snapshots", worker, CLUSTER)
     role = bytes(BYTES_MAX + COMMAND_BYTES_MAX)
@@ -152,7 +152,7 @@ async def test_an_overtaken_snapshot_does_not_become_the_newest() -> None:
     assert list(store.kept) == [older, newer]
 
 
-async def test_it_is_synced_before_it_has_its_name() -> None:
+async def test_a_snapshot_is_synced_before_it_is_renamed() -> None:
     store = opened(fs := new_fs())
     operations: list[tuple[str, str]] = []
     fs.fault = lambda operation, path: operations.append((operation, path.name))
@@ -162,7 +162,7 @@ async def test_it_is_synced_before_it_has_its_name() -> None:
     assert operations[-3:] == [("sync", tmp), ("rename", tmp), ("sync_directory", "snapshots")]
 
 
-async def test_large_ones_are_synced_on_the_way() -> None:
+async def test_large_snapshots_are_synced_while_they_are_written() -> None:
     store = opened(fs := new_fs())
     operations: list[str] = []
     fs.fault = lambda operation, path: operations.append(operation)
@@ -559,7 +559,7 @@ async def test_damaged_bytes_are_rejected_and_deleted(offset: int) -> None:
     assert store.newest == snapshot
 
 
-async def test_what_is_not_all_here_is_not_complete() -> None:
+async def test_a_partial_snapshot_cannot_be_completed() -> None:
     snapshot, content = THEIRS
     store = opened(new_fs())
     with pytest.raises(SnapshotDamaged, match="nothing was received"):

@@ -43,7 +43,7 @@ async def test_an_unreadable_mark_counts_as_set() -> None:
     assert mark(fs).wrong_at == 0
 
 
-async def test_what_a_failed_write_leaves_is_removed() -> None:
+async def test_the_temporary_file_of_a_failed_write_is_removed() -> None:
     fs = await with_entries(until=3)
 
     def full(operation: str, path: Path) -> None:

@@ -49,7 +49,7 @@ def opened(fs: MemoryFileSystem, worker: Worker) -> Wal:
     return open_log(fs, WAL, worker, segment_bytes=SEGMENT_BYTES)[0]
 
 
-async def test_what_was_awaited_is_there_after_reopening(worker: Worker, wal_path: Path) -> None:
+async def test_acknowledged_entries_survive_reopening(worker: Worker, wal_path: Path) -> None:
     fs = OsFileSystem()
     wal, recovered = open_log(fs, wal_path, worker, segment_bytes=4096)
     assert recovered.entries == []
@@ -215,7 +215,9 @@ async def test_a_failure_fails_what_was_queued_behind_it(worker: Worker) -> None
 
 
 @pytest.mark.parametrize("operation", ["create", "allocate", "rename", "sync_directory"])
-async def test_no_room_for_a_new_segment(worker: Worker, operation: str) -> None:
+async def test_a_full_disk_at_a_new_segment_keeps_earlier_entries(
+    worker: Worker, operation: str
+) -> None:
     fs = new_log()
     wal = opened(fs, worker)
     kept = entry(1, data=b"x" * 1000)

@@ -24,7 +24,7 @@ async def test_jobs_run_in_order_beside_the_loop() -> None:
     await worker.close()
 
 
-async def test_what_a_job_raises_is_what_its_future_raises() -> None:
+async def test_an_exception_of_a_job_is_set_on_its_future() -> None:
     worker = ThreadWorker("t")
 
     def fail() -> None:

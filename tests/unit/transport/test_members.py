@@ -367,7 +367,7 @@ def test_a_callers_hello_never_gets_a_member_replaced() -> None:
         ("a log with entries", Party(TWO, uid="uid-9"), False),
     ],
 )
-def test_what_counts_as_a_lost_disk(what: str, two: Party, is_lost: bool) -> None:
+def test_lost_disks_are_classified(what: str, two: Party, is_lost: bool) -> None:
     one = member_one()
     dial(one, two)
     assert bool(one.own_node.lost) == is_lost, what
@@ -527,7 +527,7 @@ def test_a_removed_node_is_notified() -> None:
 READDED = (ONE, THREE, TWO_1E)
 
 
-def test_a_removed_node_hears_that_its_place_is_taken() -> None:
+def test_a_removed_node_learns_that_it_was_replaced() -> None:
     """Adding its address again would fail."""
     two = Party(TWO, commit=0x0F)
     check = member_one(members=READDED, index=0x1E, uids=KNOWN | {TWO_1E: "uid-other"})

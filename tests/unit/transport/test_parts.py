@@ -156,7 +156,7 @@ async def test_calls_complete_oldest_first_and_once() -> None:
     assert (first.result().term, second.result().term) == (3, 4)
 
 
-async def test_waiting_calls_are_bounded_and_forgotten() -> None:
+async def test_waiting_calls_are_bounded_and_released() -> None:
     calls = UnaryCalls(calls_max=1)
     request = vote_request()
     response = calls.expect(request)

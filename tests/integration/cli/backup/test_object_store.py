@@ -33,7 +33,7 @@ def test_a_backup_is_uploaded_and_loads(kvorum: CommandLine, bucket: TestBucket)
 
 
 @pytest.mark.usefixtures("small_parts")
-def test_a_large_one_goes_up_in_parts(large: CommandLine, bucket: TestBucket) -> None:
+def test_a_large_backup_uses_a_multipart_upload(large: CommandLine, bucket: TestBucket) -> None:
     result = large("backup", bucket.url, "-o", "json").json
     (name,) = bucket.names()
     assert result["sizeBytes"] == len(bucket.content(name)) > 2 * (5 << 20)

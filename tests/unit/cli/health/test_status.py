@@ -164,7 +164,7 @@ class TestAlarms:
         assert kinds(ClusterSample((node(1, members()), small))) == [Kind.NEARLY_FULL]
         assert kinds(three(store={"sizeBytes": 900_000, "quotaBytes": 0})) == []
 
-    def test_a_node_that_serves_no_more(self) -> None:
+    def test_a_node_that_stopped_serving(self) -> None:
         sample = three(process=Process(is_serving=False, mismatches=2))
         assert states(sample)["Node-1"] is Health.NOT_SERVING
         assert kinds(sample) == [Kind.MISMATCH, Kind.NO_MARGIN, Kind.NOT_SERVING]

@@ -112,7 +112,7 @@ def test_a_state_mismatch_is_shown_before_the_confirmation_prompt(fs: MemoryFile
     assert warning in Recovery(fs, confirmed=True).err
 
 
-def test_a_running_node_is_left_alone(fs: MemoryFileSystem) -> None:
+def test_the_directory_of_a_running_node_is_rejected(fs: MemoryFileSystem) -> None:
     with_node = open_directory(fs)
     run = Recovery(fs, confirmed=True)
     with_node.close()

@@ -184,7 +184,7 @@ def test_snapshots_are_listed_and_verified() -> None:
     assert "a node would start from the snapshot at entry 10 and 30 entries after it" in run.out
 
 
-def test_entries_that_replace_others_say_so() -> None:
+def test_overwritten_entries_are_marked() -> None:
     async def make() -> MemoryFileSystem:
         fs = await with_entries(until=5)
         storage = await opened(fs)
@@ -233,7 +233,7 @@ class TestCommands:
         }
         assert command_line(put).startswith('put k\\xff value={"base64":"AP8="} lease=L')
 
-    def test_a_long_value_is_cut_for_people(self) -> None:
+    def test_a_long_value_is_truncated_in_text_output(self) -> None:
         line = command_line(Put("r", b"k", b'"' + b"x" * 1000 + b'"'))
         assert len(line) < 100
         assert "…" in line
@@ -263,7 +263,7 @@ class TestCommands:
             "introduce a:1 uid=u name=Node-1  (r)"
         )
 
-    def test_what_another_release_wrote(self) -> None:
+    def test_unreadable_entries_are_marked(self) -> None:
         entry = Entry(Term(1), Index(1), EntryKind.COMMANDS, b"\xffwhatever")
         assert "unreadable" in entry_fields(entry)
         (line,) = entry_lines(entry)

@@ -101,7 +101,7 @@ async def test_an_unbounded_wait_logs_an_outage(
     assert caplog.messages[0].endswith("Retrying")
 
 
-async def test_a_waiter_who_is_cancelled_leaves_nothing_behind(cluster: FakeCluster) -> None:
+async def test_a_cancelled_waiter_leaves_no_lease_or_queue_entry(cluster: FakeCluster) -> None:
     async with make_client("async", cluster) as client, client.lock("l") as held:
         waiting = asyncio.create_task(client.lock("l").acquire())
         await until(lambda: len(cluster.queues["locks/l"]) == 2)

@@ -138,7 +138,7 @@ def withdrawn(wanted: ClaimPlan) -> list[str]:
     return [call.operation for call in calls_of(wanted.withdrawal())]
 
 
-def test_a_free_lock_takes_a_lease_and_a_claim() -> None:
+def test_a_free_lock_takes_one_grant_and_one_acquire() -> None:
     cluster = ScriptedCluster(HELD)
     wanted = plan(cluster)
     assert cluster.run(wanted, None) == HELD
@@ -220,7 +220,7 @@ def test_a_waiter_released_by_another_client_is_not_requeued() -> None:
         cluster.run(plan(cluster), None)
 
 
-def test_a_claim_that_went_with_its_lease_is_made_under_another() -> None:
+def test_a_waiter_lost_with_its_lease_retries_under_a_new_one() -> None:
     """No local time has passed, because a VM was suspended or the lease was revoked."""
     cluster = ScriptedCluster(Taken("the claim is gone"), HELD)
     wanted = plan(cluster)
@@ -285,7 +285,7 @@ def test_a_permanent_error_ends_the_wait_at_once(
     assert len(cluster.asked) == len(before) + 1
 
 
-def test_a_claim_that_may_come_later_is_withdrawn_under_its_own_id() -> None:
+def test_a_delayed_acquire_is_withdrawn_under_its_own_request_id() -> None:
     """The node then treats the late request as a retry and acquires nothing."""
     wanted = plan(ScriptedCluster(), "mine")
     flow = wanted.acquire(None, None)

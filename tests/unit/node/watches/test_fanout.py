@@ -212,7 +212,7 @@ class TestRanges:
         watches[1].close()
         kit.hub.open(pair(3))
 
-    async def test_those_that_read_the_past_count_too(
+    async def test_watches_that_read_history_count_toward_the_limit(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         monkeypatch.setattr(fanout, "RANGES_MAX", 1)
