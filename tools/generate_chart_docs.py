@@ -22,6 +22,8 @@ CHART = ROOT / "deploy" / "helm" / "kvorum"
 BEGIN, END = "<!-- values: begin -->", "<!-- values: end -->"
 OWNED = (
     "SELF_ID",
+    "RESTORE_REQUEST_FILE",
+    "RESTORE_PORT",
     "SELF_ADDRESS",
     "OTHER_NODES",
     "REST_ADDRESS",

@@ -39,9 +39,7 @@ replicaCount: 3
 # -- Number of read replicas: non-voting nodes that hold all data and serve reads and watches. Their
 # Service has the name of the client Service plus `-read`.
 readReplicas: 0
-# -- Number of nodes at the first installation. If null, it is read from the live StatefulSet, or is
-# replicaCount on a new installation. If you render without cluster access (Argo CD, `helm
-# template`), set it to the initial replicaCount and never change it.
+# -- Deprecated and ignored.
 foundingReplicas: null
 # -- Allow an even number of nodes, which tolerates no more failures than one node fewer.
 allowEvenReplicas: false
@@ -51,7 +49,7 @@ allowEvenReplicas: false
 allowOfflineSecrets: false
 
 # -- Node settings, by the names that `kvorum variables` lists. The chart sets SELF_ID,
-# SELF_ADDRESS, OTHER_NODES, REST_ADDRESS, LISTEN_ADDRESS, DATA_DIR and READ_REPLICA. A change
+# SELF_ADDRESS, OTHER_NODES, REST_ADDRESS, LISTEN_ADDRESS, DATA_DIR, READ_REPLICA and RESTORE_*. A change
 # restarts the pods one at a time, with the leader last.
 config: {}
   # QUOTA_BYTES: 2147483648
@@ -227,8 +225,8 @@ extraVolumes: []
 # -- Extra volume mounts for the kvorum container.
 extraVolumeMounts: []
 
-# -- Seconds after which finished Jobs and their logs are deleted. If null, a failed hook is kept
-# until the next one runs, and backup Jobs follow their history limits.
+# -- Seconds after which finished hooks and backup Jobs are deleted, with their logs. If null, hooks
+# are kept for at most a day, and backup Jobs follow their history limits.
 ttlSecondsAfterFinished: null
 # -- Extra manifests to deploy with the release, as objects or strings. They may contain template
 # expressions.
@@ -551,14 +549,52 @@ backup:
     # -- Use the pod's service account instead of a Secret (IRSA and similar).
     workloadIdentity: false
 
+# Restores (docs/how-to/restore-on-kubernetes.md) ------------------------------------------------
+
+restore:
+  # -- Replace all data with this backup or etcd snapshot, once: `s3://bucket/path` or `/backups` for
+  # a continuous backup, or a file below them. `/backups` is the volume restore.existingClaim.
+  from: ""
+  # -- Instead of a backup, recover from the volume of this pod, after the quorum was lost for good.
+  fromPod: ""
+  # -- Name of the request. Each name is carried out once, so the values can stay in place. Set a new
+  # one to restore again, or to retry after a failure.
+  id: "1"
+  # -- Restore a continuous backup to this time, such as 2026-11-23T14:30:00Z. Empty: the newest state.
+  until: ""
+  # -- Restore a continuous backup to this revision.
+  untilRevision: null
+  # -- The timeline to use, if a continuous backup has several.
+  chain: ""
+  # -- Name of a Secret whose entries are private keys, for an encrypted backup. You can delete it
+  # after the restore.
+  identitySecret: ""
+  # -- Users, roles and tokens: those of the restored point (backup), those at the end of a continuous
+  # backup (latest), or none. With auth.enabled, the chart's users get the passwords in their Secret.
+  users: backup
+  # -- The PVC to mount at /backups. Empty uses that of backup.persistence.
+  existingClaim: ""
+  # -- Overrides of backup.s3 for reading: endpoint, region, existingSecret, accessKeyIdKey and
+  # secretAccessKeyKey.
+  s3: {}
+  # -- How long the restore waits for the nodes, in seconds.
+  timeoutSeconds: 3600
+  # -- Resources of the restore Job, which loads the whole store. Empty uses backup.resources. The Job
+  # also uses the extra volumes and variables, and the service account, of the backups.
+  resources: {}
+
 # Hooks ------------------------------------------------------------------------------------------
+
+# -- Suffix of the hook Jobs' names. If null, it is random, so that they run at every `kubectl apply`.
+# For a reproducible rendering, set it to something that changes with the values, such as a commit.
+hookSuffix: null
 
 rollout:
   before:
     # -- Run a pre-upgrade hook. It blocks the upgrade if a member is unhealthy, adds and removes
     # members, and transfers leadership to pod 0, which is updated last. A rollback needs only a
-    # healthy majority. `helm upgrade --no-hooks` skips it once. With Argo CD, enable it only after
-    # the first sync has created the cluster.
+    # healthy majority. `helm upgrade --no-hooks` skips it once. It does nothing if there are no
+    # pods yet, or if none will change.
     enabled: true
     # -- Timeout of the hook, in seconds. Helm's own --timeout is 5 minutes per hook.
     timeoutSeconds: 240

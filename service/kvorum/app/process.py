@@ -27,6 +27,7 @@ from prometheus_client import CollectorRegistry, disable_created_metrics
 
 from kvorum.app.connected_node import Node
 from kvorum.app.etcd import EtcdServer
+from kvorum.app.formation import hold_formation
 from kvorum.app.options import (
     bootstrap_cluster_id,
     machine_name,
@@ -36,6 +37,7 @@ from kvorum.app.options import (
     transport_options,
 )
 from kvorum.app.repair import fail_if_alone, open_repair_files, scratch_directory, set_data_aside
+from kvorum.app.restore_agent import NodeState, RestoreAgent
 from kvorum.app.security import (
     NodeTls,
     read_users,
@@ -135,6 +137,7 @@ _REQUESTS_END_S = 0.5
 _GRACE_S = 1.0
 """The total time that a server waits for requests during shutdown."""
 _UID_BYTES = 8
+_RESTORE_POLL_S = 0.25
 _MIDDLE_COLLECTIONS_PER_FULL = 1000
 """The threshold for full garbage collections: about seven million net allocations."""
 _SWITCH_INTERVAL_S = 0.0005
@@ -145,25 +148,32 @@ def run(settings: Settings) -> int:
     """Run one node until SIGTERM or SIGINT, and return the exit code.
 
     The node restarts in place if the cluster assigns it another member id, which happens when it
-    joins, is repaired, or is added again after a removal. Raises :class:`~kvorum.errors.StartError`
-    if it cannot start.
+    joins, is repaired, or is added again after a removal. It also restarts to switch to restored
+    data. Raises :class:`~kvorum.errors.StartError` if it cannot start.
     """
     sys.setswitchinterval(_SWITCH_INTERVAL_S)
     # Otherwise every counter gets a second series with its creation time.
     disable_created_metrics()  # type: ignore[no-untyped-call]  # untyped upstream
     # Built before the ports open: later, this would compete with requests and heartbeats.
     create_api()
-    while True:
-        code, assignment = _run_once(settings)
-        if assignment is None:
-            return code
-        extra = {"member": assignment.member_id, "cluster": assignment.cluster_id}
-        _log.info("joining the cluster", extra=extra)
-        gc.unfreeze()  # otherwise the previous store would stay in memory
-        gc.collect()
+    agent = RestoreAgent(settings)
+    with agent.running():
+        while True:
+            agent.prepare_directory()
+            try:
+                if (code := _run_once(settings, agent)) is not None:
+                    return code
+            except StartError as error:
+                if agent.is_pending:
+                    _log.error("this node cannot start: %s", error)
+                if not _awaits_restore(agent):
+                    raise
+            gc.unfreeze()  # otherwise the previous store would stay in memory
+            gc.collect()
 
 
-def _run_once(settings: Settings) -> tuple[int, Assignment | None]:
+def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
+    """Run the node, and return its exit code, or None if it must start again."""
     with ExitStack() as stack:
         rest = [stack.enter_context(one) for one in bind(*split_address(settings.rest_address))]
         etcd: list[socket.socket] = []
@@ -171,11 +181,29 @@ def _run_once(settings: Settings) -> tuple[int, Assignment | None]:
             bound = bind(*split_address(settings.etcd_address), variable="ETCD_ADDRESS")
             etcd += map(stack.enter_context, bound)
         directory = stack.enter_context(closing(_open_directory(settings)))
-        process = _Process(settings, directory, _Sockets(rest, etcd))
+        process = _Process(settings, directory, _Sockets(rest, etcd), agent)
         code = uvloop.run(process.run())
         if process.assignment is not None:
             _apply_assignment(directory, process.assignment, settings)
-    return code, None if process.is_signalled else process.assignment
+    if process.is_signalled:
+        return code
+    if (assignment := process.assignment) is not None:
+        extra = {"member": assignment.member_id, "cluster": assignment.cluster_id}
+        _log.info("joining the cluster", extra=extra)
+        return None
+    return None if _awaits_restore(agent) else code
+
+
+def _awaits_restore(agent: RestoreAgent) -> bool:
+    """Keep a stopped node's process alive for a pending restore. Return whether that happened."""
+    if agent.is_pending and not agent.committed.is_set():
+        _log.error("this node has failed, and waits to be restored")
+        agent.note_stopped()
+        before = signal.signal(signal.SIGTERM, signal.default_int_handler)
+        while not agent.committed.wait(_RESTORE_POLL_S) and agent.request is not None:
+            pass
+        signal.signal(signal.SIGTERM, before)
+    return agent.committed.is_set()
 
 
 class _Sockets(NamedTuple):
@@ -222,8 +250,11 @@ def _open_directory(settings: Settings) -> DataDirectory:
 class _Process:
     """The state of one run of the node, which lives as long as its event loop."""
 
-    def __init__(self, settings: Settings, directory: DataDirectory, sockets: _Sockets) -> None:
+    def __init__(
+        self, settings: Settings, directory: DataDirectory, sockets: _Sockets, agent: RestoreAgent
+    ) -> None:
         self._settings = settings
+        self._agent = agent
         self._directory = directory
         self._identity = directory.identity
         self._sockets = sockets
@@ -462,8 +493,36 @@ class _Process:
             yield "auth set-up", warn_of_anonymous_access(auth, node.has_been_ready)
         if self._damage is not None and not settings.other_nodes:
             yield "repair", fail_if_alone(node.member.quarantine, self._damage)
+        if self._holds_formation(node):
+            node.member.eligibility.set_may_form(False)
+            awaited = set(self._identity.members) - {settings.self_address}
+            awaited = awaited if settings.wait_for_all_nodes else set()
+            yield "formation", hold_formation(node, sorted(awaited), self._agent)
+        if settings.restore_request_file is not None:
+            yield "restore", self._report_to_agent(node)
         yield "etcd", etcd.run()
         yield "trim memory", keep_trimmed(node)
+
+    def _holds_formation(self, node: Node) -> bool:
+        """Return whether this node could form a new cluster, and must not do so at once."""
+        is_founder = bool(self._identity.members) and not self._settings.read_replica
+        is_held = self._settings.wait_for_all_nodes or self._agent.request is not None
+        return is_founder and is_held and self._is_empty(node)
+
+    def _is_empty(self, node: Node) -> bool:
+        return self._damage is None and not node.member.core.state.log.last_index
+
+    async def _report_to_agent(self, node: Node) -> None:
+        """Keep the restore agent's view of the node current, and stop when it has committed."""
+        while not self._agent.committed.is_set():
+            self._agent.state = NodeState(
+                cluster_id=self._identity.cluster_id,
+                is_empty=self._is_empty(node),
+                has_leader=node.member.leadership.leader is not None,
+                revision=node.member.machine.revision,
+            )
+            await asyncio.sleep(_RESTORE_POLL_S)
+        self._stop.set()
 
 
 @contextmanager

@@ -30,14 +30,16 @@ from kvorum.app.options import bootstrap_cluster_id
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.etcd.snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.raft.membership import Membership
-from kvorum.raft.types import EntryId, Index, NodeId, Term
+from kvorum.raft.membership import Membership, decode_membership
+from kvorum.raft.types import EntryId, EntryKind, Index, NodeId, Term
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
 from kvorum.storage.layout import Identity, format_at
-from kvorum.storage.snapshot_file import BackupScan, Head
+from kvorum.storage.recover_cluster import surviving_data
+from kvorum.storage.snapshot_file import BackupScan, Head, SnapshotWriter
 
 Progress = Callable[[int, int], None]
 """A progress callback that receives the work done and its total, which may change."""
@@ -376,6 +378,43 @@ def _spooled(chunks: Iterable[bytes], directory: Path | None) -> Iterator[Binary
         yield file
 
 
+def load_survivor(
+    fs: FileSystem, path: Path, members: Sequence[str]
+) -> tuple[Head, StateMachine, Sequence[str]]:
+    """Return the state after all entries in a data directory, and warnings about its damage.
+
+    As in ``kvorum recover``, entries count even if they are not known to be committed. The header
+    lists ``members``. Nothing is modified. Raises DataDirectoryError, SnapshotDamaged or OSError.
+    """
+    data, machine = surviving_data(fs, path), StateMachine()
+    if data.snapshot is not None:
+        machine = load_backup(fs, data.snapshot, lambda _done, _total: None).machine
+    for entry in data.entries:
+        if entry.kind is EntryKind.COMMANDS:
+            machine.apply(entry.index, entry.data)
+        elif entry.kind is EntryKind.MEMBERSHIP:
+            machine.apply_membership(entry.index, decode_membership(entry.data).members)
+        elif entry.kind is EntryKind.LEVEL:
+            machine.apply_level(entry.index, decode_level(entry.data))
+        else:
+            machine.apply_noop(entry.index)
+    membership = Membership(tuple(map(NodeId, sorted(members))))
+    return Head(data.cluster_id, data.last, membership), machine, data.warnings
+
+
+def write_snapshot(
+    fs: FileSystem, path: Path, head: Head, machine: StateMachine, *, with_past: bool
+) -> None:
+    """Write a state to a new snapshot file, which is also a backup. Raises OSError."""
+    with (
+        closing(machine.freeze(with_past=with_past)) as frozen,
+        closing(SnapshotWriter(fs, path, head)) as writer,
+    ):
+        for block in frozen.blocks():
+            writer.write(block)
+        writer.finish()
+
+
 # --- Restoring -------------------------------------------------------------------------------
 
 
@@ -421,7 +460,8 @@ def restore_backup(
     DataDirectoryError.
     """
     machine, former_revision = backup.machine, backup.machine.revision
-    revision = _first_revision(former_revision, bump_revision, restore_id)
+    highest = max(former_revision, restore_id.highest_revision)
+    revision = first_revision(highest, bump_revision, restore_id.time_us)
     # The id covers every input, so members with different state, or from different restores, reject
     # each other. That includes the revision, because releases may compute it differently.
     last = backup.head.last
@@ -433,7 +473,7 @@ def restore_backup(
     voters = tuple(NodeId(member) for member in sorted(members))
     head = Head(cluster_id, last, Membership(voters))
     identity = Identity(format_at(machine.level), node_id, address, uid, cluster_id, ())
-    identity = replace(identity, inherited_uid=_inherited_uid(backup, members))
+    identity = replace(identity, inherited_uid=inherited_uid(backup, members))
     machine.rebase(revision - former_revision, with_users=with_users)
     with closing(machine.freeze()) as frozen:
         blocks = reporting(frozen.blocks(), on_written)
@@ -453,7 +493,7 @@ def restore_backup(
     )
 
 
-def _inherited_uid(backup: Backup, members: Sequence[str]) -> str:
+def inherited_uid(backup: Backup, members: Sequence[str]) -> str:
     """Return the UID of the restored cluster, by which clients recognize it.
 
     A cluster that shares no peer address with the original may be a copy that runs beside it, so it
@@ -474,21 +514,21 @@ def reporting(parts: Iterable[bytes], on_progress: Callable[[int], None]) -> Ite
         on_progress(size_bytes)
 
 
-def _first_revision(former_revision: int, bump_revision: int, restore_id: RestoreId) -> int:
+def first_revision(highest_revision: int, bump_revision: int, time_us: int) -> int:
     """Return the restored cluster's first revision, which is derived from the restore time.
 
     It is the time in ticks, or in microseconds if it needs more than 14 digits anyway. A cluster
     that was restored earlier cannot have reached it unless it sustained over 100,000 revisions per
-    second. Whatever the clock says, it is at least ``bump_revision`` above the backup's, and above
-    every revision in the target of a continuous backup.
+    second. Whatever the clock says, it is at least ``bump_revision`` above ``highest_revision``,
+    the highest one that clients are known to have seen.
     """
-    least = max(former_revision, restore_id.highest_revision) + bump_revision
-    revision = max(least, (restore_id.time_us - _TICKS_SINCE_US) // _TICK_US)
+    least = highest_revision + bump_revision
+    revision = max(least, (time_us - _TICKS_SINCE_US) // _TICK_US)
     if revision > _SHORT_MAX:
-        revision = max(least, restore_id.time_us)
+        revision = max(least, time_us)
     if revision > REVISION_MAX:
         raise DataDirectoryError(
-            f"cannot raise the backup's revision {former_revision} to {revision}: the maximum is "
+            f"cannot raise the backup's revision {highest_revision} to {revision}: the maximum is "
             f"{REVISION_MAX}. Use a smaller --bump-revision."
         )
     return revision

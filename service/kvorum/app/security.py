@@ -30,15 +30,29 @@ from kvorum.errors import (
     UserChangeRefused,
 )
 from kvorum.health_issues import ANONYMOUS_ACCESS
-from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
-from kvorum.mvcc.commands import Access, GrantPermission, Mode, Permission
+from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT, change_users
+from kvorum.mvcc.commands import (
+    Access,
+    AddRole,
+    AddUser,
+    Change,
+    GrantPermission,
+    GrantRole,
+    Mode,
+    Permission,
+    SetMode,
+    SetPassword,
+)
+from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.auth.admin import NewUser
+from kvorum.node.auth.login import Passwords
 from kvorum.node.authenticator import Authenticator
 from kvorum.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
 from kvorum.settings import Settings
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
-from kvorum.tls.certificates import Certificates, Files
+from kvorum.tls.certificates import Certificates, Credentials, Files, load
 from kvorum.tls.connection import Gate, Handshakes, Rules
 from kvorum.transport.connections import PeerConnector, PeerTls
 from kvorum.transport.hello import WITHOUT_SECRET, PeerAuthenticator
@@ -128,6 +142,13 @@ class NodeTls:
     def authenticator(self) -> PeerAuthenticator:
         is_required = self._settings.peer_tls_mode == "required"
         return PeerAuthenticator(self._secrets, needs_certificate=is_required)
+
+
+def peer_access(settings: Settings) -> tuple[Credentials | None, PeerAuthenticator]:
+    """Load the peer credentials for HTTP between nodes. Raises UnusableFiles or StartError."""
+    has_tls = settings.peer_tls_mode != "off"
+    tls = load(_peer_files(settings), [_REST]) if has_tls else None
+    return tls, PeerAuthenticator(_secrets(settings.cluster_secret_file), needs_certificate=has_tls)
 
 
 def without_certificate(app: ASGIApp) -> ASGIApp:
@@ -284,6 +305,28 @@ async def set_up_users(auth: Authenticator, read: Callable[[], Sequence[NewUser]
             _log_set_up(auth, users)
             return
         await asyncio.sleep(_PAUSE_S)
+
+
+async def reset_initial_users(machine: StateMachine, users: Sequence[NewUser]) -> None:
+    """Give a restored state the initial users with their passwords, and require authentication.
+
+    Other users are kept. This counts as one more log entry. Raises ``AuthChangeRejected``.
+    """
+    table, passwords, index = machine.users, Passwords(), machine.applied_index + 1
+    changes: list[Change] = [] if _SELFTEST in table.roles else [AddRole(_SELFTEST)]
+    changes.append(_PERMISSION)
+    for user in users:
+        known = table.users.get(user.name)
+        password_hash = await passwords.hash(user.password) if user.password else ""
+        if known is None:
+            changes.append(AddUser(user.name, password_hash, user.roles))
+            continue
+        changes += [GrantRole(user.name, role) for role in user.roles if role not in known.roles]
+        if not await passwords.verify(user.password, known.password_hash):  # keeps its tokens
+            changes.append(SetPassword(user.name, password_hash))
+    machine.apply_level(index, USERS_LEVEL)
+    for change in (*changes, SetMode(Mode.ON)):
+        change_users(table, change, index, machine.time_ms, has_keys=True)
 
 
 def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:

@@ -104,9 +104,9 @@ def _load_point(arguments: Namespace, console: Console, request: Request, users:
     if arguments.output != "json":
         is_exact = point.time_ms - point.earliest_ms <= 5 * TOLERANCE_MS
         when = f"at {time}" if is_exact else f"between {time_text(point.earliest_ms)} and {time}"
-        say = console.say if arguments.command == "snapshot" else console.warn
+        say = console.warn if arguments.command == "export" else console.say
         say(f"Chose revision {revision}, written {when}.")
-    if point.guessed_leases and arguments.command == "snapshot":  # An export omits their keys.
+    if point.guessed_leases and arguments.command != "export":  # An export omits their keys.
         console.warn(
             f"kvorum: the backup lacks the TTL of {counted(len(point.guessed_leases), 'lease')}, "
             f"such as {point.guessed_leases[0]}, which ended before it could be recorded. Their "

@@ -73,7 +73,7 @@ def run_restore(arguments: Namespace, console: Console) -> int:
     backup, restore_id = loaded.backup, _pinned(restore_id, loaded, arguments)
     was_secured = backup.machine.users.mode is Mode.ON
     restored = _restored(backup, settings, arguments, restore_id, console)
-    _warn_of_limits(backup, settings, console)
+    warn_of_limits(backup, settings, console)
     if was_secured and restored.is_open:
         console.warn(
             "kvorum: the backup has authentication enabled, but --without-users disables it. All "
@@ -172,7 +172,7 @@ def _restored(
         raise failed(str(error)) from error
 
 
-def _warn_of_limits(backup: Backup, settings: Settings, console: Console) -> None:
+def warn_of_limits(backup: Backup, settings: Settings, console: Console) -> None:
     """Name the settings that would make the node reject writes to the restored data."""
     key_bytes = value_bytes = 0
     for key, record in backup.machine.store:

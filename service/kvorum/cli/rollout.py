@@ -5,6 +5,8 @@ A rollout is a reconciliation loop: read the leader's view of the members, take 
 connections and unknown outcomes need no special handling, because the next read shows the result.
 """
 
+import os
+import socket
 from argparse import Namespace
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
@@ -15,6 +17,7 @@ from typing import TypeVar, assert_never
 
 from msgspec import Struct
 
+from kvorum.addresses import split_address
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.cli.members import Cluster, status_call, voters_of
@@ -37,6 +40,7 @@ from kvorum.cli.rollout_plan import (
     next_after,
     next_before,
     next_replica_step,
+    pod_of,
     remarks,
     short_name,
 )
@@ -399,10 +403,21 @@ _UNREACHED_S = 15.0
 
 _STEADY_S = 2.0
 
+_WANTED, _APPLIED = "KVORUM_ROLLOUT_WANTED", "KVORUM_ROLLOUT_APPLIED"
+"""The checksums of the hook's StatefulSet and of the one that was applied last.
+
+They are variables, because the chart also runs older images, which would reject new options.
+"""
+_READ_MEMBERS = "KVORUM_ROLLOUT_READ_MEMBERS"
+"""The addresses of read replicas that an earlier revision of the release may have had."""
+
 
 @reports_errors
 def run_before(arguments: Namespace, console: Console) -> int:
     """Prepare the cluster for a change of pods. Exit code 0 means that they can be changed."""
+    if reason := _nothing_to_prepare(arguments):
+        ProgressLines(console, as_json=arguments.output == "json").report("done", reason)
+        return Exit.DONE
     plan = partial(next_before, may_move_lead=not arguments.no_lead, force=arguments.force)
     limits = Limits(
         timeout_s=arguments.timeout or BEFORE_S,
@@ -421,19 +436,45 @@ def run_after(arguments: Namespace, console: Console) -> int:
     """Wait until all nodes are voters that have caught up, promoting learners as needed."""
     timeout_s = arguments.timeout or AFTER_S
     limits = Limits(timeout_s, wait_s=timeout_s, unreached_s=timeout_s, way_out=AGAIN)
-    return _run(arguments, console, next_after, limits, removes=False)
+    is_hook = _WANTED in os.environ
+    if is_hook and arguments.read_members is None and _READ_MEMBERS in os.environ:
+        arguments.read_replicas, arguments.read_members = 0, os.environ[_READ_MEMBERS]
+    plan = partial(next_after, removes=is_hook)
+    return _run(arguments, console, plan, limits, removes=is_hook)
+
+
+def _nothing_to_prepare(arguments: Namespace) -> str:
+    """Return why the chart's hook has no work before the pods change, or "".
+
+    Argo CD runs the hook before the first install too, and `kubectl apply` runs it when the
+    StatefulSet has already been changed.
+    """
+    if _WANTED not in os.environ:
+        return ""
+    ordinals, _ = node_sets(arguments)
+    if _may_exist(ordinals.address(arguments.replicas)):
+        return ""  # The pod will be removed, and its member first.
+    if os.environ.get(_APPLIED) == os.environ[_WANTED]:
+        return "the StatefulSet already has these values, so no pod is about to change"
+    if not any(_may_exist(ordinals.address(number)) for number in range(arguments.replicas)):
+        return "no pod exists yet, so there is no cluster to prepare"
+    return ""
+
+
+def _may_exist(address: str) -> bool:
+    """Return False only if DNS responds that there is no such host, and not if it fails."""
+    host, port = split_address(address)
+    try:  # The dot skips the search domains, whose servers may not respond.
+        socket.getaddrinfo(f"{host}." if pod_of(address) else host, port)
+    except socket.gaierror as error:
+        return error.errno != socket.EAI_NONAME
+    return True
 
 
 def _run(
     arguments: Namespace, console: Console, plan: Plan, limits: Limits, *, removes: bool
 ) -> int:
-    if not 1 <= arguments.replicas <= REPLICAS_MAX:
-        raise usage_error(
-            f"--replicas {arguments.replicas}: give a number from 1 to {REPLICAS_MAX}; to delete "
-            "a cluster, uninstall it without removing its members"
-        )
-    ordinals = _pattern("--members", arguments.members, arguments.replicas)
-    readers = _checked_readers(arguments)
+    ordinals, readers = node_sets(arguments)
     cluster = LeaderView(arguments.endpoint, arguments.rest_port, access_of(arguments))
     progress = ProgressLines(console, as_json=arguments.output == "json")
 
@@ -443,6 +484,16 @@ def _run(
         second = rollout(readers, arguments.read_replicas, beside=ordinals)
         second.execute_plan(next_replica_step, removes=removes)
     return Exit.DONE
+
+
+def node_sets(arguments: Namespace) -> tuple[Ordinals, Ordinals | None]:
+    """Validate the options that describe the nodes. Return the voters and the read replicas."""
+    if not 1 <= arguments.replicas <= REPLICAS_MAX:
+        raise usage_error(
+            f"--replicas {arguments.replicas}: give a number from 1 to {REPLICAS_MAX}; to delete "
+            "a cluster, uninstall it without removing its members"
+        )
+    return _pattern("--members", arguments.members, arguments.replicas), _checked_readers(arguments)
 
 
 def _checked_readers(arguments: Namespace) -> Ordinals | None:

@@ -227,10 +227,15 @@ def next_before(view: View, *, may_move_lead: bool, force: bool) -> Step:
     )
 
 
-def next_after(view: View) -> Step:
-    """Return the next step after pods have changed: add missing nodes and promote learners."""
+def next_after(view: View, *, removes: bool = False) -> Step:
+    """Return the next step after pods have changed: add missing nodes and promote learners.
+
+    With ``removes``, it first removes surplus members, in case no earlier step could.
+    """
     if untouchable := _blocking_step(view):
         return untouchable
+    if removes and view.leaving:
+        return _unhealthy(view, force=True) or _removal(view)
     if view.missing:
         return AddMember(view.missing[0])
     for replica in view.wanted:
@@ -346,9 +351,14 @@ def _leading(view: View, *, may_move_lead: bool) -> Step | None:
 
 
 def _next_membership_step(view: View) -> Step | None:
-    if view.leaving:  # remove failed members first, because they count toward the quorum
-        return RemoveMember(next((s for s in view.leaving if not s.is_healthy), view.leaving[0]))
+    if view.leaving:
+        return _removal(view)
     return AddMember(view.missing[0]) if view.missing else None
+
+
+def _removal(view: View) -> RemoveMember:
+    """Remove failed members first, because they count toward the quorum."""
+    return RemoveMember(next((s for s in view.leaving if not s.is_healthy), view.leaving[0]))
 
 
 # --- Messages --------------------------------------------------------------------------------

@@ -295,7 +295,7 @@ class Eligibility:
     def __init__(self, core: Core, fence: Fence) -> None:
         self._core = core
         self._fence = fence
-        self._is_disk_healthy = self._is_admitted = True
+        self._is_disk_healthy = self._is_admitted = self._may_form = True
 
     def set_disk_healthy(self, healthy: bool) -> None:
         """Allow or forbid this node to campaign, depending on whether its disk works.
@@ -310,8 +310,12 @@ class Eligibility:
         self._is_admitted = admitted
         self.update()
 
+    def set_may_form(self, may_form: bool) -> None:
+        """Allow or forbid a node with an empty log to campaign, which would form a new cluster."""
+        self._may_form = may_form
+        self.update()
+
     def update(self) -> None:
         """Set in the core whether this node may lead. Call this whenever the fence changes."""
-        self._core.set_eligible(
-            self._is_disk_healthy and self._is_admitted and self._fence.reason is None
-        )
+        is_allowed = self._is_admitted and self._may_form and self._fence.reason is None
+        self._core.set_eligible(self._is_disk_healthy and is_allowed)

@@ -138,6 +138,9 @@ class Settings(BaseSettings):
     initial_cluster_uid: str = Field("", pattern=r"^[A-Za-z0-9_-]{0,64}$", examples=["ci-cluster"])
     """UID that a new cluster takes, up to 64 letters, digits, dashes or underscores. Set it on
     all nodes if clients should accept the cluster after it was created again. Empty: random."""
+    wait_for_all_nodes: bool = Field(False, examples=["true"])
+    """If true, a new cluster forms only when all of OTHER_NODES are running, not just a majority.
+    Nodes that are added to the list later then cannot form a second cluster."""
     read_replica: bool = Field(False, examples=["true"])
     """If true, this node joins the running cluster of OTHER_NODES automatically, serves reads and
     watches, and does not vote. Do not list it in OTHER_NODES of the other nodes."""
@@ -309,6 +312,12 @@ class Settings(BaseSettings):
     auto_repair: bool = True
     """Whether a node with damaged, diverged or outdated data sets it aside and rejoins empty, once
     a majority confirms that. If false, it waits for an operator."""
+    restore_request_file: OptionalPath = Field(None, examples=["/etc/kvorum/desired/restore"])
+    """File with which the Helm chart requests a restore. While it is not empty, the node accepts
+    `kvorum rollout restore` from its peers, and forms no new cluster."""
+    restore_port: int = Field(8002, ge=1, le=65_535)
+    """Port for `kvorum rollout restore`, the same on all nodes. It is open only while a restore is
+    requested, at the host of LISTEN_ADDRESS, and is protected like the peer port."""
     log_level: LogLevel = "info"
     """Minimum log level: debug, info, warning or error."""
     log_format: LogFormat = "auto"

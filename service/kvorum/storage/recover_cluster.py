@@ -28,6 +28,7 @@ from kvorum.storage.layout import (
     PendingRecovery,
     check_not_restoring,
     lock_directory,
+    read_diverged_index,
     read_identity,
     remove_leftover,
     write_identity,
@@ -52,6 +53,24 @@ class RecoveryReport(Struct, frozen=True):
     snapshot: EntryId | None
     unconfirmed: int
     warnings: list[str]
+
+
+class SurvivingData(Struct, frozen=True):
+    """A node's newest valid snapshot file, and the entries after it up to ``last``."""
+
+    cluster_id: str
+    snapshot: Path | None
+    entries: list[Entry]
+    last: EntryId
+    warnings: list[str]
+
+
+def surviving_data(fs: FileSystem, path: Path) -> SurvivingData:
+    """Read what a recovery would keep, without modifying it. Raises DataDirectoryError, OSError."""
+    identity = read_identity(fs, path)
+    if not isinstance(identity, Identity) or identity.restoring or identity.putting_aside:
+        raise DataDirectoryError(f"{path} has no complete data that this release has opened")
+    return _SurvivingData(DryRun(fs), path, identity).contents()
 
 
 def force_new_cluster(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RecoveryReport:
@@ -158,6 +177,14 @@ class _SurvivingData:
         unconfirmed = max(0, last.index - self._log.hard_state.commit)
         ids = identity.cluster_id, identity.member_id
         return RecoveryReport(*ids, last, self._snapshot, unconfirmed, self._warnings)
+
+    def contents(self) -> SurvivingData:
+        files, log, identity, warnings = self._files, self._log, self._identity, self._warnings
+        snapshot = files.path_of(files.kept[-1]) if files and files.kept else None
+        if (index := read_diverged_index(self._fs, self._path, identity.member_id)) is not None:
+            warnings = [*warnings, f"its state differed from the majority's at entry {index}"]
+        last = log.entries[-1].id if log.entries else log.base
+        return SurvivingData(identity.cluster_id, snapshot, log.entries, last, warnings)
 
     def append_membership(self, segment_bytes: int) -> None:
         """Append the single-voter membership entry to the log, unless it is already there."""

@@ -40,9 +40,12 @@ def helm(*arguments: str) -> str:
 
 
 def options(values: Mapping[str, object] | None, files: Sequence[Path] = ()) -> list[str]:
-    """Return Helm's arguments for value files and overrides. Secrets may be generated offline."""
+    """Return Helm's arguments for value files and overrides. Secrets may be generated offline.
+
+    Hooks get no random suffix, so that renderings can be compared.
+    """
     told = [f"--values={file}" for file in files]
-    values = {"allowOfflineSecrets": True, **(values or {})}
+    values = {"allowOfflineSecrets": True, "hookSuffix": "", **(values or {})}
     told += [f"--set-json={key}={json.dumps(value)}" for key, value in values.items()]
     return told
 

@@ -60,6 +60,18 @@ CASES = {
             },
         }
     ),
+    "restore-from-a-volume": Case(
+        {
+            "restore": {"from": "/backups", "untilRevision": 3 * 10**12, "identitySecret": "key"},
+            "tls.mode": "generated",
+            "tls.peers": "required",
+            "auth.enabled": True,
+        },
+        file="volume-backup",
+    ),
+    "restore-from-a-bucket": Case(
+        {"restore": {"from": "s3://backups/old", "until": "2026-11-23T14:30:00Z"}}, file="full"
+    ),
     "etcd": Case({"etcd.enabled": True}),
     "tls": Case({"tls.mode": "generated", "etcd.enabled": True}, file="volume-backup"),
     "tls-optional": Case(

@@ -31,7 +31,8 @@ def test_jobs_can_have_a_ttl_after_finishing(full: list[Manifest], default: list
     jobs.append(one(full, "CronJob")["spec"]["jobTemplate"]["spec"])
 
     assert [job["ttlSecondsAfterFinished"] for job in jobs] == [86400] * 4
-    assert not any("ttlSecondsAfterFinished" in each.get("spec", {}) for each in default)
+    hooks = [each["spec"] for each in default if each["kind"] == "Job"]
+    assert {hook["ttlSecondsAfterFinished"] for hook in hooks} == {86400}, "they have unique names"
 
 
 @pytest.mark.parametrize("near", ["PreferClose", "PreferSameNode"])

@@ -19,9 +19,7 @@ def found(renders: Mapping[str, list[Manifest]]) -> list[Manifest]:
 
 
 def jobs(found: list[Manifest]) -> list[Manifest]:
-    return [
-        each for each in found if each["kind"] == "Job" and "-auth-" in each["metadata"]["name"]
-    ]
+    return [each for each in found if each["kind"] == "Job" and "-auth" in each["metadata"]["name"]]
 
 
 def applications(found: list[Manifest]) -> dict[str, Application]:

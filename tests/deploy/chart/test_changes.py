@@ -73,7 +73,7 @@ def test_extra_fields_of_installed_claim_templates_are_not_a_change() -> None:
 def test_larger_volumes_need_every_set_replaced() -> None:
     replicas: dict[str, object] = {"readReplicas": 1}
     voters, readers, settings = installed(replicas)
-    larger = replicas | {"persistence.size": "40Gi", "foundingReplicas": 3}
+    larger = replicas | {"persistence.size": "40Gi"}
 
     message = why(larger, voters, readers, settings)
     assert "delete statefulset prod-kvorum prod-kvorum-read --cascade=orphan" in message

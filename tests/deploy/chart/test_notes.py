@@ -60,7 +60,6 @@ WARNINGS = [
         },
         "may need 3584Mi for QUOTA_BYTES=3221225472, but the limit is 3Gi",
     ),
-    ({"replicaCount": 5, "foundingReplicas": 3}, "run `helm upgrade` with the same values"),
     ({"persistence.size": "8Gi"}, "volumes (8Gi) are smaller than a full store may need: 12544Mi"),
 ]
 

@@ -44,7 +44,7 @@ def test_every_pod_has_the_image_user_and_group(default: list[Manifest]) -> None
 
 def test_only_tmp_and_the_data_can_be_written(manifests: list[Manifest]) -> None:
     for name, pod in pod_templates(manifests):
-        node = name.startswith("StatefulSet/")
+        node = name.startswith("StatefulSet/") or "-restore" in name  # with a scratch volume
         writable = {"/tmp", "/var/lib/kvorum" if node else "/backups"}
         for mount in pod["spec"]["containers"][0]["volumeMounts"]:
             assert mount.get("readOnly") or mount["mountPath"] in writable, name

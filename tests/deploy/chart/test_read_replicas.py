@@ -78,6 +78,7 @@ def test_voters_are_left_alone() -> None:
         f"Service/{NAME}",
         f"Service/{NAME}-headless",
         f"PodDisruptionBudget/{NAME}",
+        f"ConfigMap/{VOTERS}-desired",
         f"NetworkPolicy/{VOTERS}",
         f"NetworkPolicy/{VOTERS}-jobs",
     }

@@ -26,12 +26,16 @@ def _volumes(*names: str) -> list[dict[str, object]]:
 
 
 GUARDED = [
+    ({"restore": {"from": "s3://b", "fromPod": "prod-kvorum-0"}}, "restore has two sources"),
+    ({"restore.untilRevision": 0}, "Set restore.from, or remove them"),
+    ({"restore": {"from": "s3://b", "until": "15m ago"}}, "must be a time with a zone"),
+    ({"restore.from": "/backups"}, "Set restore.existingClaim"),
+    ({"restore.fromPod": "prod-kvorum-3"}, "but the pods are prod-kvorum-0, "),
     (
         {"replicaCount": 4},
         "replicaCount is 4, but an even number of voters tolerates no more failures than 3",
     ),
     ({"replicaCount": 4}, "Use 3 or 5, or set allowEvenReplicas=true"),
-    ({"foundingReplicas": 2}, "foundingReplicas is 2, but an even number"),
     ({"fullnameOverride": "1st"}, "it must start with a letter"),
     ({"fullnameOverride": "Store"}, "contain only a-z"),
     (

@@ -11,21 +11,18 @@ from tests.deploy.chart.helm import (
     Manifest,
     Refused,
     manifests,
-    notes,
     one,
     pod_templates,
     render,
     template,
 )
-from tests.deploy.chart.matrix import FILES
-
-FOUNDED = "kvorum/founding-replicas"
 
 
 def scaling(before: int, after: int) -> set[str]:
     """Return the objects that change with the number of replicas."""
     services = {f"Service/prod-kvorum-{n}-peer" for n in range(*sorted((before, after)))}
-    return services | {"StatefulSet/prod-kvorum", "ConfigMap/prod-kvorum-cluster"}
+    maps = {f"ConfigMap/prod-kvorum{suffix}" for suffix in ("", "-cluster", "-desired")}
+    return services | maps | {"StatefulSet/prod-kvorum"}
 
 
 def live(
@@ -65,12 +62,6 @@ def named(found: list[Manifest]) -> int:
     return len(settings)
 
 
-def founders(found: list[Manifest]) -> int:
-    founded = int(stateful_set(found)["metadata"]["annotations"][FOUNDED])
-    assert named(found) == founded or (founded == 1 and named(found) == 2)
-    return founded
-
-
 def differences(one_render: list[Manifest], other: list[Manifest]) -> set[str]:
     """Return the kind and name of each object that differs, ignoring hooks."""
     lasting = [
@@ -86,81 +77,18 @@ def _notes(manifest: Manifest) -> Mapping[str, str]:
     return annotations
 
 
-@pytest.mark.parametrize("replicas", [1, 3, 5, 7])
-def test_an_install_is_founded_by_all_its_pods(replicas: int) -> None:
-    assert founders(render({"replicaCount": replicas})) == replicas
+@pytest.mark.parametrize(("before", "after"), [(1, 3), (3, 7), (5, 3)])
+def test_scaling_restarts_no_pod_without_cluster_access(before: int, after: int) -> None:
+    old, new = (render({"replicaCount": count}) for count in (before, after))
+
+    assert (named(old), named(new)) == (before, after)
+    assert one(new, "ConfigMap", "prod-kvorum")["data"]["WAIT_FOR_ALL_NODES"] == "true"
+    assert differences(old, new) == scaling(before, after)
+    assert stateful_set(old)["spec"]["template"] == stateful_set(new)["spec"]["template"]
 
 
-@pytest.mark.parametrize("replicas", [1, 5])
-def test_an_upgrade_scales_and_changes_nothing_else(replicas: int) -> None:
-    """Helm looks up the initial cluster size in the live StatefulSet."""
-    installed = render()
-    scaled = live({"replicaCount": replicas}, stateful_set(installed))
-
-    assert founders(scaled) == 3
-    assert stateful_set(scaled)["spec"]["replicas"] == replicas
-    assert differences(installed, scaled) == scaling(3, replicas)
-    without_count = [
-        stateful_set(found)["spec"] | {"replicas": None} for found in (installed, scaled)
-    ]
-    assert without_count[0] == without_count[1]
-
-
-def test_scaling_twice_keeps_the_founders() -> None:
-    to_five = live({"replicaCount": 5}, stateful_set(render()))
-    to_seven = live({"replicaCount": 7}, stateful_set(to_five))
-
-    assert founders(to_seven) == 3
-
-
-@pytest.mark.parametrize("replicas", [3, 5])
-def test_a_scaled_up_single_founder_cannot_form_a_second_cluster(replicas: int) -> None:
-    """Alone with an empty volume, pod 0 would be a quorum. So would two new pods of three."""
-    installed = render({"replicaCount": 1})
-    scaled = live({"replicaCount": replicas}, stateful_set(installed))
-    again = live({"replicaCount": 1}, stateful_set(scaled))
-
-    assert [named(found) for found in (installed, scaled, again)] == [1, 2, 1]
-    assert differences(installed, scaled) == scaling(1, replicas) | {"ConfigMap/prod-kvorum"}
-    assert stateful_set(scaled)["spec"]["template"] == stateful_set(installed)["spec"]["template"]
-    assert differences(scaled, render({"replicaCount": replicas, "foundingReplicas": 1})) == set()
-
-
-def test_scaling_everything_that_can_be_switched_on(full: list[Manifest]) -> None:
-    """ci/full has five pods and sets three initial members, so it needs no cluster lookup."""
-    smaller = render({"replicaCount": 3}, files=[FILES["full"]])
-
-    assert founders(full) == founders(smaller) == 3
-    assert differences(full, smaller) == scaling(5, 3)
-    assert stateful_set(full)["spec"]["template"] == stateful_set(smaller)["spec"]["template"]
-
-
-def test_without_a_cluster_and_the_value_the_template_depends_on_the_count() -> None:
-    """`helm template` cannot look up `foundingReplicas`, so users must set it."""
-    templates = [stateful_set(render({"replicaCount": n}))["spec"]["template"] for n in (3, 5)]
-
-    assert templates[0] != templates[1]
-
-
-def test_another_release_founds_its_own() -> None:
-    other = stateful_set(render(release="other"))
-
-    assert founders(live({"replicaCount": 5}, other)) == 5
-
-
-def test_a_stateful_set_without_the_founders_annotation_is_ignored() -> None:
-    bare = stateful_set(render())
-    del bare["metadata"]["annotations"]
-
-    assert founders(live({"replicaCount": 5}, bare)) == 5
-
-
-def test_the_founding_size_cannot_be_changed() -> None:
-    installed = stateful_set(render())
-
-    assert founders(live({"foundingReplicas": 3, "replicaCount": 5}, installed)) == 3
-    with pytest.raises(Refused, match="this cluster was created with 3 nodes"):
-        live({"foundingReplicas": 5, "replicaCount": 5}, installed)
+def test_founding_replicas_is_accepted_and_changes_nothing(default: list[Manifest]) -> None:
+    assert render({"foundingReplicas": 1}) == default
 
 
 def claims(count: int) -> list[Manifest]:
@@ -174,18 +102,6 @@ def claims(count: int) -> list[Manifest]:
         }
         for n in range(count)
     ]
-
-
-def test_empty_founders_may_not_outnumber_retained_volumes() -> None:
-    """Two empty nodes of three are a majority and could form a second cluster."""
-    refused = "of the 3 initial members, only 1 would have a retained PVC"
-    with pytest.raises(Refused, match=refused):
-        live({}, *claims(1))
-    assert founders(live({"replicaCount": 1}, *claims(1))) == 1
-    assert founders(live({"foundingReplicas": 1}, *claims(1))) == 1
-    assert founders(live({}, *claims(2))) == 3, "one empty node is no majority"
-    assert founders(live({}, *claims(3))) == founders(live({}, *claims(5))) == 3
-    assert live({"persistence.enabled": False}, *claims(1))
 
 
 def test_an_install_over_kept_claims_has_to_have_as_many_nodes() -> None:
@@ -203,7 +119,7 @@ def test_an_install_over_kept_claims_has_to_have_as_many_nodes() -> None:
 def test_kept_claims_do_not_stop_a_scale_up() -> None:
     founded_alone = stateful_set(render({"replicaCount": 1}))
 
-    assert founders(live({"replicaCount": 3}, founded_alone, *claims(1))) == 1
+    assert named(live({"replicaCount": 3}, founded_alone, *claims(1))) == 3
 
 
 def test_the_name_cannot_be_changed() -> None:
@@ -230,7 +146,7 @@ def test_claims_cannot_be_changed() -> None:
     """Kubernetes would also reject the change, but without saying what to do."""
     installed = stateful_set(render())
 
-    with pytest.raises(Refused, match=r"--cascade=orphan, and upgrade with foundingReplicas=3"):
+    with pytest.raises(Refused, match=r"--cascade=orphan, and upgrade again"):
         live({"persistence.size": "30Gi"}, installed)
     assert live({"persistence.size": "20480Mi"}, installed), "the same, in other words"
     with pytest.raises(Refused, match=r"persistence\.enabled cannot be changed"):
@@ -242,11 +158,7 @@ def test_claims_cannot_be_changed() -> None:
 
 
 def test_hooks_know_the_new_count(renders: dict[str, list[Manifest]]) -> None:
-    jobs = dict(pod_templates(render({"replicaCount": 5, "foundingReplicas": 3})))
+    jobs = dict(pod_templates(render({"replicaCount": 5})))
     for phase in ("pre-upgrade", "pre-rollback", "post-upgrade"):
         arguments = jobs[f"Job/prod-kvorum-{phase}"]["spec"]["containers"][0]["args"]
         assert arguments[2:4] == ["--replicas", "5"]
-
-
-def test_notes_warn_if_there_are_fewer_replicas_than_founders() -> None:
-    assert "foundingReplicas=5 is greater than replicaCount=3" in notes({"foundingReplicas": 5})

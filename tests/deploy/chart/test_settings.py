@@ -9,6 +9,7 @@ from tests.deploy.chart.helm import CHART, Manifest, one, render
 from tests.deploy.chart.test_pods import environment, node
 
 OWNED = {
+    *("RESTORE_REQUEST_FILE", "RESTORE_PORT"),
     *("SELF_ID", "SELF_ADDRESS", "OTHER_NODES", "REST_ADDRESS", "LISTEN_ADDRESS", "DATA_DIR"),
     "READ_REPLICA",
 }

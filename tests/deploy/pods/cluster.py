@@ -170,6 +170,8 @@ class FakeKubernetes:
             }
             table.clear()
             table.update(kept | {name_of(each): each for each in of_kind(manifests, kind)})
+        for pod in self.pods():
+            pod.update_config_maps()
         self._budgets = of_kind(manifests, "PodDisruptionBudget")
         self.services.apply(of_kind(manifests, "Service"))
         for manifest in copy.deepcopy(of_kind(manifests, "StatefulSet")):
@@ -264,6 +266,12 @@ class FakeKubernetes:
     async def run_pod(self, manifest: Manifest) -> tuple[int, str]:
         """Run a pod to completion and return its exit code and log."""
         manifest = copy.deepcopy(manifest)
+        for first in manifest["spec"].pop("initContainers", ()):
+            code, log = await self.run_pod(
+                {**manifest, "spec": {**manifest["spec"], "containers": [first]}}
+            )
+            if code != 0:
+                return code, log
         manifest["metadata"]["namespace"] = self.habits.namespace
         pod = Pod({**manifest, "kind": "Pod"}, self._around)
         self._others.append(pod)

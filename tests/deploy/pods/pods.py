@@ -24,7 +24,7 @@ from tests.deploy.pods.network import Network
 from tests.deploy.pods.objects import Manifest, Refused, name_of
 from tests.deploy.pods.probes import Probe, probe, watch
 from tests.deploy.pods.sandbox import Box, Security
-from tests.deploy.pods.volumes import Claims, mounts
+from tests.deploy.pods.volumes import Claims, mounts, update_config_maps
 
 _BACKOFF_S = 10.0
 
@@ -241,6 +241,10 @@ class Pod:
         self._around.changed()
 
     # --- container configuration -------------------------------------------------------
+
+    def update_config_maps(self) -> None:
+        """Rewrite the files of the mounted ConfigMaps, as the kubelet does."""
+        update_config_maps(self.manifest, self._around.tables["ConfigMap"], self._directory)
 
     def _box(self) -> Box:
         template, spec, around = self.template, self.manifest["spec"], self._around

@@ -43,7 +43,7 @@ def render(
     if upgrade:
         command.append("--is-upgrade")
     if kubeconfig is not None:
-        command += ["--dry-run=server", "--kubeconfig", str(kubeconfig)]
+        command += ["--dry-run=server", "--take-ownership", "--kubeconfig", str(kubeconfig)]
         command.append("--disable-openapi-validation")  # tests/deploy/chart does that
     done = subprocess.run(
         command, input=json.dumps(values), capture_output=True, text=True, check=False
@@ -77,6 +77,15 @@ class Release:
         """
         rendered = await self._render(values, upgrade=True)
         await self._roll_out(rendered, event, within_s, wait=wait)
+
+    async def apply(self, values: Values, *, within_s: float = 120.0) -> None:
+        """Emulate `helm template | kubectl apply`, which starts all Jobs at once, and wait."""
+        self.rendered = await self._render(values, upgrade=False)
+        self._cluster.apply(self.rendered)
+        async with asyncio.TaskGroup() as jobs:
+            for job in of_kind(self.rendered, "Job"):
+                jobs.create_task(self._cluster.run_job(job))
+        await self._cluster.settled(within_s=within_s)
 
     async def manifests(self, values: Values) -> list[Manifest]:
         """Render the manifests of an installation, without its hooks."""

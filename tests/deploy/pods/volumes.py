@@ -62,6 +62,13 @@ def mounts(
         yield Mount(source, mount["mountPath"], mount.get("readOnly", False) or not writable)
 
 
+def update_config_maps(pod: Manifest, config_maps: Mapping[str, Manifest], directory: Path) -> None:
+    for volume in pod["spec"].get("volumes") or ():
+        source, mounted = volume.get("configMap"), directory / volume["name"]
+        if source and source["name"] in config_maps and mounted.exists():
+            _files(config_maps, source["name"], source, mounted)
+
+
 def _source(
     volume: Manifest,
     claims: Claims,
@@ -92,9 +99,10 @@ def _files(tables: Mapping[str, Manifest], name: str, source: Manifest, director
     texts = text_of(tables[name]) if name in tables else {}
     for item in source.get("items") or [{"key": key, "path": key} for key in texts]:
         if item["key"] in texts:
-            file = directory / item["path"]
+            file = directory / f".{item['path']}.new"
             file.write_text(texts[item["key"]])
             file.chmod(item.get("mode", source.get("defaultMode", 0o644)))
+            file.replace(directory / item["path"])
         elif not is_optional:
             raise Refused(f"volume: {name} has no key {item['key']}")
     return directory

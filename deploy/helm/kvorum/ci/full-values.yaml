@@ -10,7 +10,6 @@ image:
 imagePullSecrets:
   - name: registry
 replicaCount: 5
-foundingReplicas: 3
 config:
   QUOTA_BYTES: 4294967296
   BROADCAST_TIME_MS: 150

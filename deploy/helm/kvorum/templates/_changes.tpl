@@ -79,9 +79,7 @@ keep running.
 {{- end -}}
 {{- end -}}
 {{- with $changes | uniq -}}
-{{- $live := include "kvorum.live" $ | fromYaml -}}
-{{- $founders := $live.founders | default $.Values.foundingReplicas | default "INITIAL_REPLICA_COUNT" | toString -}}
-{{- $problems = append $problems (printf "%s. PVC templates are immutable. Keep the previous value, or recreate the StatefulSet without deleting its pods: to expand volumes, first patch each PVC (kubectl -n %s patch pvc data-%s-0 …), then run kubectl -n %s delete statefulset %s --cascade=orphan, and upgrade with foundingReplicas=%s" (join "; " .) $.Release.Namespace (keys $sets | sortAlpha | first) $.Release.Namespace (keys $sets | sortAlpha | join " ") $founders) -}}
+{{- $problems = append $problems (printf "%s. PVC templates are immutable. Keep the previous value, or recreate the StatefulSet without deleting its pods: to expand volumes, first patch each PVC (kubectl -n %s patch pvc data-%s-0 …), then run kubectl -n %s delete statefulset %s --cascade=orphan, and upgrade again" (join "; " .) $.Release.Namespace (keys $sets | sortAlpha | first) $.Release.Namespace (keys $sets | sortAlpha | join " ")) -}}
 {{- end -}}
 {{- toYaml (uniq $problems) -}}
 {{- end -}}

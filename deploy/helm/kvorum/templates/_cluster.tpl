@@ -1,59 +1,15 @@
 {{/* Cluster membership and addresses. */}}
 
 {{/*
-The number of initial members. The pod template always lists these pods, regardless of replicaCount
-and `kubectl scale`, so scaling restarts no pod. It comes from the value, the live StatefulSet or
-replicaCount, in that order.
-*/}}
-{{- define "kvorum.foundingReplicas" -}}
-{{- if .Values.foundingReplicas -}}
-{{- int .Values.foundingReplicas -}}
-{{- else -}}
-{{- $live := include "kvorum.live" . | fromYaml -}}
-{{- $live.founders | default .Values.replicaCount | int -}}
-{{- end -}}
-{{- end -}}
-
-{{/*
-The founders and members annotations of the live StatefulSet, as a map. Empty without cluster access
+The members annotation of the live StatefulSet, as a map. Empty without cluster access
 (helm template) or before installation.
 */}}
 {{- define "kvorum.live" -}}
 {{- $facts := dict -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "kvorum.fullname" .) -}}
-{{- $_ := set $facts "founders" (dig "metadata" "annotations" "kvorum/founding-replicas" "" .) -}}
 {{- $_ := set $facts "members" (dig "metadata" "annotations" "kvorum/members" "" .) -}}
 {{- end -}}
 {{- toYaml $facts -}}
-{{- end -}}
-
-{{/*
-The number of initial members that have a resource of this kind, such as a PVC from an earlier
-release. 0 without cluster access. Takes (list $ "kind" "name prefix").
-*/}}
-{{- define "kvorum.foundersWith" -}}
-{{- $root := index . 0 -}}
-{{- $found := 0 -}}
-{{- range $ordinal := until (include "kvorum.foundingReplicas" $root | int) -}}
-{{- if lookup "v1" (index $ 1) $root.Release.Namespace (printf "%s%s-%d" (index $ 2) (include "kvorum.fullname" $root) $ordinal) -}}
-{{- $found = add1 $found -}}
-{{- end -}}
-{{- end -}}
-{{- $found -}}
-{{- end -}}
-
-{{/*
-"true" if this upgrade adds kvorum to an existing release, so that the pre-upgrade hook has no
-cluster to contact. Looking up kube-root-ca.crt, which every namespace has, confirms that lookups
-work.
-*/}}
-{{- define "kvorum.isAdded" -}}
-{{- if and .Release.IsUpgrade (not (include "kvorum.live" . | fromYaml)) (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt") -}}
-{{- /*
-Pods may exist without their StatefulSet while volumes are expanded. See docs/how-to/kubernetes.md.
-*/ -}}
-{{- if eq "0" (include "kvorum.foundersWith" (list . "Pod" "")) }}true{{ end -}}
-{{- end -}}
 {{- end -}}
 
 {{/*
@@ -90,22 +46,16 @@ record, none of the PVCs exists, or there is no cluster access.
 {{- end -}}
 {{- end -}}
 
-{{/* OTHER_NODES with the pods 0 … count-1. Takes (list $ count). */}}
+{{/*
+OTHER_NODES, with all voters. It grows with the cluster, so new pods can be a majority of it.
+WAIT_FOR_ALL_NODES keeps them from forming a second cluster.
+*/}}
 {{- define "kvorum.otherNodes" -}}
 {{- $addresses := list -}}
-{{- range $ordinal := until (index . 1 | int) -}}
-{{- $addresses = append $addresses (include "kvorum.memberPattern" (index $ 0) | replace "{}" (toString $ordinal)) -}}
+{{- range $ordinal := until (int .Values.replicaCount) -}}
+{{- $addresses = append $addresses (include "kvorum.memberPattern" $ | replace "{}" (toString $ordinal)) -}}
 {{- end -}}
 {{- join "," $addresses -}}
-{{- end -}}
-
-{{/*
-The number of pods that OTHER_NODES lists for newly started pods. If pod 0 bootstrapped the cluster
-alone and it has grown since, pod 0 must not bootstrap again from an empty volume. Listing pods 0
-and 1 makes each need the other. Listing more would let new pods form a cluster without pod 0.
-*/}}
-{{- define "kvorum.namedReplicas" -}}
-{{- max (include "kvorum.foundingReplicas" . | int) (min 2 (int .Values.replicaCount)) -}}
 {{- end -}}
 
 {{/* The KVORUM_ENDPOINT for clients inside the Kubernetes cluster. */}}

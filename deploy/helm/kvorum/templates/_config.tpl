@@ -2,7 +2,7 @@
 
 {{/* The settings that the chart derives. .Values.config must not set them. */}}
 {{- define "kvorum.ownedVariables" -}}
-SELF_ID SELF_ADDRESS OTHER_NODES REST_ADDRESS LISTEN_ADDRESS DATA_DIR READ_REPLICA
+SELF_ID SELF_ADDRESS OTHER_NODES REST_ADDRESS LISTEN_ADDRESS DATA_DIR READ_REPLICA RESTORE_REQUEST_FILE RESTORE_PORT
 {{- end -}}
 
 {{/*
@@ -55,14 +55,14 @@ The host names added to a non-empty ALLOWED_HOSTS, because the Jobs and the Ingr
 {{- end -}}
 
 {{/*
-The settings of all pods. They list the initial members, so they do not depend on replicaCount.
+The settings of all pods, except OTHER_NODES. They do not depend on replicaCount.
 */}}
 {{- define "kvorum.configData" -}}
 {{- $data := dict
   "DATA_DIR" "/var/lib/kvorum"
   "LISTEN_ADDRESS" (printf "%s:8001" .Values.bindAddress)
   "REST_ADDRESS" (printf "%s:8081" .Values.bindAddress)
-  "OTHER_NODES" (include "kvorum.otherNodes" (list . (include "kvorum.foundingReplicas" .)))
+  "WAIT_FOR_ALL_NODES" "true"
 -}}
 {{- with include "kvorum.peerAlias" . -}}
 {{- $_ := set $data "PEER_ALIAS" . -}}

@@ -101,7 +101,8 @@ httpGet:
 {{/*
 The spec of a pod that runs one kvorum command. Takes a dict: root, name (of the
 container), args, resources, and optionally endpoint (default: the client Service),
-user (default: jobs), restartPolicy, serviceAccountName, env, volumes and volumeMounts.
+user (default: jobs), precedesRelease (its Secrets may not exist yet), restartPolicy,
+serviceAccountName, env, volumes and volumeMounts.
 */}}
 {{- define "kvorum.commandPod" -}}
 {{- $root := .root -}}
@@ -181,7 +182,7 @@ volumes:
     emptyDir:
       sizeLimit: 64Mi
   {{- if $trust }}
-  - {{ include "kvorum.authorityVolume" $root | nindent 4 | trim }}
+  - {{ include "kvorum.authorityVolume" (list $root .precedesRelease) | nindent 4 | trim }}
   {{- end }}
   {{- if $hasCertificate }}
   - {{ include "kvorum.clientTlsVolume" (list $root "tls.crt" "tls.key") | nindent 4 | trim }}

@@ -80,14 +80,16 @@ because a generated certificate is not reissued when replicas are added.
 {{- end -}}
 
 {{/*
-The CA volume of a Job, without the private key. It is optional, because a pre-upgrade hook may run
-before the Secret exists.
+The CA volume of a Job, without the private key. Takes (list $ isOptional): a pre-upgrade hook may run
+before the Secret exists, and other pods wait for it.
 */}}
 {{- define "kvorum.authorityVolume" -}}
 name: authority
 secret:
-  secretName: {{ include "kvorum.certificateSecret" . }}
+  secretName: {{ include "kvorum.certificateSecret" (first .) }}
+  {{- if last . }}
   optional: true
+  {{- end }}
   items:
     - key: ca.crt
       path: ca.crt

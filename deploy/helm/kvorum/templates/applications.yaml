@@ -26,25 +26,5 @@ data:
 {{- $_ := set $pod "args" (list "auth" "apply" (printf "%s/applications.yaml" $directory) "--timeout" "120s") }}
 {{- $_ := set $pod "volumes" (list (dict "name" "applications" "projected" (dict "defaultMode" 0440 "sources" $sources))) }}
 {{- $_ := set $pod "volumeMounts" (list (dict "name" "applications" "mountPath" $directory "readOnly" true)) }}
-apiVersion: batch/v1
-kind: Job
-metadata:
-  {{- /* `kubectl apply` runs a Job again only under a new name. */}}
-  name: {{ include "kvorum.fullname" . }}-auth-{{ randAlphaNum 5 | lower }}
-  {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade,post-rollback" "helm.sh/hook-weight" "10" "helm.sh/hook-delete-policy" "hook-succeeded" }}
-  {{- include "kvorum.metadata" (list . "auth" $hook) | nindent 2 }}
-spec:
-  backoffLimit: 6
-  ttlSecondsAfterFinished: {{ .Values.ttlSecondsAfterFinished | default 86400 | int }}
-  activeDeadlineSeconds: 900
-  template:
-    metadata:
-      labels:
-        {{- include "kvorum.jobPodLabels" (list . "auth") | nindent 8 }}
-      {{- with .Values.jobPodAnnotations }}
-      annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
-    spec:
-      {{- include "kvorum.commandPod" (set $pod "root" .) | nindent 6 }}
+{{- include "kvorum.hookJob" (dict "root" . "name" "auth" "component" "auth" "hook" "post-install,post-upgrade,post-rollback" "weight" 10 "timeoutSeconds" 880 "backoffLimit" 6 "pod" $pod) }}
 {{- end }}

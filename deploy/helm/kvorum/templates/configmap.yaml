@@ -9,8 +9,18 @@ data:
   Excluded from the pod template's checksum: pods read it at startup and need no restart when it
   changes.
   */}}
-  {{- $_ := set $data "OTHER_NODES" (include "kvorum.otherNodes" (list . (include "kvorum.namedReplicas" .))) }}
+  {{- $_ := set $data "OTHER_NODES" (include "kvorum.otherNodes" .) }}
   {{- toYaml $data | nindent 2 }}
+---
+# Running nodes read the restore request. Hooks compare the checksum, to learn whether they run early.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "kvorum.desiredName" . }}
+  {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
+data:
+  restore: {{ include "kvorum.restoreRequest" . | quote }}
+  pods: {{ include "kvorum.podsChecksum" . | quote }}
 {{- if .Values.persistence.enabled }}
 ---
 # Kept with the PVCs, because reinstalling on them requires the previous number of nodes.

@@ -8,38 +8,27 @@ Checks of value combinations that the schema cannot express. All problems are re
 {{- $live := include "kvorum.live" . | fromYaml }}
 
 {{- /* Members */}}
-{{- if not $values.allowEvenReplicas }}
-{{- range $name := list "replicaCount" "foundingReplicas" }}
-{{- $count := index $values $name | default 1 | int }}
-{{- if eq (mod $count 2) 0 }}
-{{- $problems = append $problems (printf "%s is %d, but an even number of voters tolerates no more failures than %d and commits more slowly. Use %d or %d, or set allowEvenReplicas=true" $name $count (sub $count 1) (sub $count 1) (add $count 1)) }}
-{{- end }}
-{{- end }}
+{{- $count := int $values.replicaCount }}
+{{- if and (eq (mod $count 2) 0) (not $values.allowEvenReplicas) }}
+{{- $problems = append $problems (printf "replicaCount is %d, but an even number of voters tolerates no more failures than %d and commits more slowly. Use %d or %d, or set allowEvenReplicas=true" $count (sub $count 1) (sub $count 1) (add $count 1)) }}
 {{- end }}
 
 {{- /* Immutable values */}}
 {{- with $live }}
-{{- if and .founders $values.foundingReplicas (ne .founders (int $values.foundingReplicas | toString)) }}
-{{- $problems = append $problems (printf "foundingReplicas is %d, but this cluster was created with %s nodes, and that value is immutable. Unset it or set it to %s. To scale, change replicaCount" (int $values.foundingReplicas) .founders .founders) }}
-{{- end }}
 {{- $pattern := include "kvorum.memberPattern" $ }}
 {{- if and .members (ne .members $pattern) }}
 {{- $problems = append $problems (printf "clusterDomain would change the member addresses to %s from %s, and no node would start. To use another domain, install a new release from a backup" $pattern .members) }}
 {{- end }}
 {{- end }}
-{{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps" "kvorum.authorityProblems" "kvorum.applicationProblems" }}
+{{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps" "kvorum.authorityProblems" "kvorum.applicationProblems" "kvorum.restoreProblems" }}
 {{- $problems = concat $problems (include $found $ | fromYamlArray) }}
 {{- end }}
 
-{{- /* Retained PVCs: a majority of initial members without data could form a second cluster */}}
+{{- /* Retained PVCs */}}
 {{- if and $values.persistence.enabled (not $live) }}
-{{- $founding := include "kvorum.foundingReplicas" . | int }}
-{{- $kept := include "kvorum.foundersWith" (list . "PersistentVolumeClaim" "data-") | int }}
 {{- $last := include "kvorum.keptReplicas" . }}
 {{- if and $last (ne (int $last) (int $values.replicaCount)) }}
 {{- $problems = append $problems (printf "replicaCount is %d, but the PVCs retained from an earlier release belong to a cluster of %s nodes, and an install cannot scale it. Install with replicaCount=%s, then scale with helm upgrade. To discard the data, delete the PVCs first (kubectl -n %s delete pvc data-%s-0 …). If the cluster was last resized with kubectl scale, delete the outdated ConfigMap %s-cluster" (int $values.replicaCount) $last $last $.Release.Namespace $fullname $fullname) }}
-{{- else if and $kept (gt (mul 2 (sub $founding $kept)) $founding) }}
-{{- $problems = append $problems (printf "of the %d initial members, only %d would have a retained PVC (data-%s-n). The others are a majority and could form a new cluster without that data. Install with the previous replicaCount and scale afterwards, or delete the PVCs to discard the data" $founding $kept $fullname) }}
 {{- end }}
 {{- end }}
 
@@ -84,7 +73,7 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $owned := splitList " " (include "kvorum.ownedVariables" . | trim) }}
 {{- range $name := $owned }}
 {{- if hasKey $config $name }}
-{{- $problems = append $problems (printf "config.%s is set by the chart, from the pod name, replicaCount, readReplicas, clusterDomain, bindAddress and persistence. Remove it" $name) }}
+{{- $problems = append $problems (printf "config.%s is set by the chart, from the pod name, replicaCount, readReplicas, clusterDomain, bindAddress, persistence and restore. Remove it" $name) }}
 {{- end }}
 {{- end }}
 {{- range $values.extraEnv }}
@@ -118,7 +107,7 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $users := ternary (list "users") list $values.auth.enabled }}
 {{- $clientTls := ternary list (list "client-tls") (empty $values.tls.clientSecret) }}
 {{- range $values.extraVolumes }}
-{{- if has .name (concat (list "data" "tmp" "tls") $users $clientTls) }}
+{{- if has .name (concat (list "data" "tmp" "tls" "kvorum-desired") $users $clientTls) }}
 {{- $problems = append $problems (printf "extraVolumes contains a volume named %s, which is reserved by the chart. Rename it" .name) }}
 {{- end }}
 {{- end }}

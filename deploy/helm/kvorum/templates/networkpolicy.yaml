@@ -103,7 +103,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In
-        values: [rollout, selftest, backup, auth]
+        values: [rollout, selftest, backup, auth, restore]
   policyTypes:
     - Ingress
     {{- if $policy.egress.enabled }}
@@ -115,6 +115,10 @@ spec:
     - ports:
         - port: 8081
           protocol: TCP
+        {{- if include "kvorum.restoreRequest" . }}
+        - port: 8002
+          protocol: TCP
+        {{- end }}
       to:
         - podSelector:
             {{- include "kvorum.everyNode" . | nindent 12 }}
@@ -124,28 +128,34 @@ spec:
   {{- end }}
 {{- if and .Values.backup.enabled .Values.backup.s3.bucket $policy.egress.enabled }}
 ---
-# Allow backups to reach the object store.
+{{ include "kvorum.objectStorePolicy" (list . "backup" "backup") }}
+{{- end }}
+{{- end }}
+
+{{/* Takes (list $ "component" "name suffix"). */}}
+{{- define "kvorum.objectStorePolicy" -}}
+{{- $root := index . 0 -}}
+# Allow connections to the object store.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ include "kvorum.fullname" . }}-backup
-  {{- include "kvorum.metadata" (list . "backup") | nindent 2 }}
+  name: {{ include "kvorum.fullname" $root }}-{{ index . 2 }}
+  {{- include "kvorum.metadata" (list $root (index . 1)) | nindent 2 }}
 spec:
   podSelector:
     matchLabels:
-      {{- include "kvorum.releaseLabels" . | nindent 6 }}
-      app.kubernetes.io/component: backup
+      {{- include "kvorum.releaseLabels" $root | nindent 6 }}
+      app.kubernetes.io/component: {{ index . 1 }}
   policyTypes:
     - Egress
   egress:
     # Allow all ports: policies apply to the Service's target port, which the URL does not show.
-    {{- with $policy.egress.s3To }}
+    {{- with $root.Values.networkPolicy.egress.s3To }}
     - to:
         {{- toYaml . | nindent 8 }}
     {{- else }}
     - {}
     {{- end }}
-{{- end }}
 {{- end }}
 
 {{- define "kvorum.egressDns" -}}

@@ -1,12 +1,12 @@
 {{- if .Values.readReplicas }}
 {{- $name := include "kvorum.readName" . }}
 {{- $set := include "kvorum.readObject" (list . "/statefulset.yaml" $name) | fromYaml }}
-{{- $_ := set $set.metadata "annotations" (omit $set.metadata.annotations "kvorum/founding-replicas" "kvorum/members") }}
+{{- $_ := set $set.metadata "annotations" (omit $set.metadata.annotations "kvorum/members") }}
 {{- $_ := set $set.spec "replicas" .Values.readReplicas }}
 {{- if .Values.persistence.enabled }}
 {{- /*
 Read replica PVCs can be deleted: removing a replica needs a quorum, which has all data. For quorum
-loss, see docs/how-to/kubernetes.md.
+loss, see docs/how-to/restore-on-kubernetes.md.
 */}}
 {{- $_ := set $set.spec "persistentVolumeClaimRetentionPolicy" (dict "whenDeleted" "Delete" "whenScaled" "Delete") }}
 {{- end }}
@@ -36,6 +36,12 @@ loss, see docs/how-to/kubernetes.md.
 {{- include "kvorum.fullname" . }}-read
 {{- end -}}
 
+{{/* The address pattern of the read replicas, with {} in place of the ordinal. */}}
+{{- define "kvorum.readPattern" -}}
+{{- $name := include "kvorum.readName" . -}}
+{{- printf "%s-{}.%s-headless.%s.svc.%s:8001" $name $name .Release.Namespace .Values.clusterDomain -}}
+{{- end -}}
+
 {{/*
 Render one of the voters' resources for the read replicas, with their own name and selector. Takes
 (list $ "/template.yaml" "name").
@@ -61,7 +67,7 @@ before or after the upgrade, so that older images still work.
 - --read-replicas
 - {{ .Values.readReplicas | int | toString | quote }}
 - --read-members
-- {{ printf "%s-{}.%s-headless.%s.svc.%s:8001" $name $name .Release.Namespace .Values.clusterDomain | quote }}
+- {{ include "kvorum.readPattern" . | quote }}
 {{- else -}}
 []
 {{- end -}}

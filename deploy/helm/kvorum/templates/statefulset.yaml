@@ -2,8 +2,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "kvorum.fullname" . }}
-  {{- /* Later upgrades read these annotations. */}}
-  {{- $facts := dict "kvorum/founding-replicas" (include "kvorum.foundingReplicas" .) "kvorum/members" (include "kvorum.memberPattern" .) }}
+  {{- /* Later upgrades read this annotation. */}}
+  {{- $facts := dict "kvorum/members" (include "kvorum.memberPattern" .) }}
   {{- include "kvorum.metadata" (list . "node" $facts) | nindent 2 }}
 spec:
   serviceName: {{ include "kvorum.headless" . }}
@@ -102,6 +102,8 @@ spec:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
             {{- end }}
+            - name: RESTORE_REQUEST_FILE
+              value: /etc/kvorum/desired/restore
             - name: OTEL_RESOURCE_ATTRIBUTES
               value: {{ include "kvorum.resourceAttributes" . | quote }}
             {{- $url := index (.Values.config | default dict) "REST_URL" }}
@@ -159,6 +161,9 @@ spec:
               mountPath: /var/lib/kvorum
             - name: tmp
               mountPath: /tmp
+            - name: kvorum-desired
+              mountPath: /etc/kvorum/desired
+              readOnly: true
             {{- if or .Values.certificates.enabled (ne .Values.tls.mode "off") }}
             - name: tls
               mountPath: {{ include "kvorum.tlsDirectory" . }}
@@ -189,6 +194,9 @@ spec:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: kvorum-desired
+          configMap:
+            name: {{ include "kvorum.desiredName" . }}
         {{- if not .Values.persistence.enabled }}
         - name: data
           emptyDir:

@@ -5,6 +5,7 @@ from functools import partial
 from pathlib import Path
 
 from kvorum.cli.parsers.common import Arguments, Commands, duration_s, non_empty
+from kvorum.cli.parsers.node import add_point_options, backup_source
 from kvorum.sizes import parse_size
 
 
@@ -281,7 +282,7 @@ def _add_member_commands(commands: Commands) -> None:
 
 ROLLOUT = """\
 Update the cluster's membership before and after a StatefulSet is scaled or upgraded. The Helm
-chart runs both steps as hooks; run them yourself around `kubectl scale`.
+chart runs both steps as hooks; without it, run them yourself around `kubectl scale`.
 
 Node n has the SELF_ADDRESS given by --members, with {} replaced by n. Members at other addresses
 are not changed. Read replicas are a separate set (--read-replicas, --read-members): they join
@@ -324,13 +325,26 @@ examples:
   kvorum rollout after --replicas 5 --members 'localhost:910{}' --timeout 10m -o json
 """
 
+RESTORE = """\
+Replace the data of all nodes with a backup, once for each request. The Helm chart runs this for
+its `restore` values; see docs/how-to/restore-on-kubernetes.md. The command needs the nodes'
+settings in its environment, with a scratch directory as DATA_DIR. It stages the data on every
+voter before it switches any, and each node keeps its old data.
+
+exit codes: 0 restored, now or earlier; 1 failed.
+
+examples:
+  kvorum rollout restore --from /backups --request 1 --attempt a --replicas 3 --members kv{}:8001
+"""
+
 _REST_PORT = 8081
 _DRAIN_S = 10.0
 
 
 def _add_rollout_commands(commands: Commands) -> None:
     summary = "update membership when a StatefulSet is scaled or upgraded"
-    step = partial(commands.group("rollout", summary, ROLLOUT).client, epilog="")
+    rollout = commands.group("rollout", summary, ROLLOUT)
+    step = partial(rollout.client, epilog="")
     summary = "prepare the cluster for a change of pods"
     before = step("before", summary, BEFORE, ".rollout:run_before", timeout="60s")
     _add_options(before)
@@ -345,18 +359,39 @@ def _add_rollout_commands(commands: Commands) -> None:
     )
     summary = "wait for the nodes and promote them to voters"
     _add_options(step("after", summary, AFTER, ".rollout:run_after", timeout="240s"))
+    summary = "restore all nodes from a backup, for the Helm chart"
+    _add_restore_options(rollout.local("restore", summary, RESTORE, ".restore:run_restore"))
+
+
+def _add_restore_options(parser: Arguments) -> None:
+    source = parser.one_of(required=True)
+    source.add("--from FILE", "as for `kvorum snapshot restore`", dest="source", type=backup_source)
+    source.add("--from-node NAME", "recover from the data of this pod or peer address", default="")
+    source.flag("--wait", "only wait until another process has completed the restore")
+    parser.add("--request TEXT", "content of the nodes' RESTORE_REQUEST_FILE", required=True)
+    parser.add("--attempt NAME", "name under which --wait learns of a failure", required=True)
+    _add_node_sets(parser)
+    add_point_options(parser)
+    parser.add("--identity-dir DIR", "decrypt with the private keys in DIR", type=Path)
+    summary = "users of the restored point, of the end of a continuous backup, or none"
+    parser.add("--users", summary, choices=("backup", "latest", "none"), default="backup")
+    parser.duration("--timeout TIME", "how long to wait for the nodes (default: 1h)", default=3600)
 
 
 def _drain_s(text: str) -> float:
     return 0.0 if text in ("0", "0s") else duration_s(text)
 
 
-def _add_options(parser: Arguments) -> None:
+def _add_node_sets(parser: Arguments) -> None:
     parser.add("--replicas N", "desired number of voters", type=int, required=True)
     summary = "peer address (SELF_ADDRESS) of each node, with {} for its number"
     parser.add("--members PATTERN", summary, required=True)
     parser.add("--read-replicas N", "desired number of read replicas", type=int)
     parser.add("--read-members PATTERN", "peer addresses of the read replicas, as for --members")
+
+
+def _add_options(parser: Arguments) -> None:
+    _add_node_sets(parser)
     parser.add(
         "--rest-port PORT",
         "REST port used to contact the leader directly, at the host of its peer address "

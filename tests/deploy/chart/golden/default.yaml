@@ -87,7 +87,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In
-        values: [rollout, selftest, backup, auth]
+        values: [rollout, selftest, backup, auth, restore]
   policyTypes:
     - Ingress
     - Egress
@@ -173,6 +173,26 @@ data:
   OTHER_NODES: prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8001,prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8001,prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8001
   PEER_ALIAS: '{}-peer.data.svc.cluster.local.'
   REST_ADDRESS: 0.0.0.0:8081
+  WAIT_FOR_ALL_NODES: "true"
+---
+# Source: kvorum/templates/configmap.yaml
+# Running nodes read the restore request. Hooks compare the checksum, to learn whether they run early.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: prod-kvorum-desired
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+data:
+  restore: ""
+  pods: "791ecb35ffc6fa7d"
 ---
 # Source: kvorum/templates/configmap.yaml
 # Kept with the PVCs, because reinstalling on them requires the previous number of nodes.
@@ -355,7 +375,6 @@ metadata:
     app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
-    kvorum/founding-replicas: "3"
     kvorum/members: prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001
 spec:
   serviceName: prod-kvorum-headless
@@ -384,7 +403,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: 35089ab40b61aa94ac63e835edaabd391cfdb80ae64564e40dde4df5234de172
+        checksum/config: d2d9132ba02716ba1c7cc0dbb76d4b028dec4a5fd27bdad9fde2fe3ddbc8dbef
     spec:
       serviceAccountName: prod-kvorum
       automountServiceAccountToken: false
@@ -454,6 +473,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            - name: RESTORE_REQUEST_FILE
+              value: /etc/kvorum/desired/restore
             - name: OTEL_RESOURCE_ATTRIBUTES
               value: "k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum"
           envFrom:
@@ -500,10 +521,16 @@ spec:
               mountPath: /var/lib/kvorum
             - name: tmp
               mountPath: /tmp
+            - name: kvorum-desired
+              mountPath: /etc/kvorum/desired
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: kvorum-desired
+          configMap:
+            name: prod-kvorum-desired
   # Immutable after installation, so this must not change between chart versions.
   volumeClaimTemplates:
     - apiVersion: v1
@@ -585,6 +612,7 @@ metadata:
   name: prod-kvorum-pre-upgrade
   namespace: data
   labels:
+    kvorum/hook: pre-upgrade
     helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
@@ -599,6 +627,7 @@ metadata:
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
+  ttlSecondsAfterFinished: 86400
   activeDeadlineSeconds: 260
   template:
     metadata:
@@ -606,6 +635,7 @@ spec:
         app.kubernetes.io/name: kvorum
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
+        kvorum/hook: pre-upgrade
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -640,6 +670,14 @@ spec:
           env:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081"
+            - name: KVORUM_ROLLOUT_WANTED
+              value: 791ecb35ffc6fa7d
+            - name: KVORUM_ROLLOUT_APPLIED
+              valueFrom:
+                configMapKeyRef:
+                  key: pods
+                  name: prod-kvorum-desired
+                  optional: true
           resources:
             limits:
               memory: 256Mi
@@ -661,6 +699,7 @@ metadata:
   name: prod-kvorum-pre-rollback
   namespace: data
   labels:
+    kvorum/hook: pre-rollback
     helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
@@ -675,6 +714,7 @@ metadata:
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
+  ttlSecondsAfterFinished: 86400
   activeDeadlineSeconds: 260
   template:
     metadata:
@@ -682,6 +722,7 @@ spec:
         app.kubernetes.io/name: kvorum
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
+        kvorum/hook: pre-rollback
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -717,6 +758,14 @@ spec:
           env:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081"
+            - name: KVORUM_ROLLOUT_WANTED
+              value: 791ecb35ffc6fa7d
+            - name: KVORUM_ROLLOUT_APPLIED
+              valueFrom:
+                configMapKeyRef:
+                  key: pods
+                  name: prod-kvorum-desired
+                  optional: true
           resources:
             limits:
               memory: 256Mi
@@ -738,6 +787,7 @@ metadata:
   name: prod-kvorum-post-upgrade
   namespace: data
   labels:
+    kvorum/hook: post-upgrade
     helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
@@ -752,6 +802,7 @@ metadata:
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
+  ttlSecondsAfterFinished: 86400
   activeDeadlineSeconds: 290
   template:
     metadata:
@@ -759,6 +810,7 @@ spec:
         app.kubernetes.io/name: kvorum
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
+        kvorum/hook: post-upgrade
     spec:
       restartPolicy: Never
       serviceAccountName: prod-kvorum
@@ -794,6 +846,10 @@ spec:
           env:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081"
+            - name: KVORUM_ROLLOUT_WANTED
+              value: 791ecb35ffc6fa7d
+            - name: KVORUM_ROLLOUT_READ_MEMBERS
+              value: prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.cluster.local:8001
           resources:
             limits:
               memory: 256Mi

@@ -117,7 +117,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In
-        values: [rollout, selftest, backup, auth]
+        values: [rollout, selftest, backup, auth, restore]
   policyTypes:
     - Ingress
     - Egress
@@ -147,7 +147,7 @@ spec:
         protocol: TCP
 ---
 # Source: kvorum/templates/networkpolicy.yaml
-# Allow backups to reach the object store.
+# Allow connections to the object store.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -252,10 +252,33 @@ data:
   MIN_ELECTION_TIMEOUT_MS: "1000"
   OTEL_EXPORTER_OTLP_ENDPOINT: http://otel-collector.observability:4317
   OTEL_TRACES_SAMPLER_ARG: "0.05"
-  OTHER_NODES: prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8001
+  OTHER_NODES: prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8001,prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8001
   PEER_ALIAS: '{}-peer.data.svc.k8s.example.'
   QUOTA_BYTES: "4294967296"
   REST_ADDRESS: 0.0.0.0:8081
+  WAIT_FOR_ALL_NODES: "true"
+---
+# Source: kvorum/templates/configmap.yaml
+# Running nodes read the restore request. Hooks compare the checksum, to learn whether they run early.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: prod-kvorum-desired
+  namespace: data
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+data:
+  restore: ""
+  pods: "2d9c28a6524f8f33"
 ---
 # Source: kvorum/templates/configmap.yaml
 # Kept with the PVCs, because reinstalling on them requires the previous number of nodes.
@@ -554,7 +577,6 @@ metadata:
     app.kubernetes.io/managed-by: Helm
   annotations:
     example.com/owner: storage
-    kvorum/founding-replicas: "3"
     kvorum/members: prod-kvorum-{}.prod-kvorum-headless.data.svc.k8s.example:8001
 spec:
   serviceName: prod-kvorum-headless
@@ -585,7 +607,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: 2c758d6abc7d68fd7c21cffe589f00a7d785a57a910425cfc707d4d3059dbfc5
+        checksum/config: e30838596125eabbadb82afa8e1af7c8a56844eb90bb8870a05bbb96453a3239
         example.com/sidecar: "false"
     spec:
       serviceAccountName: prod-kvorum
@@ -704,6 +726,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            - name: RESTORE_REQUEST_FILE
+              value: /etc/kvorum/desired/restore
             - name: OTEL_RESOURCE_ATTRIBUTES
               value: "k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum,deployment.environment.name=production"
             - name: TZ
@@ -757,6 +781,9 @@ spec:
               mountPath: /var/lib/kvorum
             - name: tmp
               mountPath: /tmp
+            - name: kvorum-desired
+              mountPath: /etc/kvorum/desired
+              readOnly: true
             - name: tls
               mountPath: /etc/kvorum/tls
               readOnly: true
@@ -775,6 +802,9 @@ spec:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: kvorum-desired
+          configMap:
+            name: prod-kvorum-desired
         - name: tls
           secret:
             secretName: prod-kvorum-tls
@@ -1211,6 +1241,7 @@ metadata:
   name: prod-kvorum-pre-upgrade
   namespace: data
   labels:
+    kvorum/hook: pre-upgrade
     team: storage
     helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
@@ -1236,6 +1267,7 @@ spec:
         app.kubernetes.io/name: kvorum
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
+        kvorum/hook: pre-upgrade
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -1288,6 +1320,14 @@ spec:
           env:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081"
+            - name: KVORUM_ROLLOUT_WANTED
+              value: 2d9c28a6524f8f33
+            - name: KVORUM_ROLLOUT_APPLIED
+              valueFrom:
+                configMapKeyRef:
+                  key: pods
+                  name: prod-kvorum-desired
+                  optional: true
           resources:
             limits:
               memory: 256Mi
@@ -1309,6 +1349,7 @@ metadata:
   name: prod-kvorum-pre-rollback
   namespace: data
   labels:
+    kvorum/hook: pre-rollback
     team: storage
     helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
@@ -1334,6 +1375,7 @@ spec:
         app.kubernetes.io/name: kvorum
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
+        kvorum/hook: pre-rollback
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -1387,6 +1429,14 @@ spec:
           env:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081"
+            - name: KVORUM_ROLLOUT_WANTED
+              value: 2d9c28a6524f8f33
+            - name: KVORUM_ROLLOUT_APPLIED
+              valueFrom:
+                configMapKeyRef:
+                  key: pods
+                  name: prod-kvorum-desired
+                  optional: true
           resources:
             limits:
               memory: 256Mi
@@ -1408,6 +1458,7 @@ metadata:
   name: prod-kvorum-post-upgrade
   namespace: data
   labels:
+    kvorum/hook: post-upgrade
     team: storage
     helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
@@ -1433,6 +1484,7 @@ spec:
         app.kubernetes.io/name: kvorum
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
+        kvorum/hook: post-upgrade
     spec:
       restartPolicy: Never
       serviceAccountName: prod-kvorum
@@ -1486,6 +1538,10 @@ spec:
           env:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081"
+            - name: KVORUM_ROLLOUT_WANTED
+              value: 2d9c28a6524f8f33
+            - name: KVORUM_ROLLOUT_READ_MEMBERS
+              value: prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.k8s.example:8001
           resources:
             limits:
               memory: 256Mi

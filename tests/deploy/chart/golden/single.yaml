@@ -19,6 +19,26 @@ data:
   OTHER_NODES: prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8001
   PEER_ALIAS: '{}-peer.data.svc.cluster.local.'
   REST_ADDRESS: 0.0.0.0:8081
+  WAIT_FOR_ALL_NODES: "true"
+---
+# Source: kvorum/templates/configmap.yaml
+# Running nodes read the restore request. Hooks compare the checksum, to learn whether they run early.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: prod-kvorum-desired
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+data:
+  restore: ""
+  pods: "dd14c2cbd6029edb"
 ---
 # Source: kvorum/templates/service-headless.yaml
 # DNS names of the pods, for peers and Prometheus. It includes pods that are not ready, because
@@ -125,7 +145,6 @@ metadata:
     app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
-    kvorum/founding-replicas: "1"
     kvorum/members: prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001
 spec:
   serviceName: prod-kvorum-headless
@@ -151,7 +170,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: 744b7b51c38823dc360ef75ed6e39ea13a59a914cea10ada66b0283a43489f08
+        checksum/config: d2d9132ba02716ba1c7cc0dbb76d4b028dec4a5fd27bdad9fde2fe3ddbc8dbef
     spec:
       serviceAccountName: default
       automountServiceAccountToken: false
@@ -200,6 +219,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            - name: RESTORE_REQUEST_FILE
+              value: /etc/kvorum/desired/restore
             - name: OTEL_RESOURCE_ATTRIBUTES
               value: "k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum"
           envFrom:
@@ -246,10 +267,16 @@ spec:
               mountPath: /var/lib/kvorum
             - name: tmp
               mountPath: /tmp
+            - name: kvorum-desired
+              mountPath: /etc/kvorum/desired
+              readOnly: true
       volumes:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: kvorum-desired
+          configMap:
+            name: prod-kvorum-desired
         - name: data
           emptyDir:
             sizeLimit: 20Gi

@@ -87,7 +87,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/component
         operator: In
-        values: [rollout, selftest, backup, auth]
+        values: [rollout, selftest, backup, auth, restore]
   policyTypes:
     - Ingress
     - Egress
@@ -173,6 +173,26 @@ data:
   OTHER_NODES: store-0.store-headless.data.svc.cluster.local:8001,store-1.store-headless.data.svc.cluster.local:8001,store-2.store-headless.data.svc.cluster.local:8001
   PEER_ALIAS: '{}-peer.data.svc.cluster.local.'
   REST_ADDRESS: '[::]:8081'
+  WAIT_FOR_ALL_NODES: "true"
+---
+# Source: kvorum/templates/configmap.yaml
+# Running nodes read the restore request. Hooks compare the checksum, to learn whether they run early.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: store-desired
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: node
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+data:
+  restore: ""
+  pods: "cadd01614b0d3d84"
 ---
 # Source: kvorum/templates/configmap.yaml
 # Kept with the PVCs, because reinstalling on them requires the previous number of nodes.
@@ -382,7 +402,6 @@ metadata:
     app.kubernetes.io/version: "VERSION"
     app.kubernetes.io/managed-by: Helm
   annotations:
-    kvorum/founding-replicas: "3"
     kvorum/members: store-{}.store-headless.data.svc.cluster.local:8001
 spec:
   serviceName: store-headless
@@ -411,7 +430,7 @@ spec:
         app.kubernetes.io/component: node
       annotations:
         # A changed setting restarts the pods, one at a time.
-        checksum/config: e9435fdde24844353af61b1e92093c7fa1138c95cf399b03ebe4fa3eb02dbb44
+        checksum/config: b74191139aae2b4445d5ee92f9710b8e83d2200f79a2edce278727e49f77bff2
     spec:
       serviceAccountName: store
       automountServiceAccountToken: false
@@ -481,6 +500,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            - name: RESTORE_REQUEST_FILE
+              value: /etc/kvorum/desired/restore
             - name: OTEL_RESOURCE_ATTRIBUTES
               value: "k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=store,k8s.container.name=kvorum"
           envFrom:
@@ -527,6 +548,9 @@ spec:
               mountPath: /var/lib/kvorum
             - name: tmp
               mountPath: /tmp
+            - name: kvorum-desired
+              mountPath: /etc/kvorum/desired
+              readOnly: true
             - name: tls
               mountPath: /etc/kvorum/tls
               readOnly: true
@@ -534,6 +558,9 @@ spec:
         - name: tmp
           emptyDir:
             sizeLimit: 64Mi
+        - name: kvorum-desired
+          configMap:
+            name: store-desired
         - name: tls
           secret:
             secretName: store-tls
@@ -708,6 +735,7 @@ metadata:
   name: store-pre-upgrade
   namespace: data
   labels:
+    kvorum/hook: pre-upgrade
     helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
@@ -722,6 +750,7 @@ metadata:
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
+  ttlSecondsAfterFinished: 86400
   activeDeadlineSeconds: 260
   template:
     metadata:
@@ -729,6 +758,7 @@ spec:
         app.kubernetes.io/name: kvorum
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
+        kvorum/hook: pre-upgrade
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -763,6 +793,14 @@ spec:
           env:
             - name: KVORUM_ENDPOINT
               value: "http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081"
+            - name: KVORUM_ROLLOUT_WANTED
+              value: cadd01614b0d3d84
+            - name: KVORUM_ROLLOUT_APPLIED
+              valueFrom:
+                configMapKeyRef:
+                  key: pods
+                  name: store-desired
+                  optional: true
           resources:
             limits:
               memory: 256Mi
@@ -784,6 +822,7 @@ metadata:
   name: store-pre-rollback
   namespace: data
   labels:
+    kvorum/hook: pre-rollback
     helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
@@ -798,6 +837,7 @@ metadata:
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
+  ttlSecondsAfterFinished: 86400
   activeDeadlineSeconds: 260
   template:
     metadata:
@@ -805,6 +845,7 @@ spec:
         app.kubernetes.io/name: kvorum
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
+        kvorum/hook: pre-rollback
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -840,6 +881,14 @@ spec:
           env:
             - name: KVORUM_ENDPOINT
               value: "http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081"
+            - name: KVORUM_ROLLOUT_WANTED
+              value: cadd01614b0d3d84
+            - name: KVORUM_ROLLOUT_APPLIED
+              valueFrom:
+                configMapKeyRef:
+                  key: pods
+                  name: store-desired
+                  optional: true
           resources:
             limits:
               memory: 256Mi
@@ -861,6 +910,7 @@ metadata:
   name: store-post-upgrade
   namespace: data
   labels:
+    kvorum/hook: post-upgrade
     helm.sh/chart: kvorum-VERSION
     app.kubernetes.io/name: kvorum
     app.kubernetes.io/instance: prod
@@ -875,6 +925,7 @@ metadata:
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
+  ttlSecondsAfterFinished: 86400
   activeDeadlineSeconds: 290
   template:
     metadata:
@@ -882,6 +933,7 @@ spec:
         app.kubernetes.io/name: kvorum
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
+        kvorum/hook: post-upgrade
     spec:
       restartPolicy: Never
       serviceAccountName: store
@@ -917,6 +969,10 @@ spec:
           env:
             - name: KVORUM_ENDPOINT
               value: "http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081"
+            - name: KVORUM_ROLLOUT_WANTED
+              value: cadd01614b0d3d84
+            - name: KVORUM_ROLLOUT_READ_MEMBERS
+              value: store-read-{}.store-read-headless.data.svc.cluster.local:8001
           resources:
             limits:
               memory: 256Mi

@@ -1,0 +1,66 @@
+{{/*
+A hook Job that also works as an ordinary Job, which is what `kubectl apply` makes of it. Takes a
+dict: root, name, component, hook, weight, timeoutSeconds, backoffLimit, and either pod (the dict
+for kvorum.commandPod, without root) or spec (a pod spec).
+
+A Job is immutable and runs once, so each rendering needs a new name. A hash of the values would not
+do: after a change back to earlier values, that Job exists already.
+*/}}
+{{- define "kvorum.hookJob" -}}
+{{- $root := .root -}}
+{{- $suffix := $root.Values.hookSuffix -}}
+{{- if kindIs "invalid" $suffix }}{{ $suffix = randAlphaNum 5 | lower }}{{ end -}}
+{{- $name := printf "%s-%s" (include "kvorum.fullname" $root) .name -}}
+{{- with $suffix }}{{ $name = printf "%s-%s" (trunc (sub 62 (len .) | int) $name | trimSuffix "-") . }}{{ end -}}
+{{- $followsRestore := and (include "kvorum.restoreRequest" $root) (hasPrefix "post-" .hook) -}}
+{{- $labels := dict "kvorum/hook" .name }}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}
+  {{- $hook := dict "helm.sh/hook" .hook "helm.sh/hook-weight" (.weight | default 0 | toString) }}
+  {{- /* A failed Job is kept for its logs. */}}
+  {{- $_ := set $hook "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+  {{- /* Helm 4 prints the hook's log. With Helm 3, use kubectl logs. */}}
+  {{- $_ := set $hook "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed" }}
+  {{- include "kvorum.metadata" (list $root .component $hook $labels) | nindent 2 }}
+spec:
+  backoffLimit: {{ .backoffLimit }}
+  ttlSecondsAfterFinished: {{ $root.Values.ttlSecondsAfterFinished | default 86400 | int }}
+  {{- $restoreSeconds := $followsRestore | empty | ternary 0 (include "kvorum.restoreValues" $root | fromYaml).timeoutSeconds }}
+  activeDeadlineSeconds: {{ add .timeoutSeconds 20 $restoreSeconds }}
+  template:
+    metadata:
+      labels:
+        {{- include "kvorum.jobPodLabels" (list $root .component) | nindent 8 }}
+        {{- toYaml $labels | nindent 8 }}
+      {{- with $root.Values.jobPodAnnotations }}
+      annotations:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    spec:
+      {{- if .spec }}
+      {{- toYaml .spec | nindent 6 }}
+      {{- else }}
+      {{- $pod := merge (dict "root" $root "precedesRelease" (hasPrefix "pre-" .hook)) .pod }}
+      {{- $spec := include "kvorum.commandPod" $pod }}
+      {{- if $followsRestore }}
+      {{- /* Without hook ordering, the Job would otherwise change the cluster that is being replaced. */}}
+      {{- $own := fromYaml $spec }}
+      {{- $waiter := include "kvorum.restoreWaiter" $root | fromYaml }}
+      {{- $_ := set $own "initContainers" $waiter.containers }}
+      {{- $spec = set $own "volumes" (concat $own.volumes $waiter.volumes) | toYaml }}
+      {{- end }}
+      {{- $spec | nindent 6 }}
+      {{- end }}
+{{- end -}}
+
+{{/* The ConfigMap with what the values ask for. Unlike the settings, it restarts no pod. */}}
+{{- define "kvorum.desiredName" -}}
+{{- include "kvorum.fullname" . }}-desired
+{{- end -}}
+
+{{/* A checksum of everything whose change replaces, adds or removes a node's pod. */}}
+{{- define "kvorum.podsChecksum" -}}
+{{- print (include (print .Template.BasePath "/statefulset.yaml") .) .Values.readReplicas | sha256sum | trunc 16 -}}
+{{- end -}}

@@ -1,0 +1,148 @@
+{{/* Restores. service/kvorum/backup/restore_plan.py explains how the Job and the nodes work together. */}}
+
+{{/* The restore values with their defaults, which `helm upgrade --reuse-values` leaves out. */}}
+{{- define "kvorum.restoreValues" -}}
+{{- $values := merge (deepCopy (.Values.restore | default dict)) (dict "id" "1" "users" "backup" "timeoutSeconds" 3600) -}}
+{{- $_ := set $values "id" (include "kvorum.scalar" $values.id) -}}
+{{- $_ := set $values "s3" (merge ($values.s3 | default dict) .Values.backup.s3) -}}
+{{- if and .Values.backup.persistence.enabled (not $values.existingClaim) -}}
+{{- $_ := set $values "existingClaim" (.Values.backup.persistence.existingClaim | default (printf "%s-backup" (include "kvorum.fullname" .))) -}}
+{{- end -}}
+{{- toYaml $values -}}
+{{- end -}}
+
+{{/* The arguments that select what is restored, as a YAML list. */}}
+{{- define "kvorum.restoreSource" -}}
+{{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
+{{- $args := list -}}
+{{- range $option, $value := dict "--from" $restore.from "--from-node" $restore.fromPod "--until" $restore.until "--until-revision" $restore.untilRevision "--chain" $restore.chain "--users" $restore.users -}}
+{{- if and (not (kindIs "invalid" $value)) (ne (toString $value) "") -}}
+{{- $args = concat $args (list $option (include "kvorum.scalar" $value)) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $args -}}
+{{- end -}}
+
+{{/*
+The request that the nodes read, or empty. Restored clusters are recognized by it, so the same values
+must give the same text in every version of the chart.
+*/}}
+{{- define "kvorum.restoreRequest" -}}
+{{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
+{{- if or $restore.from $restore.fromPod -}}
+{{ $restore.id }}/{{ include "kvorum.restoreSource" . | fromYamlArray | join " " | sha256sum | trunc 16 }}
+{{- end -}}
+{{- end -}}
+
+{{/*
+The spec of a pod that runs `kvorum rollout restore` with the settings and credentials of a node, and
+a scratch directory in place of its volume. Takes (list $ args resources).
+*/}}
+{{- define "kvorum.restorePod" -}}
+{{- $root := index . 0 -}}
+{{- $node := (include (print $root.Template.BasePath "/statefulset.yaml") $root | fromYaml).spec.template.spec -}}
+{{- $volumes := dict "data" (dict "emptyDir" dict) -}}
+{{- range $node.volumes -}}
+{{- if not (or .persistentVolumeClaim .ephemeral (eq .name "data")) }}{{ $_ := set $volumes .name . }}{{ end -}}
+{{- end -}}
+{{- $container := pick (first $node.containers) "image" "imagePullPolicy" "securityContext" "env" "envFrom" -}}
+{{- $mounts := list -}}
+{{- $used := list -}}
+{{- range (first $node.containers).volumeMounts -}}
+{{- if hasKey $volumes .name -}}
+{{- $renamed := dict "name" (printf "node-%s" .name | trunc 63) -}}
+{{- $used = append $used (merge (dict) $renamed (get $volumes .name)) -}}
+{{- $mounts = append $mounts (merge (dict) $renamed .) -}}
+{{- end -}}
+{{- end -}}
+{{- $args := list "rollout" "restore" "--request" (include "kvorum.restoreRequest" $root) "--timeout" (printf "%ds" (int (include "kvorum.restoreValues" $root | fromYaml).timeoutSeconds)) -}}
+{{- $args = concat $args (list "--replicas" ($root.Values.replicaCount | int | toString) "--members" (include "kvorum.memberPattern" $root)) -}}
+{{- if $root.Values.readReplicas }}{{ $args = concat $args (include "kvorum.readArguments" $root | fromYamlArray) }}{{ end -}}
+{{- $container = merge $container (dict "name" "restore" "args" (concat $args (index . 1)) "volumeMounts" $mounts "resources" (index . 2 | default dict)) -}}
+{{- $spec := print (include "kvorum.podBasics" $root) (include "kvorum.placement" $root) | fromYaml -}}
+{{- merge $spec (dict "restartPolicy" "Never" "serviceAccountName" $node.serviceAccountName "containers" (list $container) "volumes" (uniq $used)) | toYaml -}}
+{{- end -}}
+
+{{/* The pod template of the restore Job, without the name of the attempt. */}}
+{{- define "kvorum.restoreTemplate" -}}
+{{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
+{{- $backup := .Values.backup -}}
+{{- $args := include "kvorum.restoreSource" . | fromYamlArray -}}
+{{- $volumes := $backup.extraVolumes | default list -}}
+{{- $mounts := $backup.extraVolumeMounts | default list -}}
+{{- $env := list -}}
+{{- $fields := dict "serviceAccountName" $backup.serviceAccountName -}}
+{{- /* Secrets are optional, so that the Job of a later sync starts after they were deleted. */ -}}
+{{- with $restore.identitySecret -}}
+{{- $args = concat $args (list "--identity-dir" "/etc/kvorum/identity") -}}
+{{- $volumes = append $volumes (dict "name" "identity" "secret" (dict "secretName" . "optional" true "defaultMode" 0440)) -}}
+{{- $mounts = append $mounts (dict "name" "identity" "mountPath" "/etc/kvorum/identity" "readOnly" true) -}}
+{{- end -}}
+{{- if hasPrefix "s3://" ($restore.from | default "") -}}
+{{- $env = include "kvorum.s3Env" (dict "s3" $restore.s3) | fromYamlArray -}}
+{{- range $env }}{{ with .valueFrom }}{{ $_ := set .secretKeyRef "optional" true }}{{ end }}{{ end -}}
+{{- else if and $restore.from $restore.existingClaim -}}
+{{- $volumes = append $volumes (dict "name" "backups" "persistentVolumeClaim" (dict "claimName" $restore.existingClaim)) -}}
+{{- $mounts = append $mounts (dict "name" "backups" "mountPath" "/backups" "readOnly" true) -}}
+{{- /* A ReadWriteOnce volume can be mounted only on the machine where the continuous backup has it. */ -}}
+{{- $selector := set (include "kvorum.releaseLabels" . | fromYaml) "app.kubernetes.io/component" "backup" -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $selector) -}}
+{{- $_ := set $fields "affinity" (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)))) -}}
+{{- end -}}
+{{- $spec := include "kvorum.restorePod" (list . $args ($restore.resources | default $backup.resources)) | fromYaml -}}
+{{- range $field, $value := $fields }}{{ if $value }}{{ $_ := set $spec $field $value }}{{ end }}{{ end -}}
+{{- $container := first $spec.containers -}}
+{{- $_ := set $container "env" (concat $container.env $env ($backup.extraEnv | default list)) -}}
+{{- /* The nodes and the backups may have an extra volume at the same path. */ -}}
+{{- $byPath := dict -}}
+{{- range concat $container.volumeMounts $mounts }}{{ $_ := set $byPath .mountPath . }}{{ end -}}
+{{- $mounts = list -}}
+{{- $byName := dict -}}
+{{- range concat $spec.volumes $volumes }}{{ $_ := set $byName .name . }}{{ end -}}
+{{- $volumes = list -}}
+{{- range $byPath }}{{ $mounts = append $mounts . }}{{ $volumes = append $volumes (get $byName .name) }}{{ end -}}
+{{- $_ := set $container "volumeMounts" $mounts -}}
+{{- $_ := set $spec "volumes" (uniq $volumes) -}}
+{{- $metadata := dict "labels" (include "kvorum.jobPodLabels" (list . "restore") | fromYaml) -}}
+{{- with merge (dict) ($backup.podAnnotations | default dict) (.Values.jobPodAnnotations | default dict) }}{{ $_ := set $metadata "annotations" . }}{{ end -}}
+{{- toYaml (dict "metadata" $metadata "spec" $spec) -}}
+{{- end -}}
+
+{{/* The name of the restore Job. It changes with the Job's template, which is immutable. */}}
+{{- define "kvorum.restoreName" -}}
+{{ include "kvorum.fullname" . }}-restore-{{ include "kvorum.restoreTemplate" . | sha256sum | trunc 8 }}
+{{- end -}}
+
+{{/* The spec of a pod that waits for the restore, and fails if its Job does. */}}
+{{- define "kvorum.restoreWaiter" -}}
+{{- include "kvorum.restorePod" (list . (list "--wait" "--attempt" (include "kvorum.restoreName" .)) .Values.rollout.resources) -}}
+{{- end -}}
+
+{{/* The problems of the restore values, as a YAML list. */}}
+{{- define "kvorum.restoreProblems" -}}
+{{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
+{{- $problems := list -}}
+{{- $hasRevision := not (kindIs "invalid" $restore.untilRevision) -}}
+{{- if and $restore.from $restore.fromPod -}}
+{{- $problems = append $problems "restore has two sources, restore.from and restore.fromPod. Choose one" -}}
+{{- else if and (not $restore.from) (or $restore.until $hasRevision $restore.chain (eq $restore.users "latest")) -}}
+{{- $problems = append $problems "restore.until, untilRevision, chain and users=latest select a point of a continuous backup. Set restore.from, or remove them" -}}
+{{- else if and $restore.until $hasRevision -}}
+{{- $problems = append $problems "restore.until conflicts with restore.untilRevision. Choose one" -}}
+{{- end -}}
+{{- if and $restore.until (toDate "2006-01-02T15:04:05Z07:00" $restore.until).IsZero -}}
+{{- $problems = append $problems (printf "restore.until is %q, but it must be a time with a zone, such as 2026-11-23T14:30:00Z" $restore.until) -}}
+{{- end -}}
+{{- if and (regexMatch "^/backups(/|$)" ($restore.from | default "")) (not $restore.existingClaim) -}}
+{{- $problems = append $problems "restore.from is on the backup volume, but there is none. Set restore.existingClaim to the PVC with the backups" -}}
+{{- end -}}
+{{- with $restore.fromPod -}}
+{{- $pods := list -}}
+{{- range until (int $.Values.replicaCount) }}{{ $pods = append $pods (printf "%s-%d" (include "kvorum.fullname" $) .) }}{{ end -}}
+{{- range until (int $.Values.readReplicas) }}{{ $pods = append $pods (printf "%s-%d" (include "kvorum.readName" $) .) }}{{ end -}}
+{{- if not (has . $pods) -}}
+{{- $problems = append $problems (printf "restore.fromPod is %s, but the pods are %s" . (join ", " $pods)) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $problems -}}
+{{- end -}}

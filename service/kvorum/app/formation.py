@@ -1,0 +1,42 @@
+"""Keeping an empty node from forming a new cluster too early.
+
+Raft lets any majority of the initial members elect a leader. On Kubernetes that is not enough: the
+list of initial members grows with the StatefulSet, so new pods can be a majority of it while the
+real cluster is out of reach. A node that is held back still votes, and still joins a cluster that
+exists. It only does not campaign, which is always safe.
+"""
+
+import asyncio
+import logging
+from collections.abc import Sequence
+
+from kvorum.app.connected_node import Node
+from kvorum.app.restore_agent import RestoreAgent
+from kvorum.raft.types import NodeId
+
+_log = logging.getLogger("kvorum.node")
+
+_POLL_S = 0.05
+
+
+async def hold_formation(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> None:
+    """Let the node campaign once it has a log, or nothing is against forming a new cluster.
+
+    ``awaited`` are the initial members that must have accepted this node first. The caller has
+    already forbidden campaigning.
+    """
+    member, logged = node.member, ""
+    while not member.core.state.log.last_index and (why := _obstacle(node, awaited, agent)):
+        if not member.leadership.rejection:
+            member.leadership.on_rejected(why)
+        if why != logged:
+            _log.info(logged := why)
+        await asyncio.sleep(_POLL_S)
+    member.eligibility.set_may_form(True)
+
+
+def _obstacle(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> str:
+    if (request := agent.request) is not None:
+        return f"this node is empty, and waits for restore {request.id} or to join its cluster"
+    missing = [peer for peer in awaited if not node.transport.level_max_of(NodeId(peer))]
+    return f"a new cluster needs all its nodes; waiting for {missing[0]}" if missing else ""

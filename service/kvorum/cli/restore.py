@@ -1,0 +1,89 @@
+"""The `kvorum rollout restore` command, which the Helm chart runs for the `restore` values."""
+
+import os
+from argparse import Namespace
+
+from kvorum.app.restore_agent import RestoreRequest
+from kvorum.app.restore_backup import Backup
+from kvorum.backup.archive import Users
+from kvorum.backup.errors import BackupError
+from kvorum.backup.restore_job import RestoreJob, RestoreOptions
+from kvorum.cli.backup_output import translating_errors
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed, usage_error
+from kvorum.cli.node_setup import node_settings
+from kvorum.cli.parsers.node import BUMP
+from kvorum.cli.point_in_time import load
+from kvorum.cli.recovery import warn_of_limits
+from kvorum.cli.rollout import ProgressLines, node_sets
+from kvorum.cli.rollout_plan import short_name
+from kvorum.cli.session import reports_errors
+from kvorum.errors import ConfigurationError
+from kvorum.settings import Settings
+
+_USERS = {"backup": Users.AT_POINT, "latest": Users.LATEST, "none": Users.NONE}
+_VALUES = {
+    "Pass --identity once for each key": "Put each key into restore.identitySecret",
+    "--identity FILE": "restore.identitySecret",
+    "--until-revision": "restore.untilRevision",
+    "--until": "restore.until",
+    "--chain": "restore.chain",
+    "--latest-users": "restore.users=latest",
+    "--without-users": "restore.users=none",
+}
+"""The chart's values for the options that errors mention."""
+
+
+@reports_errors
+@translating_errors()
+def run_restore(arguments: Namespace, console: Console) -> int:
+    try:
+        settings = node_settings(None, os.environ)
+    except ConfigurationError as error:
+        raise usage_error(str(error)) from error
+    progress = ProgressLines(console, as_json=False)
+    job = RestoreJob(_options(arguments), settings, lambda text: progress.report("restore", text))
+    if arguments.wait:
+        job.wait()
+    else:
+        job.run(lambda: _load(arguments, settings, console))
+        if arguments.identity_dir is not None:
+            progress.report("note", "the private key is no longer needed, and can be deleted")
+    return Exit.DONE
+
+
+def _options(arguments: Namespace) -> RestoreOptions:
+    ordinals, readers = node_sets(arguments)
+    voters = tuple(map(ordinals.address, range(arguments.replicas)))
+    replicas = tuple(map(readers.address, range(arguments.read_replicas))) if readers else ()
+    by_name = {short_name(node): node for node in (*voters, *replicas)}
+    if arguments.from_node and arguments.from_node not in by_name:
+        raise usage_error(f"--from-node {arguments.from_node} is none of {', '.join(by_name)}")
+    return RestoreOptions(
+        request=RestoreRequest(arguments.request),
+        attempt=arguments.attempt,
+        voters=voters,
+        read_replicas=replicas,
+        survivor=by_name.get(arguments.from_node, ""),
+        with_users=arguments.users != "none",
+        bump_revision=BUMP,
+        timeout_s=arguments.timeout,
+    )
+
+
+def _load(arguments: Namespace, settings: Settings, console: Console) -> tuple[Backup, int]:
+    if (directory := arguments.identity_dir) is not None:
+        keys = [file for file in sorted(directory.iterdir()) if not file.name.startswith(".")]
+        arguments.identity = [*arguments.identity, *keys]
+    try:
+        loaded = load(arguments, console, _USERS[arguments.users], scratch=settings.data_dir)
+    except CommandFailed as error:
+        raise BackupError(_in_values(str(error)), hint=_in_values(error.hint)) from error
+    warn_of_limits(loaded.backup, settings, console)
+    return loaded.backup, loaded.revisions[1] if loaded.revisions else 0
+
+
+def _in_values(text: str) -> str:
+    for option, value in _VALUES.items():
+        text = text.replace(option, value)
+    return text

@@ -1,0 +1,81 @@
+"""The restore values, and hooks that also work as ordinary, immutable Jobs."""
+
+from collections.abc import Mapping
+
+import pytest
+
+from kvorum.cli.arguments import parse
+from tests.deploy.chart.helm import Manifest, notes, one, render
+from tests.deploy.chart.test_scaling import differences
+
+RESTORE = {"from": "s3://backups/kvorum", "untilRevision": 9000, "identitySecret": "key"}
+S3 = {"backup.s3.existingSecret": "s3", "restore": RESTORE}
+
+
+@pytest.fixture(scope="module")
+def restoring() -> list[Manifest]:
+    return render(S3)
+
+
+def jobs(found: list[Manifest]) -> dict[str, Manifest]:
+    """Return the Jobs by their hook label. The restore Job has none."""
+    return {
+        each["metadata"]["labels"].get("kvorum/hook", ""): each
+        for each in found
+        if each["kind"] == "Job"
+    }
+
+
+def desired(found: list[Manifest]) -> Mapping[str, str]:
+    data: Mapping[str, str] = one(found, "ConfigMap", "prod-kvorum-desired")["data"]
+    return data
+
+
+def test_a_restore_replaces_no_pod(default: list[Manifest], restoring: list[Manifest]) -> None:
+    assert "StatefulSet/prod-kvorum" not in differences(default, restoring)
+    assert desired(default) == {"pods": desired(restoring)["pods"], "restore": ""}
+
+
+def test_the_request_never_changes_for_the_same_point(restoring: list[Manifest]) -> None:
+    """Restored clusters are recognized by this text, also by later versions of the chart."""
+    later = render({"restore": RESTORE | {"identitySecret": ""}, "image.tag": "next"})
+
+    assert desired(restoring)["restore"] == desired(later)["restore"] == "1/440d3cb4130b88b2"
+    names = [jobs(found)[""]["metadata"]["name"] for found in (restoring, later)]
+    assert names[0] != names[1], "a Job is immutable"
+
+
+def test_the_job_starts_after_its_secrets_were_deleted(restoring: list[Manifest]) -> None:
+    pod = jobs(restoring)[""]["spec"]["template"]["spec"]
+    secrets = [each["secret"] for each in pod["volumes"] if "secret" in each]
+    sources = (each.get("valueFrom", {}) for each in pod["containers"][0]["env"])
+    secrets += [each["secretKeyRef"] for each in sources if "secretKeyRef" in each]
+
+    assert [each["optional"] for each in secrets] == [True] * 3
+    assert "delete secret key" in notes(S3)
+
+
+def test_hooks_wait_for_the_attempt_of_this_rendering(restoring: list[Manifest]) -> None:
+    found = jobs(restoring)
+    waiters = [
+        *found["await-restore"]["spec"]["template"]["spec"]["containers"],
+        *found["post-upgrade"]["spec"]["template"]["spec"]["initContainers"],
+    ]
+    job = parse(found[""]["spec"]["template"]["spec"]["containers"][0]["args"], {})
+
+    assert (job.request, job.until_revision) == (desired(restoring)["restore"], 9000)
+    for arguments in (parse(each["args"], {}) for each in waiters):
+        assert arguments.wait
+        assert (arguments.request, arguments.attempt) == (job.request, job.attempt)
+    assert "initContainers" not in found["pre-upgrade"]["spec"]["template"]["spec"]
+
+
+def test_each_rendering_has_new_hooks_and_nothing_else() -> None:
+    """`kubectl apply` runs only Jobs that do not exist yet, and Argo CD compares the rest."""
+    release = "a-release-whose-name-is-as-long-as-helm-lets-it-be-53"
+    first, second = (render(S3 | {"hookSuffix": None}, release=release) for _ in range(2))
+    names = [job["metadata"]["name"] for found in (first, second) for job in jobs(found).values()]
+
+    assert differences(first, second) == set()
+    assert len(set(names)) == len(names) - 1, "only the restore Job keeps its name"
+    assert max(map(len, names)) <= 63

@@ -1,0 +1,193 @@
+"""`kvorum rollout restore` against real nodes, which follow a request file as pods do."""
+
+import os
+import signal
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from shutil import rmtree
+
+import httpx
+import pytest
+
+from kvorum.client import Client
+from tests.support.nodes import PYTHON, NodeProcess, PodCluster
+from tests.support.ports import free_port
+from tests.support.wait import eventually
+
+SECRET = "a-cluster-secret-for-tests"
+PASSWORDS = {"root": "root-password-1", "jobs": "jobs-password-1"}
+
+
+class Release:
+    """Nodes with the chart's settings, and the commands of its Jobs."""
+
+    def __init__(self, pods: PodCluster, directory: Path, size: int) -> None:
+        self.pods, self.directory, self.size = pods, directory, size
+        self.request_file = directory / "request"
+        self.request_file.touch()
+        (directory / "secret").write_text(SECRET)
+        self.settings = {
+            "RESTORE_REQUEST_FILE": str(self.request_file),
+            "RESTORE_PORT": str(free_port()),
+            "CLUSTER_SECRET_FILE": str(directory / "secret"),
+            "WAIT_FOR_ALL_NODES": "true",
+            "WAL_SEGMENT_BYTES": "65536",
+        }
+
+    def start(self, *numbers: int) -> None:
+        for number in numbers:
+            self.pods.start(number, **self.settings)
+
+    def replace_volume(self, number: int) -> None:
+        self.pods[number].stop(signal.SIGKILL)
+        rmtree(self.pods.data(number))
+
+    def restore(self, request: str, *options: str, attempt: str = "a") -> tuple[int, str]:
+        """Place the request, run the Job, and return its exit code and output."""
+        self.request_file.with_suffix(".new").write_text(request)
+        self.request_file.with_suffix(".new").replace(self.request_file)
+        words = ["--request", request, "--attempt", attempt, "--timeout", "60s"]
+        words += ["--replicas", str(self.size), "--members", self.pods.pattern]
+        done = subprocess.run(
+            [PYTHON, "-m", "kvorum.cli.main", "rollout", "restore", *words, *options],
+            env={**os.environ, **self.settings, "DATA_DIR": str(self.directory)},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            check=False,
+        )
+        return done.returncode, done.stdout
+
+    def client(self, number: int, **access: str) -> Client:
+        self.pods[number].await_ready()
+        return Client(self.pods.url(number), **access)
+
+
+def release_of(size: int, directory: Path) -> Iterator[Release]:
+    with PodCluster(directory, size) as pods:
+        yield Release(pods, directory, size)
+
+
+@pytest.fixture
+def three(tmp_path: Path) -> Iterator[Release]:
+    yield from release_of(3, tmp_path)
+
+
+@pytest.fixture
+def single(tmp_path: Path) -> Iterator[Release]:
+    yield from release_of(1, tmp_path)
+
+
+def save_backup(node: NodeProcess, file: Path) -> str:
+    file.write_bytes(node.request("GET", "/snapshot").raise_for_status().content)
+    return str(file)
+
+
+def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
+    three: Release, tmp_path: Path
+) -> None:
+    pods = three.pods
+    three.start(0, 1, 2)
+    with three.client(0) as client:
+        client.put("colour", "green")
+        backup = save_backup(pods[0], tmp_path / "backup")
+        last_revision = client.put("colour", "mistake").revision
+
+        code, output = three.restore("1/a", "--from-node", pods.peer(1))
+        assert (code, "has a leader" in output) == (1, True), output
+        code, output = three.restore("1/b", "--from", backup)
+        assert code == 0, output
+        pods.await_ready(range(3))
+        assert client.value("colour") == "green"
+        assert client.put("colour", "blue").revision > last_revision
+    for number in range(3):
+        assert (pods.data(number) / "before-restore-1" / "wal").is_dir()
+
+    # A later sync, with a new volume and without the backup, changes nothing.
+    Path(backup).unlink()
+    three.replace_volume(2)
+    three.start(2)
+    code, output = three.restore("1/b", "--from", backup)
+    assert (code, "loading" in output) == (0, False), output
+    with three.client(2) as client:
+        assert client.value("colour") == "blue"
+        client.put("after", "the backup")
+
+    # The two empty nodes are a majority, but form no cluster.
+    three.replace_volume(0)
+    three.replace_volume(1)
+    three.start(0, 1)
+    code, output = three.restore("2/c", "--from-node", pods.peer(2))
+    assert code == 0, output
+    with three.client(0) as client:
+        assert (client.value("colour"), client.value("after")) == ("blue", "the backup")
+
+
+def test_a_new_release_waits_for_its_backup_and_gets_the_initial_users(
+    single: Release, tmp_path: Path
+) -> None:
+    node = single.pods[0]
+    single.start(0)
+    with single.client(0) as client:
+        client.put("colour", "green")
+    backup = save_backup(node, tmp_path / "backup")
+    (tmp_path / "damaged").write_bytes(Path(backup).read_bytes()[:-9])
+    single.replace_volume(0)
+    (tmp_path / "users").mkdir()
+    for name, password in PASSWORDS.items():
+        (tmp_path / "users" / name).write_text(password)
+    single.settings["AUTH_SETUP_DIR"] = str(tmp_path / "users")
+    single.request_file.write_text("1/a")
+    single.start(0)
+
+    code, output = single.restore("1/a", "--from", str(tmp_path / "damaged"))
+    assert (code, "No data was changed" in output) == (1, True), output
+    code, output = single.restore("1/a", "--wait")
+    assert (code, "damaged" in output) == (1, True), output
+    assert "waits for restore 1" in node.request("GET", "/readyz?verbose").text
+    agent = f"http://{single.pods.host(0)}:{single.settings['RESTORE_PORT']}"
+    assert httpx.get(f"{agent}/backup?request=1/a").status_code == 403, "no cluster secret"
+
+    code, output = single.restore("1/a", "--from", backup, attempt="b")
+    assert code == 0, output
+    with single.client(0, user="root", password=PASSWORDS["root"]) as client:
+        assert client.value("colour") == "green"
+    assert node.request("GET", "/key/colour").status_code == 401
+    assert node.request("GET", "/snapshot", auth=("jobs", PASSWORDS["jobs"])).status_code == 200
+
+
+def test_a_node_that_cannot_start_is_restored(single: Release, tmp_path: Path) -> None:
+    node = single.pods[0]
+    single.start(0)
+    with single.client(0) as client:
+        client.put("colour", "green")
+    backup = save_backup(node, tmp_path / "backup")
+    node.stop()
+    (single.pods.data(0) / "identity.json").write_text("damaged")
+    single.request_file.write_text("1/a")
+    single.start(0)
+    eventually("the node has failed", lambda: "waits to be restored" in node.log)
+
+    code, output = single.restore("1/a", "--from", backup)
+
+    assert code == 0, output
+    with single.client(0) as client:
+        assert client.value("colour") == "green"
+    assert (single.pods.data(0) / "before-restore-1" / "identity.json").read_text() == "damaged"
+
+
+def test_a_majority_of_new_nodes_waits_for_the_rest(three: Release) -> None:
+    fast = {"BROADCAST_TIME_MS": "20", "MIN_ELECTION_TIMEOUT_MS": "100"}
+    three.settings |= {**fast, "MAX_ELECTION_TIMEOUT_MS": "200"}
+    three.start(1, 2)
+    for number in (1, 2):
+        node = three.pods[number]
+        eventually("the two are connected", lambda node=node: "connected to peer" in node.log)
+
+    response = three.pods[1].request("GET", "/readyz?verbose&startWaitMs=1500")
+
+    assert response.status_code == 503
+    assert f"waiting for {three.pods.peer(0)}" in response.text
+    three.start(0)
+    three.pods.await_ready(range(3))
