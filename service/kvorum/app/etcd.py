@@ -192,7 +192,7 @@ class EtcdServer:
         self._go_away(spared)
         self._web.shed_clients()
 
-    def send_elsewhere(self) -> None:
+    def shed_while_lagging(self) -> None:
         """Disconnect clients while this node falls behind its leader, so that they try another.
 
         Snapshot downloads continue.

@@ -36,7 +36,7 @@ from kvorum.app.options import (
     rest_options,
     transport_options,
 )
-from kvorum.app.repair import fail_if_alone, open_repair_files, scratch_directory, set_data_aside
+from kvorum.app.repair import archive_data, fail_if_alone, open_repair_files, scratch_directory
 from kvorum.app.restore_agent import NodeState, RestoreAgent
 from kvorum.app.security import (
     NodeTls,
@@ -213,11 +213,11 @@ class _Sockets(NamedTuple):
 
 def _apply_assignment(directory: DataDirectory, assignment: Assignment, settings: Settings) -> None:
     """Record the assigned member id in the data directory. Set a former member's data aside."""
-    if not assignment.begins_anew:
+    if not assignment.discards_data:
         directory.adopt(assignment.member_id, assignment.cluster_id)
         return
     if assignment.doubt:
-        set_data_aside(directory, assignment, _new_uid(), segment_bytes=settings.wal_segment_bytes)
+        archive_data(directory, assignment, _new_uid(), segment_bytes=settings.wal_segment_bytes)
         return
     former = directory.identity.member_id
     directory.reinitialize(
@@ -410,7 +410,7 @@ class _Process:
         )
         node.member.availability.on_change = etcd.set_serving
         etcd.set_serving(node.member.availability.state)
-        node.member.periodic.cut_off.shed_clients = partial(_send_elsewhere, web, etcd)
+        node.member.periodic.cut_off.shed_clients = partial(_shed_clients, web, etcd)
         self._metrics.clients.sample_from("rest", web.sample)
         if self._sockets.etcd:
             self._metrics.clients.sample_from("etcd", etcd.sample)
@@ -566,14 +566,14 @@ def _causes(failures: ExceptionGroup[Exception]) -> Iterator[Exception]:
             yield failure
 
 
-def _send_elsewhere(web: WebServer, etcd: EtcdServer, has_leader: bool) -> None:
+def _shed_clients(web: WebServer, etcd: EtcdServer, has_leader: bool) -> None:
     """Disconnect clients, so that a load balancer can route them to a healthy node.
 
     etcd clients stay connected without a leader, unless their calls require one.
     """
     web.shed_clients()
     if has_leader:
-        etcd.send_elsewhere()
+        etcd.shed_while_lagging()
 
 
 async def _stop(

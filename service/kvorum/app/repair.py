@@ -82,7 +82,7 @@ async def fail_if_alone(quarantine: Quarantine, damage: CorruptLog) -> None:
         raise damage
 
 
-def set_data_aside(
+def archive_data(
     directory: DataDirectory, assignment: Assignment, uid: str, *, segment_bytes: int
 ) -> None:
     """Repair the node: keep its data in an archive, and prepare an empty log for its new id."""

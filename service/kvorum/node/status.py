@@ -262,13 +262,13 @@ def _decoded(entry: Entry, *, committed: bool) -> LogEntry:
 class Assignment(Struct, frozen=True):
     """The member id that the cluster ``cluster_id`` has assigned to this node's address.
 
-    ``begins_anew`` means that the node's data belongs to a removed member and must not be reused.
+    ``discards_data`` means that the node's data belongs to a removed member and must not be reused.
     ``doubt`` says what is wrong with that data, if the assignment repairs this node.
     """
 
     member_id: NodeId
     cluster_id: str
-    begins_anew: bool = False
+    discards_data: bool = False
     doubt: str = ""
 
 
@@ -372,7 +372,7 @@ class LocalNodeState:
 
         An assignment that implies this node's removal is ignored while it still has a leader.
         """
-        if self.member.leadership.is_leaderless() or not assignment.begins_anew:
+        if self.member.leadership.is_leaderless() or not assignment.discards_data:
             self._assigned(replace(assignment, doubt=self.member.quarantine.doubt))
 
     def on_excluded(self, *, is_excluded: bool) -> None:

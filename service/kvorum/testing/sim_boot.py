@@ -75,7 +75,7 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
     )
     assigned = tenant.assigned
     if assigned is not None and directory.identity.member_id != assigned.member_id:
-        if assigned.begins_anew:
+        if assigned.discards_data:
             is_repair = bool(assigned.doubt)
             directory.reinitialize(
                 assigned.member_id, tenant.uid, segment_bytes=SEGMENT_BYTES, is_repair=is_repair

@@ -212,7 +212,7 @@ class SimulatedMachine:
             return
         self._trace.tell(self.name, "is assigned", assignment.member_id)
         self.crash(power=False)
-        if assignment.begins_anew:
+        if assignment.discards_data:
             what = "repair" if assignment.doubt else "begins anew"
             self._trace.fault(what, self.name, assignment.member_id)
             self._forget()

@@ -239,7 +239,7 @@ class ReplyEffects:
             self._own_node.on_removed(shown(reply.reason, REASON_CHARACTERS_MAX))
         elif own not in self._known.members or self._known.index <= generation(assigned):
             # This node's own log does not list it as a member after that id was added.
-            assignment = Assignment(assigned, reply.cluster_id, begins_anew=True)
+            assignment = Assignment(assigned, reply.cluster_id, discards_data=True)
             self._own_node.on_assigned(assignment)
 
     def _shows_lost_disk(self, peer: NodeId, reply: HelloReply, *, is_ours: bool) -> bool:

@@ -66,7 +66,7 @@ class ProcessRules:
 
     def start_over(self, member: NodeId) -> None:
         """Restart this quarantined node without its data, as the ``member`` that replaces it."""
-        self._own_node.on_assigned(Assignment(member, self._options.cluster_id, begins_anew=True))
+        self._own_node.on_assigned(Assignment(member, self._options.cluster_id, discards_data=True))
 
     def check_self_by_reply(self, reply: HelloReply) -> Rejection | None:
         """Check this node against the records of a peer that it has dialled."""

@@ -61,7 +61,7 @@ def test_the_values_suggested_after_a_rename_work() -> None:
         ({"persistence.annotations": {"a": "b"}}, "persistence.annotations has a=b, but"),
     ],
 )
-def test_claims_cannot_be_changed(values: dict[str, object], expected: str) -> None:
+def test_volume_claim_templates_cannot_be_changed(values: dict[str, object], expected: str) -> None:
     assert expected in why(WITH_CLASS | values, *installed(WITH_CLASS))
 
 
@@ -138,7 +138,7 @@ def test_switching_to_another_ca_requires_a_bundle_with_both() -> None:
     assert live(own | peers, *before, secret_of(*old, "A", "B"), secret_of(*new, "B", "A"))
     renamed = secret_of("own", "by A", "A", "B")
     assert live(own | peers, *before, secret_of(*old, "A"), renamed), "the same certificate"
-    assert live(own | peers, *before, secret_of(*old, "A")), "nobody can see the new one"
+    assert live(own | peers, *before, secret_of(*old, "A")), "the new CA cannot be checked"
     message = why(TLS, *installed(own | peers), secret_of("own", "by B", "B"))
     assert "tls.mode=generated creates a new CA" in message
     optional = {"tls.stage": "optional", "tls.peers": "optional"}
@@ -165,7 +165,7 @@ def test_switching_between_helm_and_cert_manager_is_treated_as_a_ca_change() -> 
     message = why(BOTH, *installed(issued | optional), of_cert_manager)
     assert "kubectl -n data delete certificate/prod-kvorum secret/prod-kvorum-tls" in message
     assert live(BOTH, *installed(issued | optional))
-    assert live(TLS, *installed(BOTH)), "with the authority that was made meanwhile"
+    assert live(TLS, *installed(BOTH)), "with the CA generated meanwhile"
     assert one(live(TLS, *installed(TLS), of_helm), "Secret")["data"] == of_helm["data"]
 
 

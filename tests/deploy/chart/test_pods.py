@@ -50,7 +50,7 @@ def test_only_tmp_and_the_data_can_be_written(manifests: list[Manifest]) -> None
             assert mount.get("readOnly") or mount["mountPath"] in writable, name
 
 
-def test_every_container_of_ours_asks_for_what_it_needs(default: list[Manifest]) -> None:
+def test_every_container_has_resource_requests_and_a_memory_limit(default: list[Manifest]) -> None:
     for name, pod in pod_templates(default):
         for container in containers(pod):
             assert {"cpu", "memory"} <= set(container["resources"]["requests"]), name
@@ -95,7 +95,7 @@ def test_the_founders_are_named_as_they_name_themselves(default: list[Manifest])
     assert settings["OTHER_NODES"].split(",") == own
 
 
-def test_probes_mean_what_they_should(manifests: list[Manifest]) -> None:
+def test_probes_have_the_right_paths_and_timeouts(manifests: list[Manifest]) -> None:
     container = node(manifests)
     startup, liveness, readiness = (
         container[name] for name in ("startupProbe", "livenessProbe", "readinessProbe")
@@ -126,7 +126,7 @@ def test_a_start_may_take_as_long_as_the_values_say(
     assert (probe["timeoutSeconds"], probe["failureThreshold"]) == expected
 
 
-def test_the_grace_period_exceeds_the_way_out(manifests: list[Manifest]) -> None:
+def test_the_grace_period_covers_pre_stop_and_the_drain(manifests: list[Manifest]) -> None:
     """After preStop, the node needs a few seconds to transfer leadership and drain."""
     spec = one(manifests, "StatefulSet")["spec"]["template"]["spec"]
     (program, seconds) = spec["containers"][0]["lifecycle"]["preStop"]["exec"]["command"]
@@ -145,7 +145,7 @@ def test_updates_go_one_at_a_time_and_starts_all_at_once(default: list[Manifest]
     assert retention == {"whenDeleted": "Retain", "whenScaled": "Retain"}
 
 
-def test_claims_hold_nothing_that_a_new_chart_changes(manifests: list[Manifest]) -> None:
+def test_volume_claim_templates_contain_no_chart_version(manifests: list[Manifest]) -> None:
     """A StatefulSet's volumeClaimTemplates are immutable."""
     for claim in one(manifests, "StatefulSet")["spec"].get("volumeClaimTemplates", []):
         message = str(claim)

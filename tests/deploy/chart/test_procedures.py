@@ -26,7 +26,7 @@ def blocks(text: str) -> list[str]:
     return [textwrap.dedent(block) for _, block in BLOCK.findall(text)]
 
 
-def told(script: str, fake: str = "") -> list[list[str]]:
+def kubectl_calls(script: str, fake: str = "") -> list[list[str]]:
     """Return the arguments of each kubectl call. ``fake`` is shell code that intercepts calls."""
     fake = f"""kubectl() {{ {fake} printf '%s\\0' "$@"; echo; }}"""
     done = subprocess.run(
@@ -50,7 +50,7 @@ def test_documented_commands_parse() -> None:
 def test_users_get_the_passwords_of_the_secret(tmp_path: Path) -> None:
     """The procedure covers every user that the chart generates, at the path where it is mounted."""
     (block,) = (block for block in blocks(PAGE) if "kvorum user passwd" in block)
-    (words,) = told(block)
+    (words,) = kubectl_calls(block)
     found = render({"auth.enabled": True}, release="kvorum")
     users = one(found, "Secret")["data"]
     directory = one(found, "ConfigMap", "kvorum")["data"]["AUTH_SETUP_DIR"]
@@ -65,7 +65,7 @@ def test_users_get_the_passwords_of_the_secret(tmp_path: Path) -> None:
 
 def test_the_documented_commands_put_both_cas_into_both_secrets() -> None:
     (block,) = (block for block in blocks(PAGE) if "authority()" in block)
-    patches = told(block, 'if [ "$3" = get ]; then printf "by %s" "$5"; return; fi;')
+    patches = kubectl_calls(block, 'if [ "$3" = get ]; then printf "by %s" "$5"; return; fi;')
     assert [words[4] for words in patches] == ["kvorum-tls", "kvorum-own"]
     for words in patches:
         data = json.loads(words[-1])["data"]
@@ -84,7 +84,7 @@ def test_commands_in_a_pod_use_files_of_the_users_machine() -> None:
     """A pod has no place for the files, except a volume that is about to be emptied."""
     pages = {page.stem: page.read_text(encoding="utf-8") for page in RUNBOOKS}
     (setup,) = (block for block in blocks(pages["README"]) if "kvorum()" in block)
-    (words,) = told(f"{setup}\nkvorum import -")
+    (words,) = kubectl_calls(f"{setup}\nkvorum import -")
     assert "-i" in words[: words.index("--")]
     commands = re.findall(r"kvorum ((?:ex|im)port [^`\n]*) [<>]", "".join(pages.values()))
     assert [parse(shlex.split(each), {}).file for each in commands] == ["-", "-"]

@@ -36,7 +36,7 @@ def test_kubernetes_accepts_them_with_everything_switched_on() -> None:
     assert len(set(names)) == len(names)
 
 
-def test_they_are_the_voters_pods_but_for_their_role() -> None:
+def test_read_replica_pods_differ_from_voters_only_in_their_role() -> None:
     pods = dict(pod_templates(render({"readReplicas": 2})))
     reader, voter = pods[f"StatefulSet/{NAME}"], pods[f"StatefulSet/{VOTERS}"]
     own = _environment(reader)

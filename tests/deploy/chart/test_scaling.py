@@ -104,7 +104,7 @@ def claims(count: int) -> list[Manifest]:
     ]
 
 
-def test_an_install_over_kept_claims_has_to_have_as_many_nodes() -> None:
+def test_an_install_over_retained_pvcs_needs_the_same_replica_count() -> None:
     """No hook runs on install, so members would not be added or removed."""
     noted = one(render(), "ConfigMap", "prod-kvorum-cluster")
     assert noted["metadata"]["annotations"] == {"helm.sh/resource-policy": "keep"}
@@ -116,7 +116,7 @@ def test_an_install_over_kept_claims_has_to_have_as_many_nodes() -> None:
     assert live({}, noted, *claims(5)), "those of removed members stay, too"
 
 
-def test_kept_claims_do_not_stop_a_scale_up() -> None:
+def test_retained_pvcs_do_not_block_a_scale_up() -> None:
     founded_alone = stateful_set(render({"replicaCount": 1}))
 
     assert named(live({"replicaCount": 3}, founded_alone, *claims(1))) == 3
@@ -142,7 +142,7 @@ def test_the_domain_cannot_be_changed() -> None:
         live({"clusterDomain": "k8s.example"}, installed)
 
 
-def test_claims_cannot_be_changed() -> None:
+def test_persistence_settings_cannot_be_changed() -> None:
     """Kubernetes would also reject the change, but without saying what to do."""
     installed = stateful_set(render())
 

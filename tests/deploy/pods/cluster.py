@@ -203,7 +203,9 @@ class FakeKubernetes:
             await eventually("all pods are available", settled, within_s=within_s)
         except AssertionError as error:
             error.add_note(
-                "\n".join([line for pod in self.pods() for line in await _told(pod, self.access)])
+                "\n".join(
+                    [line for pod in self.pods() for line in await _describe_pod(pod, self.access)]
+                )
             )
             raise
 
@@ -312,7 +314,7 @@ def _owned(manifest: Manifest, namespace: str) -> Manifest:
     return owned
 
 
-async def _told(pod: Pod, access: Access) -> list[str]:
+async def _describe_pod(pod: Pod, access: Access) -> list[str]:
     """Describe a pod's state, adding its readiness report and last log lines if not ready."""
     lines = [f"{pod.name}: ready {pod.is_ready}, restarts {pod.restarts}, {pod.exit_codes}"]
     if not pod.is_ready:

@@ -543,7 +543,7 @@ def test_a_removed_node_whose_address_was_added_again_starts_over() -> None:
     assert rejection is not None
     assert rejection.kind == RejectionKind.REMOVED
     assert f"added again, as member {TWO_1E}" in rejection.text
-    assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", begins_anew=True)]
+    assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", discards_data=True)]
     assert not two.own_node.removed
 
 
@@ -615,7 +615,7 @@ def test_a_removed_node_starts_over_after_all_its_peers_changed_ids() -> None:
     one = Party(ONE_A, members=(ONE_A, TWO_1E), index=0x1E, commit=0x20, voters=(ONE_A,))
     two = Party(TWO, commit=0x0F)
     two.handshake.check_reply(ONE, one.answer(two.hello(ONE)))
-    assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", begins_anew=True)]
+    assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", discards_data=True)]
 
 
 def test_a_node_resumes_if_its_removal_is_rolled_back() -> None:

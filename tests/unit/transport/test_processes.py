@@ -91,7 +91,7 @@ def test_data_is_set_aside_only_after_its_member_has_left(members, is_taken):
     two.own_node.quarantined = "a flipped bit"
     hello = one.hello(TWO_1E)
     two.handshake.take_id(hello, two.check(hello))
-    expected = [Assignment(TWO_1E, "cluster-a", begins_anew=True)]
+    expected = [Assignment(TWO_1E, "cluster-a", discards_data=True)]
     assert two.own_node.assigned == (expected if is_taken else [])
 
 
