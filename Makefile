@@ -53,7 +53,7 @@ etcd: setup ## compare etcd and kvorum, then test programs written for etcd (ARG
 	@$(BIN)/python -m tests.etcd $(ARGS)
 	$(if $(ARGS),,@$(BIN)/pytest tests/etcd/programs/try_*.py tests/etcd/programs/test_*.py)
 
-BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED SECONDS
+BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED FORWARDS READS SECONDS
 explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3 …)
 	@$(BIN)/python -m tests.exploration $(foreach bound,$(BOUNDS),$(if $($(bound)),$(bound)=$($(bound))))
 

@@ -10,6 +10,7 @@ from tests.exploration.local import (
     CRASH_STORED,
     DELIVER,
     PROPOSE,
+    READ,
     REMOVE,
     TICK,
     TRANSFER,
@@ -28,6 +29,8 @@ class Bounds(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     changes: int = 0  # of the membership: any voter removed, any learner promoted
     transfers: int = 0  # of leadership, to any node
     learners: int = 0  # nodes that start as learners
+    forwards: int = 0  # 1: followers propose too, and ask to commit early
+    reads: int = 0  # linearizable, at any node
     led: int = 0  # 1: start with node 1 elected and its no-op on all nodes
 
 
@@ -42,9 +45,10 @@ class History(Struct, frozen=True):
     duplicates: int = 0
     changes: int = 0
     transfers: int = 0
+    floors: tuple[int, ...] = ()  # For each read, the number of entries applied before it began.
 
-    def after(self, given: int, *, again: bool) -> "History":
-        """Return the history with one more input counted."""
+    def after(self, given: int, *, again: bool, applied: int) -> "History":
+        """Return the history with one more input counted. ``applied`` is the length of the log."""
         return replace(
             self,
             entries=self.entries + (PROPOSE <= given < REMOVE),
@@ -52,7 +56,8 @@ class History(Struct, frozen=True):
             crashes=self.crashes + (given in (CRASH, CRASH_STORED)),
             duplicates=self.duplicates + again,
             changes=self.changes + (REMOVE <= given < TRANSFER),
-            transfers=self.transfers + (TRANSFER <= given < DELIVER),
+            transfers=self.transfers + (TRANSFER <= given < READ),
+            floors=(*self.floors, applied) if READ <= given < DELIVER else self.floors,
         )
 
     def won(self, term: int, node: int) -> "History":

@@ -7,6 +7,7 @@ the node takes a step. The checks here need a view of all nodes.
 from collections.abc import Sequence
 
 from kvorum.raft.membership import Membership, decode_membership
+from kvorum.raft.messages import ReadState
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, NodeId, Term
 from tests.exploration.local import Facts
 from tests.exploration.numbering import Numbers
@@ -30,6 +31,12 @@ def same_decision(decided: Log, handed_out: Log) -> Log:
         else:
             decided = (*decided, entry)
     return decided
+
+
+def linearizable(read: ReadState, applied: Log) -> None:
+    """Check that a read cannot be served without all that any node had applied when it began."""
+    for last in (ORIGIN, *(entry.id for entry in applied))[:-1]:
+        require(not read.is_reached(last.index, last.term), "linearizable read", read, applied)
 
 
 class Checks:
@@ -59,16 +66,16 @@ class Checks:
         for log in leads:
             self._complete(self._logs[log], decided)
 
-    def decided(self, new: Log, disks: Sequence[int]) -> None:
-        """Check that a majority of each voter set stores a committed membership entry (§4.3).
+    def decided(self, log: Log, known: int, disks: Sequence[int]) -> None:
+        """Check that a majority of the voters stores each committed entry after index ``known``.
 
-        ``new`` holds the entries that no node had committed before.
+        A membership entry needs a majority of each of its voter sets (§4.3).
         """
-        for entry in new:
-            if entry.kind is not EntryKind.MEMBERSHIP:
-                continue
+        for entry in log[known:]:
+            membership = membership_of(log[: entry.index], self._base)
+            is_change = entry.kind is EntryKind.MEMBERSHIP
             holders = [n for n, at in zip(self._ids, disks, strict=True) if entry in self._logs[at]]
-            for majority in decode_membership(entry.data).majorities:
+            for majority in membership.majorities if is_change else (membership.voters,):
                 enough = sum(one in holders for one in majority) * 2 > len(majority)
                 require(enough, "decided by each majority", entry.id, majority, holders)
 

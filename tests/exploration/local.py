@@ -12,15 +12,15 @@ from typing import cast
 from msgspec import Struct
 
 from kvorum.raft.membership import Promote, Remove
-from kvorum.raft.messages import AppendResponse, EventKind, Message, Ready
+from kvorum.raft.messages import AppendResponse, EventKind, Message, ReadState, Ready
 from kvorum.raft.types import Entry, NodeId, Role, Term
 from tests.exploration.canonical import Names, canonical, digest
 from tests.exploration.node import Node
 from tests.exploration.numbering import Numbers
 
 TICK, SYNC, CRASH, CRASH_STORED = range(4)
-PROPOSE, REMOVE, PROMOTE, TRANSFER, DELIVER = 8, 16, 24, 32, 40
-"""Inputs are numbers: proposal n, a change or transfer that concerns node n, message n."""
+PROPOSE, REMOVE, PROMOTE, TRANSFER, READ, DELIVER = 8, 16, 24, 32, 40, 48
+"""Inputs are numbers: proposal n, a change or transfer that concerns node n, read n, message n."""
 
 
 class Facts(Struct, frozen=True):
@@ -42,6 +42,7 @@ class Step(Struct, frozen=True):
     elected: Term = Term(0)
     decided: tuple[Entry, ...] = ()
     acknowledged: tuple[AppendResponse, ...] = ()
+    reads: tuple[ReadState, ...] = ()  # Only those that succeeded.
     notable: bool = False  # The step matters beyond this node.
     violation: str = ""
 
@@ -106,6 +107,8 @@ class Locals:
         return node.sync() if given == SYNC else node.restart(stored=given == CRASH_STORED)
 
     def _ask(self, node: Node, given: int) -> list[Ready]:
+        if given >= READ:
+            return node.read(given - READ)
         if given >= TRANSFER:
             return node.hand_over(self._ids[given - TRANSFER])
         if given >= PROMOTE:
@@ -129,6 +132,7 @@ class Locals:
         elected = max((e.term for e in events if e.kind is EventKind.LEADER), default=Term(0))
         decided = tuple(chain.from_iterable(ready.committed for ready in readies))
         acknowledged = tuple(m for m in sent if isinstance(m, AppendResponse) and m.success)
+        reads = tuple(r for ready in readies for r in ready.read_states if r.index is not None)
         changed = self.facts[after] != before
         return Step(
             after,
@@ -136,7 +140,8 @@ class Locals:
             elected,
             decided,
             acknowledged,
-            notable=bool(changed or elected or decided or acknowledged),
+            reads,
+            notable=bool(changed or elected or decided or acknowledged or reads),
         )
 
     def _facts(self, node: Node) -> Facts:

@@ -8,7 +8,15 @@ from collections.abc import Sequence
 
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Change, Membership, encode_change
-from kvorum.raft.messages import AppendResponse, Message, Ready, RequestVote, Save, VoteResponse
+from kvorum.raft.messages import (
+    AppendEntries,
+    AppendResponse,
+    Message,
+    Ready,
+    RequestVote,
+    Save,
+    VoteResponse,
+)
 from kvorum.raft.types import (
     ORIGIN,
     CoreOptions,
@@ -70,7 +78,9 @@ class Node:
         self.applied = Index(0)
 
     def _started(self) -> Core:
-        return Core(options(self.node), self.base, at_most, self.disk.hard_state, self.disk.entries)
+        core = Core(options(self.node), self.base, at_most, self.disk.hard_state, self.disk.entries)
+        core.state.wants_reports = True
+        return core
 
     def log(self) -> tuple[Entry, ...]:
         log = self.core.state.log
@@ -89,6 +99,10 @@ class Node:
     def propose(self, number: int) -> list[Ready]:
         """Propose an entry whose content is its unique number."""
         self.core.propose(Ticket(number), b"%d" % number)
+        return self._pump()
+
+    def read(self, number: int) -> list[Ready]:
+        self.core.read_index(Ticket(number))
         return self._pump()
 
     def change(self, change: Change) -> list[Ready]:
@@ -137,7 +151,7 @@ class Node:
 
     def _check_promise(self, message: Message) -> None:
         """Check that a crash now could not make the message untrue (§3.8)."""
-        if not isinstance(message, RequestVote | VoteResponse | AppendResponse):
+        if not isinstance(message, RequestVote | VoteResponse | AppendEntries | AppendResponse):
             return
         if isinstance(message, RequestVote | VoteResponse) and message.pre:
             return
@@ -151,6 +165,8 @@ class Node:
                 kept = durable.vote == message.sender
             case VoteResponse():
                 kept = not message.granted or durable.vote == message.to
+            case AppendEntries():
+                kept = len(self.disk.entries) >= message.durable
             case AppendResponse():
                 kept = not message.success or len(self.disk.entries) >= message.match
         require(kept, "durable before said", message, durable)

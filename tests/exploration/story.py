@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from kvorum.raft.types import NodeId
-from tests.exploration.local import CRASH, CRASH_STORED, DELIVER, SYNC, TICK, Locals
+from tests.exploration.local import CRASH, CRASH_STORED, DELIVER, READ, SYNC, TICK, Locals
 from tests.exploration.node import Node
 from tests.exploration.search import Result
 from tests.exploration.world import Action, World
@@ -45,4 +45,6 @@ def _cause(known: Locals, node: NodeId, action: Action) -> str:
     if action.given >= DELIVER:
         message = known.messages[action.given - DELIVER]
         return describe(message) + (" (and will come again)" if action.again else "")
+    if action.given >= READ:
+        return f"{node} is asked to read"
     return f"{node} {_WHAT.get(action.given, 'is asked to append')}"

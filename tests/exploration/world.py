@@ -28,6 +28,7 @@ from tests.exploration.local import (
     DELIVER,
     PROMOTE,
     PROPOSE,
+    READ,
     REMOVE,
     SYNC,
     TICK,
@@ -139,14 +140,16 @@ class World:
             yield CRASH
             if facts.writing:
                 yield CRASH_STORED
+        if history.entries < bounds.entries and (facts.leads or bounds.forwards):
+            yield PROPOSE + history.entries
+        if len(history.floors) < bounds.reads:
+            yield READ + len(history.floors)
         if facts.leads:
             yield from self._requests(history)
 
     def _requests(self, history: History) -> Iterator[int]:
-        """Yield the client requests that the bounds still allow for a leader."""
+        """Yield the operator's requests that the bounds still allow for a leader."""
         bounds, nodes = self.bounds, range(SIZE)
-        if history.entries < bounds.entries:
-            yield PROPOSE + history.entries
         if history.changes < bounds.changes:
             yield from (REMOVE + node for node in nodes)
             yield from (PROMOTE + node for node in nodes if bounds.learners)
@@ -167,7 +170,7 @@ class World:
         step = self.locals.step(before, given)
         if step.violation:
             raise Violation(action, step.violation)
-        if step.state == before and not step.sent:
+        if step.state == before and not (step.sent or step.reads):
             return
         if self.locals.facts[step.state].term > self.bounds.terms:
             return
@@ -206,9 +209,11 @@ class World:
 
     def _remember(self, number: int, action: Action, step: Step) -> int:
         history = self.histories[number]
-        history = history.after(action.given, again=action.again)
+        decided = self.locals.logs[history.decided]
+        history = history.after(action.given, again=action.again, applied=len(decided))
+        for read in step.reads:
+            checks.linearizable(read, decided[: history.floors[read.ticket]])
         if step.decided:
-            decided = self.locals.logs[history.decided]
             decided = checks.same_decision(decided, step.decided)
             history = replace(history, decided=self.locals.logs.of(decided))
         if step.elected:
@@ -221,8 +226,8 @@ class World:
         self._checks.cluster(facts, now.decided, now.last_won)
         if now.decided != before.decided:
             logs = self.locals.logs
-            new = logs[now.decided][len(logs[before.decided]) :]
-            self._checks.decided(new, [one.disk for one in facts])
+            disks = [one.disk for one in facts]
+            self._checks.decided(logs[now.decided], len(logs[before.decided]), disks)
         for message in step.acknowledged:
             leader = facts[self.ids.index(message.to)]
             sender = facts[self.ids.index(message.sender)]

@@ -7,6 +7,7 @@ from tests.mutants.coordination import COORDINATION
 from tests.mutants.copies import COPIES
 from tests.mutants.corruption import CORRUPTION
 from tests.mutants.disks import DISKS
+from tests.mutants.early_commit import EARLY_COMMIT
 from tests.mutants.reconfiguration import RECONFIGURATION
 from tests.mutants.requests import REQUESTS
 from tests.mutants.timing import TIMING
@@ -15,6 +16,7 @@ from tests.mutants.workloads import WORKLOADS
 _ALL = (
     *BACKUPS,
     *CONSENSUS,
+    *EARLY_COMMIT,
     *RECONFIGURATION,
     *REQUESTS,
     *TIMING,

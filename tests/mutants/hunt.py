@@ -8,16 +8,18 @@ from types import FrameType
 
 from msgspec import Struct
 
-from tests.mutants.kits import KITS, SMALL_BOUNDS
+from tests.mutants.kits import EARLY_BOUNDS, KITS, SMALL_BOUNDS
 from tests.mutants.mutant import Mutant, planted
-from tests.mutants.rules_kit import RULES
+from tests.mutants.rules_kit import EARLY_RULES, RULES
 
 SEEDS_MAX = 200
 SEED_LIMIT_S = 40
 LONG_LIMIT_S = 1200
-LONG_KITS = frozenset({"explorer", "figure"})
+LONG_KITS = frozenset({"explorer", "early explorer", "figure"})
 SEEDS_OF = {
     "explorer": len(SMALL_BOUNDS),
+    "early explorer": len(EARLY_BOUNDS),
+    "early rules": len(EARLY_RULES),
     "figure": 1,
     "rules": len(RULES),
     "soak": 1,

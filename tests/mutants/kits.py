@@ -18,7 +18,7 @@ from tests.mutants.disk_kit import cut_power
 from tests.mutants.disruption_kit import disturb
 from tests.mutants.divergence_kit import diverge
 from tests.mutants.reads_kit import mislead
-from tests.mutants.rules_kit import keep_to
+from tests.mutants.rules_kit import EARLY_RULES, keep_to
 from tests.mutants.snapshot_kit import restore
 from tests.mutants.soak_kit import abandon, find_leak
 from tests.mutants.state_kit import freeze
@@ -39,6 +39,11 @@ SMALL_BOUNDS = (
     Bounds(terms=2, ticks=0, entries=1, messages=2, crashes=1, transfers=1, led=1),
     Bounds(terms=2, ticks=0, entries=0, messages=2, crashes=0, transfers=1, changes=1, led=1),
 )
+EARLY_BOUNDS = (
+    Bounds(led=1, terms=1, ticks=0, crashes=0, forwards=1, reads=1),
+    Bounds(led=1, terms=1, ticks=1, crashes=0, forwards=1, learners=1),
+)
+"""Bounds within which a follower commits early."""
 FIGURE_BOUNDS = Bounds(terms=3, ticks=3, entries=0, messages=2, crashes=0)
 """Bounds that reach the overwritten entry of Figure 3.7. Exploring them takes minutes."""
 
@@ -88,6 +93,8 @@ KITS: Mapping[str, Kit] = {
     "simulator": simulator,
     "late attempts": late_attempts,
     "explorer": explorer,
+    "early explorer": lambda seed: search(EARLY_BOUNDS[seed - 1]),
+    "early rules": lambda seed: EARLY_RULES[seed - 1](),
     "figure": lambda _seed: search(FIGURE_BOUNDS),
     "corruption": corrupt,
     "backups": drill,

@@ -43,7 +43,8 @@ REQUESTS = (
             Edit(
                 LinearizableReads,
                 "_serve",
-                "while confirmed and confirmed[0][0] <= applied:",
+                "while confirmed and confirmed[0][0].is_reached(applied, "
+                "self._log.term_at(applied)):",
                 "while confirmed:",
             ),
         ),
@@ -81,10 +82,10 @@ REQUESTS = (
             Edit(
                 read_only,
                 "on_read_index",
-                "        state.respond_to_read(request, state.log.commit)\n",
-                "        state.respond_to_read(request, state.log.commit)\n"
+                "        state.respond_to_read(request, state.visible_index)\n",
+                "        state.respond_to_read(request, state.visible_index)\n"
                 "        for other in state.reads.drop():\n"
-                "            state.respond_to_read(other, state.log.commit)\n",
+                "            state.respond_to_read(other, state.visible_index)\n",
             ),
         ),
     ),

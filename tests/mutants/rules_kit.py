@@ -2,9 +2,11 @@
 
 import pytest
 
+from tests.integration.node import test_early_commit as early_nodes
 from tests.integration.node.test_watches import (
     test_a_watch_ends_as_compacted_when_a_snapshot_skips_its_revisions,
 )
+from tests.paper import test_early_commit as early_cores
 from tests.paper.test_lost_disk import (
     test_a_node_with_empty_state_rejects_candidates_that_have_a_log,
 )
@@ -28,6 +30,12 @@ RULES = (
     test_a_watch_ends_as_compacted_when_a_snapshot_skips_its_revisions,
     test_a_membership_that_loses_its_place_is_no_longer_in_force,
     test_only_what_is_covered_applied_and_durable_is_compacted,
+)
+EARLY_RULES = tuple(
+    test
+    for module in (early_cores, early_nodes)
+    for name, test in vars(module).items()
+    if name.startswith("test_")
 )
 
 

@@ -78,7 +78,7 @@ def test_a_read_on_a_follower_is_confirmed_by_the_leader() -> None:
     acks = [ack(sender, term=1, match=1, read_round=1) for sender in (3, 4)]
     [answer] = feed(leader, *acks).of(ReadIndexResponse)
     assert (answer.to, answer.ticket, answer.index) == ("2", 6, 1)
-    assert feed(make_core(2), answer).read_states == [ReadState(Ticket(6), Index(1))]
+    assert feed(make_core(2), answer).read_states == [ReadState(Ticket(6), Index(1), Term(1))]
 
 
 def test_a_lost_receipt_leaves_the_outcome_open() -> None:

@@ -45,7 +45,7 @@ def test_a_read_needs_a_majority_of_this_round() -> None:
     assert feed(leader, ack(2, term=1, match=1, read_round=1)).read_states == []
     assert feed(leader, ack(2, term=1, match=1, read_round=1)).read_states == [], "the same one"
     states = feed(leader, ack(3, term=1, match=1, read_round=1)).read_states
-    assert states == [ReadState(Ticket(7), Index(1))]
+    assert states == [ReadState(Ticket(7), Index(1), Term(1))]
 
 
 def test_a_new_leader_serves_reads_only_after_committing_in_its_term() -> None:
@@ -56,7 +56,7 @@ def test_a_new_leader_serves_reads_only_after_committing_in_its_term() -> None:
     out = feed(leader, ack(2, term=2, match=2))
     assert {q.round for q in out.of(AppendEntries)} == {1}
     assert feed(leader, ack(2, term=2, match=2, read_round=1)).read_states == [
-        ReadState(Ticket(7), Index(2))
+        ReadState(Ticket(7), Index(2), Term(2))
     ]
 
 
@@ -122,7 +122,7 @@ def test_the_read_index_is_the_commit_index_at_the_start_of_the_round() -> None:
     leader.propose(Ticket(2), b"y")
     drain(leader)
     out = feed(leader, ack(2, term=1, match=3, read_round=1))
-    assert out.read_states == [ReadState(Ticket(9), Index(2))]
+    assert out.read_states == [ReadState(Ticket(9), Index(2), Term(1))]
 
 
 def test_a_lost_question_is_repeated_with_the_next_heartbeat() -> None:
@@ -274,7 +274,7 @@ def test_a_deposed_leader_rejects_pending_reads() -> None:
     ask(leader, 1)
     leader.read_index(Ticket(2))
     out = feed(leader, append_entries(2, 2, term=2, prev=eid(1, 1)))
-    assert out.read_states == [ReadState(Ticket(1), None), ReadState(Ticket(2), None)]
+    assert out.read_states == [ReadState(Ticket(ticket), None, Term(1)) for ticket in (1, 2)]
     assert [(r.to, r.ticket, r.index) for r in out.of(ReadIndexResponse)] == [("3", 8, None)]
 
 
@@ -306,7 +306,7 @@ def test_a_single_node_serves_reads_once_its_no_op_is_durable() -> None:
     assert ready.read_states == ()
     assert ready.save is not None
     core.advance(ready.save)
-    assert core.ready().read_states == (ReadState(Ticket(1), Index(1)),)
+    assert core.ready().read_states == (ReadState(Ticket(1), Index(1), Term(1)),)
 
 
 @pytest.mark.parametrize("reader", [1, 2, 3])

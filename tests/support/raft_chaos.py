@@ -135,6 +135,7 @@ class Chaos:
 
     def _propose(self, who: int, which: int) -> None:
         self._proposed += 1
+        self.cluster[who].running.state.wants_reports = which % 7 > 0
         self.cluster.propose(who, b"%d" % self._proposed + b"." * (which % 9))
 
     def _read(self, who: int, _which: int) -> None:

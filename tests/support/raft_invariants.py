@@ -59,6 +59,7 @@ class Invariants:
         self.leaders: dict[Term, NodeId] = {}
         self._votes: dict[tuple[Term, NodeId], set[NodeId]] = {}
         self._seen: dict[NodeId, Cursors] = {}
+        self._committed = 0  # the highest commit index of any node
         self._told_removed: set[NodeId] = set()
         self._floors: dict[tuple[NodeId, Ticket], int] = {}
 
@@ -108,10 +109,13 @@ class Invariants:
         self._seen[state.node] = now
 
     def _commit(self, core: Core, members: Mapping[NodeId, Node]) -> None:
-        """Check that a majority of each voter set has stored what a leader commits (§4.3)."""
+        """Check that a majority of each voter set has stored what a node commits first (§4.3)."""
         state, log = core.state, core.state.log
         seen = self._seen.get(state.node)
-        if state.role is not Role.LEADER or (seen is not None and seen.commit >= log.commit):
+        is_first = log.commit > self._committed
+        self._committed = max(self._committed, log.commit)
+        has_advanced = seen is None or seen.commit < log.commit
+        if not (is_first or (has_advanced and state.role is Role.LEADER)):
             return
         term = log.term_at(log.commit)
         assert term is not None
@@ -246,6 +250,8 @@ def durable_before_said(message: Message, found: Recovered, cores: Mapping[NodeI
     elif isinstance(message, VoteResponse):
         if message.granted:
             require(hard_state.vote == message.to, "vote durable", message, hard_state)
+    elif isinstance(message, AppendEntries):
+        require(found.last_index >= message.durable, "entries durable before the report", message)
     elif isinstance(message, AppendResponse) and message.success:
         require(found.last_index >= message.match, "entries durable before the ack", message)
         leader = cores.get(message.to)

@@ -75,6 +75,7 @@ def _content(message: Message) -> str:  # noqa: C901, PLR0911, PLR0912 - one lin
         case AppendEntries():
             entries = "".join(f" {at(entry.id)}" for entry in message.entries)
             text = f"term={message.term} prev={at(message.prev)} commit={message.commit}"
+            text += f" durable={message.durable}" * bool(message.durable)
             text += " notice" * message.is_notice
             return text + (f" entries:{entries}" if entries else "") + _round(message.round)
         case AppendResponse():

@@ -22,6 +22,7 @@ level  what it adds
        renewals of many leases at once (:class:`kvorum.mvcc.commands.LeaseKeepAlives`),
        counters with a TTL (:class:`kvorum.mvcc.commands.IncrementWithTtl`),
        the cluster's UID (:mod:`kvorum.node.cluster_uid`),
+       read indexes that may be uncommitted (:mod:`kvorum.raft.early_commit`),
        a minimum age of the history (:class:`kvorum.mvcc.commands.Stamp`),
        leases that count toward the quota (:class:`kvorum.mvcc.apply.Quota`)
 =====  ===========================================================================
@@ -44,6 +45,7 @@ ETCD_TXN_LEVEL: Final = 8
 WHOLE_LEASES_LEVEL: Final = 8
 BCRYPT_LEVEL: Final = 8
 PROGRESS_LEVEL: Final = 9
+EARLY_COMMIT_LEVEL: Final = 9
 RESULTS_LEVEL: Final = 9
 KEEP_ALIVES_LEVEL: Final = 9
 CLUSTER_UID_LEVEL: Final = 9

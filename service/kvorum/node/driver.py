@@ -467,8 +467,9 @@ class Driver:
                     self._leadership.heard(message.term)
                     step(message)
                     if type(message) is AppendEntries:
+                        highest = max(message.commit, message.durable)
                         freshness = self._leadership.freshness
-                        freshness.on_leader_commit(state.log, message.commit, message.term)
+                        freshness.on_leader_commit(state.log, highest, message.term)
                 case Propose(kind=EntryKind.COMMANDS):
                     self._step_proposal(message)
                 case StateHash():

@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from math import inf
 from typing import Final
 
+from kvorum.mvcc.format_level import EARLY_COMMIT_LEVEL
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
 from kvorum.raft.core import Core
@@ -31,6 +32,8 @@ OUTAGE_TIMEOUTS: Final = 2
 """A peer that was silent for more than this many election timeouts was down, not slow."""
 FASTER_FACTOR: Final = 4
 """A follower counts as faster than the leader's disk if it needs at most a quarter of the time."""
+FAST_SYNC_S: Final = 0.01
+"""A follower whose last or current log write took longer does not ask to commit early."""
 _NO_DELAYS: Final = Delays()
 
 
@@ -131,9 +134,20 @@ class _Wait:
 
 
 class LatencyMonitor:
-    """Feeds :class:`Latency` from the state of the Raft core, and sets the core's delays."""
+    """Feeds :class:`Latency` from the state of the Raft core, and sets the core's delays.
 
-    def __init__(self, options: NodeOptions, state: State, clock: Clock, latency: Latency) -> None:
+    It also decides whether this node asks to commit early. ``level`` returns the format level.
+    """
+
+    def __init__(
+        self,
+        options: NodeOptions,
+        state: State,
+        clock: Clock,
+        latency: Latency,
+        level: Callable[[], int],
+    ) -> None:
+        self._level = level
         self._options = options
         self._state = state
         self._clock = clock
@@ -216,6 +230,15 @@ class LatencyMonitor:
         if state.role is Role.LEADER:
             self._time_followers(now_s)
         self._set_delays()
+        state.wants_reports = self._level() >= EARLY_COMMIT_LEVEL and self._is_prompt(writing_s)
+
+    def _is_prompt(self, writing_s: float) -> bool:
+        """Return whether this node can be expected to store and acknowledge an entry promptly.
+
+        Reads on all nodes wait for an entry that may commit early (``raft.early_commit``).
+        """
+        is_disk_fast = max(self.last_sync_s, writing_s) <= FAST_SYNC_S
+        return is_disk_fast and self.commit_s <= self._latency.normal_s_max
 
     def _set_delays(self) -> None:
         latency, tick_s = self._latency, self._options.tick_s

@@ -60,7 +60,10 @@ class Freshness:
         self.needs_confirmation = True
 
     def on_leader_commit(self, log: RaftLog, commit: Index, term: Term) -> None:
-        """Use the commit index in a message from the leader to update the staleness bound."""
+        """Update the staleness bound from a leader's message.
+
+        ``commit`` is the highest index that any node can have committed when the message was sent.
+        """
         now_s = self._clock.monotonic_s()
         if self._heard_s is None or now_s - self._heard_s > self._silence_s_max:
             self.invalidate()
@@ -120,6 +123,8 @@ class Freshness:
     def _check_applied(self, log: RaftLog, target: tuple[Index, Term, float]) -> None:
         commit, term, since_s = target
         if log.applied < commit:  # It excludes an entry that is only partly applied.
+            if (log.term_at(log.applied) or 0) > term:
+                self._target = None  # It may have been uncommitted, and may never be reached.
             return
         # A leader's commit index may be too low until it has committed an entry of its term (§6.4).
         if log.term_at(commit) in (term, None):

@@ -1,8 +1,9 @@
 """Linearizable reads by the ReadIndex protocol (thesis §6.4).
 
 A read must reflect every write that was acknowledged before it began. The leader confirms its
-leadership with a quorum and returns its commit index. Once this node has applied that index, the
-read is served from local state. Nothing is written to disk, and no clock is trusted.
+leadership with a quorum and returns the highest index that any node can have committed. Once this
+node has applied that index, the read is served from local state. Nothing is written to disk, and no
+clock is trusted.
 
 Reads share the round trip in batches, which pass through three stages:
 
@@ -186,6 +187,7 @@ class LinearizableReads:
         self._metrics = context.metrics.raft
         self._options = context.options
         self._clock = context.clock
+        self._log = context.core.state.log
         self._leadership = context.leadership
         self._traces = None if context.tracing is None else context.tracing.reads
         self._timeline = context.timeline
@@ -199,7 +201,7 @@ class LinearizableReads:
         self._first_sent_s = 0.0  # when the batch's first attempt started
         self._was_rejected = False
         self._retry_s = 2 * context.options.heartbeat_ticks * context.options.tick_s
-        self._confirmed: deque[tuple[Index, _Batch]] = deque()
+        self._confirmed: deque[tuple[ReadState, _Batch]] = deque()
         # The tickets of the batch in flight.
         self._first_ticket = self._last_ticket = context.options.incarnation
         self._is_closed = False
@@ -312,7 +314,7 @@ class LinearizableReads:
         if state.index is None:
             self._was_rejected = True  # The target is not the leader. Retry on the next tick.
             return
-        self._confirmed.append((state.index, self._in_flight))
+        self._confirmed.append((state, self._in_flight))
         self._in_flight, self._has_round_ended = None, True
         if self._traces is not None:
             self._traces.confirmed(state.index)
@@ -323,7 +325,7 @@ class LinearizableReads:
             self._leadership.latency.requests.add(took_s)
 
     def serve(self, applied: Index) -> None:
-        """Execute, in order, the pending reads whose read index is at or below ``applied``.
+        """Execute, in order, the pending reads whose read index ``applied`` has reached.
 
         Work beyond the limit of one step is left for the next. That is safe, because the state only
         gets newer.
@@ -342,7 +344,7 @@ class LinearizableReads:
     def _serve(self, applied: Index) -> bool:
         """Execute ready reads up to one step's cost limit, and return whether all are done."""
         confirmed, weight = self._confirmed, 0
-        while confirmed and confirmed[0][0] <= applied:
+        while confirmed and confirmed[0][0].is_reached(applied, self._log.term_at(applied)):
             reads = confirmed[0][1].reads
             while reads:
                 if weight >= SERVED_WEIGHT_MAX:

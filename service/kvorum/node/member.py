@@ -84,6 +84,7 @@ from kvorum.node.snapshots import (
 )
 from kvorum.node.tracing import NodeTracing
 from kvorum.node.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
+from kvorum.raft import early_commit
 from kvorum.raft.core import Core
 from kvorum.raft.messages import Message, Snapshot
 from kvorum.raft.types import CoreOptions, Index, NodeId, RandomTicks, Role
@@ -161,7 +162,7 @@ class Member:
         self.eligibility = Eligibility(core, self.fence)
         self.availability = Availability(context)
         self._monitor = monitor = LatencyMonitor(
-            options, core.state, clock, self.leadership.latency
+            options, core.state, clock, self.leadership.latency, lambda: context.machine.level
         )
         set_healthy = self.eligibility.set_disk_healthy
         self.stall = StallDetector(
@@ -495,6 +496,7 @@ def _node_sample(member: Member, name_of: Callable[[str], str]) -> NodeSample:
         has_leader=leader is not None,
         is_serving=member.fence.reason is None,
         is_disk_stalled=member.stall.is_disk_stalled,
+        is_committing_early=early_commit.is_active(state),
         election_timeout_seconds=options.election_timeout_s_max
         + max(latency.extra_silence_s(), latency.extra_election_s()),
         request_timeout_seconds=options.request_timeout_s + latency.extra_request_s(),

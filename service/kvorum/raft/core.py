@@ -11,7 +11,7 @@ import sys
 from collections.abc import Sequence
 from typing import assert_never
 
-from kvorum.raft import compaction, election, read_only, replication, transfer
+from kvorum.raft import compaction, early_commit, election, read_only, replication, transfer
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,
@@ -152,6 +152,7 @@ class Core:
                     ticket=ticket,
                     data=data,
                     kind=kind,
+                    wants_report=state.wants_reports,
                 )
             )
 
@@ -324,6 +325,8 @@ class Core:
             state.log.saved(save.entries[-1])
             if state.role is Role.LEADER:
                 replication.advance_commit(state)
+            else:
+                early_commit.advance(state)
 
     def has_more(self) -> bool:
         """Return whether more committed entries are waiting for the next ``ready`` call."""
@@ -419,7 +422,7 @@ def _on_request(
         case ReadIndex():
             read_only.on_read_index(state, message)
         case ReadIndexResponse():
-            state.read_states.append(ReadState(message.ticket, message.index))
+            state.read_states.append(ReadState(message.ticket, message.index, message.term))
         case TransferLeadership():
             if message.sender in state.progress:
                 transfer.start(state, message.target)  # The sender watches for a new leader.
@@ -437,6 +440,8 @@ def _on_propose(state: State, proposal: Propose) -> None:
         entry, refusal = replication.propose(state, proposal.data, proposal.kind)
         if entry is not None:
             follower.awaits = entry.index
+            if proposal.wants_report:
+                early_commit.request_report(state, proposal.sender, entry.index)
     state.send(
         ProposeResponse(
             to=proposal.sender,

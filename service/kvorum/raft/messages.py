@@ -65,7 +65,10 @@ class AppendEntries(_Envelope, frozen=True, kw_only=True):
     ``round`` is the leader's latest ReadIndex round (§6.4). A response that repeats it proves that
     the follower still accepted this leader after the round started.
 
-    ``is_notice`` marks a message that only reports the commit index. It needs no acknowledgement.
+    ``is_notice`` marks a message that only reports ``commit`` and ``durable``. It gets no response.
+
+    ``durable`` is an index up to which the leader has its log on disk, or 0. A follower may use it
+    to commit early (:mod:`kvorum.raft.early_commit`), so other nodes may have applied that far.
     """
 
     prev: EntryId
@@ -73,6 +76,7 @@ class AppendEntries(_Envelope, frozen=True, kw_only=True):
     commit: Index
     round: int = 0
     is_notice: bool = False
+    durable: Index = Index(0)
 
 
 class AppendResponse(_Envelope, frozen=True, kw_only=True):
@@ -97,11 +101,13 @@ class Propose(_Envelope, frozen=True, kw_only=True):
     """A proposal that a follower forwards to the leader (§6.2).
 
     ``data`` is a batch of commands or an encoded membership change, depending on ``kind``.
+    ``wants_report`` asks the leader to report when the entry is on its disk.
     """
 
     ticket: Ticket
     data: bytes
     kind: EntryKind = EntryKind.COMMANDS
+    wants_report: bool = False
 
 
 class ProposeResponse(_Envelope, frozen=True, kw_only=True):
@@ -235,11 +241,22 @@ class ReadState(Struct, frozen=True, gc=False):
     """The result of ``Core.read_index``.
 
     The read may be served once ``index`` has been applied. If ``index`` is None, the request failed
-    and must be retried.
+    and must be retried. ``term`` is that of the leader that chose the index.
     """
 
     ticket: Ticket
     index: Index | None
+    term: Term | None = None
+
+    def is_reached(self, applied: Index, applied_term: Term | None) -> bool:
+        """Return whether the read may be served after applying the entry with this index and term.
+
+        The index may be uncommitted, and a later leader's log may never grow that long. An entry of
+        a later term is enough, because all that was committed in ``term`` precedes it (§3.6.3).
+        """
+        assert self.index is not None, "a failed request cannot be served"
+        is_superseded = self.term is not None and self.term < (applied_term or 0)
+        return self.index <= applied or is_superseded
 
 
 class EventKind(StrEnum):

@@ -51,6 +51,7 @@ class Progress:
         "match",
         "next",
         "recent_active",
+        "reported_sent",
         "round_acked",
         "round_sent",
         "round_trip_s",
@@ -71,6 +72,7 @@ class Progress:
         self.silent_ticks = 0  # since its last response, or since tracking started
         self.round_trip_s = 0.0  # a moving average, which the node measures for voters
         self.commit_sent = Index(0)  # the commit index in the last message
+        self.reported_sent = Index(0)  # the leader's durable index in the last message
         self.awaits = Index(0)  # the follower is notified of every commit up to this index
         self.round_sent = 0  # ReadIndex rounds (§6.4)
         self.round_acked = 0

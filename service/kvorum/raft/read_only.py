@@ -2,7 +2,8 @@
 
 The leader records its commit index, and then confirms that it is still the leader with a round of
 heartbeats. Once a majority has acknowledged the round, the reads that arrived before it can be
-served at that index.
+served at that index. If followers may have committed more, the leader records that higher index
+instead (``State.visible_index``).
 
 Those heartbeats are most of the cost of a read, so there are two optimizations:
 
@@ -27,7 +28,7 @@ def start_round(state: State) -> None:
 
     Reads wait until the leader has committed an entry in its term.
     """
-    if state.has_committed_in_term and state.reads.start_round(state.log.commit):
+    if state.has_committed_in_term and state.reads.start_round(state.visible_index):
         confirm(state)  # A single voter is a majority by itself.
 
 
@@ -69,7 +70,7 @@ def on_read_index(state: State, read: ReadIndex) -> None:
     if read.sender not in state.progress:
         state.respond_to_read(request, None)
     elif _sender_completes_quorum(state, read) and state.has_committed_in_term:
-        state.respond_to_read(request, state.log.commit)
+        state.respond_to_read(request, state.visible_index)
     else:
         state.reads.add(request)
 
@@ -78,7 +79,7 @@ def _sender_completes_quorum(state: State, read: ReadIndex) -> bool:
     """Return whether a ReadIndex request's sender and this leader alone form a quorum.
 
     Both were in the current term after the reads arrived. No later leader can have been elected by
-    then, so this leader's commit index covers every write that had been committed.
+    then, so this leader's read index covers every write that had been committed.
     """
     return read.term == state.term and is_majority(
         state.quorums, lambda voter: voter == read.sender

@@ -11,7 +11,7 @@ A follower that is too far behind installs a snapshot instead, at the end of thi
 leader's side of that is in :mod:`kvorum.raft.compaction`.
 """
 
-from kvorum.raft import compaction, read_only, reconfiguration, transfer
+from kvorum.raft import compaction, early_commit, read_only, reconfiguration, transfer
 from kvorum.raft.log import data_bytes
 from kvorum.raft.membership import Quorum, committed_index, is_majority
 from kvorum.raft.messages import AppendEntries, AppendResponse, EventKind, InstallSnapshot, Snapshot
@@ -102,6 +102,8 @@ def flush(state: State) -> None:
     """Send each follower its new entries, or a heartbeat if one is due."""
     if state.reads.forming:
         read_only.start_round(state)
+    if state.reported < state.report_wanted:
+        early_commit.report(state)
     for peer, progress in state.progress.items():
         _flush_peer(state, peer, progress)
     if state.departing:
@@ -123,7 +125,9 @@ def _flush_peer(state: State, peer: NodeId, progress: Progress) -> None:
         progress.sent(entries[-1].index, data_bytes(entries))
     if progress.due or (progress.round_sent < state.reads.round and state.reads.asks(peer)):
         _send_append(state, peer, progress)
-    elif progress.commit_sent < progress.awaits and progress.commit_sent < log.commit:
+    elif progress.commit_sent < progress.awaits and (
+        progress.commit_sent < log.commit or early_commit.is_report_due(state, peer, progress)
+    ):
         _send_append(state, peer, progress, is_notice=True)
 
 
@@ -143,7 +147,7 @@ def _send_append(
     *,
     is_notice: bool = False,
 ) -> None:
-    """Send a follower entries, a heartbeat, or a notice of the commit index.
+    """Send a follower entries, a heartbeat, or a notice of the commit and durable indexes.
 
     During a snapshot transfer ``prev`` is ``ORIGIN``, which makes a heartbeat that every follower
     accepts and that changes nothing in its log.
@@ -153,7 +157,7 @@ def _send_append(
         term = state.log.term_at(Index(progress.next - 1))
         assert term is not None, "next is at most one past the end of the log"
         prev = EntryId(term, Index(progress.next - 1))
-    progress.commit_sent = state.log.commit
+    progress.commit_sent, progress.reported_sent = state.log.commit, state.reported
     if not is_notice:  # A notice gets no response, so it cannot confirm a round.
         progress.due, progress.round_sent = False, state.reads.round
     state.send(
@@ -166,6 +170,7 @@ def _send_append(
             commit=state.log.commit,
             round=state.reads.round,
             is_notice=is_notice,
+            durable=state.reported,
         )
     )
 
@@ -210,8 +215,11 @@ def on_append_response(state: State, response: AppendResponse) -> None:
             _on_rejected(state, progress, response, response.conflict)
     elif progress.state is ProgressState.SNAPSHOT and response.match < state.log.base.index:
         return  # The follower still needs the snapshot.
-    elif progress.accepted(response.match) and response.match > state.log.commit:
-        advance_commit(state)
+    elif progress.accepted(response.match):
+        if response.match > state.log.commit:
+            advance_commit(state)
+        if progress.commit_sent < progress.reported_sent:
+            early_commit.on_acknowledged(state, response.sender, progress)
 
 
 def _on_rejected(
@@ -286,6 +294,8 @@ def on_append_entries(state: State, append: AppendEntries) -> None:
     commit = min(append.commit, end)
     if commit > log.commit:
         state.commit_to(commit)
+    if append.durable > log.commit:
+        early_commit.on_report(state, append)
     if not append.is_notice:
         match = end if entries else min(end, log.stable)
         _acknowledge(state, append.sender, match, append.round)

@@ -30,6 +30,7 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.progress import Progress
 from kvorum.raft.types import (
+    ORIGIN,
     CoreOptions,
     Delays,
     Entry,
@@ -76,17 +77,17 @@ class ReadQueue:
     def add(self, request: ReadRequest) -> None:
         self.forming.append(request)
 
-    def start_round(self, commit: Index) -> bool:
+    def start_round(self, index: Index) -> bool:
         """Start a ReadIndex round if reads are waiting and none is active; return whether it did.
 
-        ``commit`` becomes the read index of the batch. It must be the leader's current commit
-        index, and the leader must have committed an entry in its term.
+        ``index`` becomes the read index of the batch. It must be the leader's current
+        ``visible_index``, and the leader must have committed an entry in its term.
         """
         if self.checking or not self.forming:
             return False
         self.round += 1
         self.waited_ticks = 0
-        self._index = commit
+        self._index = index
         self.checking, self.forming = self.forming, []
         return True
 
@@ -163,6 +164,12 @@ class State:
         self.failed_successors: set[NodeId] = set()  # targets of failed transfers in this term
         self.is_resigning = False  # this leader's own removal is committed
         self.reads = ReadQueue()
+
+        # See kvorum.raft.early_commit.
+        self.wants_reports = False  # set by the driver; it affects only latency
+        self.leader_durable = ORIGIN  # the term and durable index of the last report received
+        self.report_wanted = Index(0)  # on the leader: the last entry that a follower asked about
+        self.reported = Index(0)  # on the leader: the durable index that its messages carry
 
         self.messages: list[Message] = []
         self.messages_after_sync: list[Message] = []
@@ -410,6 +417,7 @@ class State:
         self.transfer = None
         self.failed_successors = set()
         self.is_resigning = False
+        self.report_wanted = self.reported = Index(0)
         self.chunks_wanted.clear()
         for request in self.reads.drop():
             self.respond_to_read(request, None)
@@ -425,10 +433,18 @@ class State:
         """
         return self.log.term_at(self.log.commit) == self.term
 
+    @property
+    def visible_index(self) -> Index:
+        """On the leader, the highest index that any node can have committed in this term.
+
+        This is the read index. It exceeds the commit index while followers may commit early.
+        """
+        return max(self.log.commit, self.reported)
+
     def respond_to_read(self, request: ReadRequest, index: Index | None) -> None:
         """Return the read index to the node that requested it. None means that it must retry."""
         if request.origin == self.node:
-            self.read_states.append(ReadState(request.ticket, index))
+            self.read_states.append(ReadState(request.ticket, index, self.term))
             return
         follower = self.progress.get(request.origin)
         if follower is not None and index is not None:

@@ -130,7 +130,7 @@ class Watched(Protocol):
 
 
 class Decision(Struct, frozen=True):
-    """A committed entry, and the term of the leader that committed it."""
+    """A committed entry, and the term in which it was first committed."""
 
     entry: Entry
     by_term: Term
@@ -161,6 +161,7 @@ class Invariants:
         self.born_s: dict[tuple[Index, Term], float] = {}
         self.leaders: dict[Term, NodeId] = {}
         self.steps = 0
+        self.early_commits = 0  # entries that a follower committed first
         self._entries: dict[tuple[Index, Term], tuple[Term | None, Entry]] = {}
         self._hashes: dict[int, tuple[int, NodeId]] = {}
         self._votes: dict[tuple[NodeId, Term], NodeId] = {}
@@ -281,7 +282,8 @@ class Invariants:
                 require(known.entry == entry, "state-machine safety", node.id, entry, known.entry)
                 continue
             self.decided[entry.index] = Decision(entry, state.term)
-            if state.role is Role.LEADER:
+            if state.leader is not None:  # Otherwise it is replaying its own disk.
+                self.early_commits += state.role is Role.FOLLOWER
                 self._on_a_majority(node, seen, entry)
         if state.role is Role.LEADER and seen.leads == state.term:
             term = log.term_at(log.commit)
@@ -344,6 +346,9 @@ class Invariants:
         elif isinstance(message, AppendResponse) and message.success:
             is_held = hard_state.term > message.term or disk.last_index >= message.match
             require(is_held, "entries are durable before they are acknowledged", message)
+        elif isinstance(message, AppendEntries):
+            is_held = hard_state.term > message.term or disk.last_index >= message.durable
+            require(is_held, "entries are durable before they are reported", message)
 
     def _vote(self, voter: NodeId, term: Term, candidate: NodeId, hard_state: HardState) -> None:
         """Check that a vote is durable and is the voter's only one in this term (§3.4)."""

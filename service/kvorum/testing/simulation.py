@@ -258,6 +258,7 @@ class _Simulation:
     def _report(self, cluster: SimulatedCluster) -> Report:
         operations = cluster.history.operations
         counts = sum((each.counts for each in self._workloads), Counter[str]())
+        counts["early commits"] = cluster.invariants.early_commits
         return Report(
             seed=self._seed,
             seconds=self._seconds,

@@ -155,6 +155,7 @@ def encode_append_request(message: AppendEntries) -> pb.AppendEntriesRequest:
         leaderCommit=message.commit,
         round=message.round,
         isNotice=message.is_notice,
+        leaderDurable=message.durable,
     )
     add = request.entries.add
     for entry in message.entries:
@@ -176,8 +177,13 @@ def encode_append_response(message: AppendResponse) -> pb.AppendEntriesResponse:
 
 
 def _encode_propose(message: Propose) -> pb.Propose:
-    kind = pb.EntryKind.ValueType(message.kind)
-    return pb.Propose(term=message.term, ticket=message.ticket, data=message.data, kind=kind)
+    return pb.Propose(
+        term=message.term,
+        ticket=message.ticket,
+        data=message.data,
+        kind=pb.EntryKind.ValueType(message.kind),
+        wantsReport=message.wants_report,
+    )
 
 
 def _encode_propose_response(message: ProposeResponse) -> pb.ProposeResponse:
@@ -306,6 +312,7 @@ def _encode_identically(one: AppendEntries, other: AppendEntries) -> bool:
     return (
         one.prev == other.prev
         and one.commit == other.commit
+        and one.durable == other.durable
         and one.round == other.round
         and one.is_notice == other.is_notice
         and one.term == other.term
@@ -404,6 +411,7 @@ def _decode_append_request(
         commit=log_index(wire.leaderCommit),
         round=wire.round,
         is_notice=wire.isNotice,
+        durable=log_index(wire.leaderDurable),
     )
 
 
@@ -431,8 +439,15 @@ def _decode_propose(wire: pb.Propose, sender: NodeId, to: NodeId) -> Propose:
         malformed(f"entries of kind {wire.kind} cannot be proposed")
     if kind is EntryKind.MEMBERSHIP:
         _readable("a proposed change", decode_change, wire.data)
-    term, ticket = _term(wire.term), Ticket(wire.ticket)
-    return Propose(to=to, sender=sender, term=term, ticket=ticket, data=wire.data, kind=kind)
+    return Propose(
+        to=to,
+        sender=sender,
+        term=_term(wire.term),
+        ticket=Ticket(wire.ticket),
+        data=wire.data,
+        kind=kind,
+        wants_report=wire.wantsReport,
+    )
 
 
 def _decode_propose_response(

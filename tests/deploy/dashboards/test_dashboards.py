@@ -124,6 +124,7 @@ UNUSED = {
     "kvorum_is_read_replica",  # Alerts use it to count voters.
     "kvorum_users_mode",  # it changes once or twice in a cluster's life
     "kvorum_is_disk_stalled",  # Has an alert. The log panels show the missing syncs.
+    "kvorum_is_committing_early",  # Follows from the number of voters and the sync panel.
     "kvorum_election_timeout_seconds",  # follows from the sync and round trip panels
     "kvorum_request_timeout_seconds",  # follows from the commit panel
     "kvorum_store_is_full",  # Has an alert. The quota panel shows the trend.

@@ -113,6 +113,7 @@ async def test_each_change_is_delivered_once_and_in_order(seed: int) -> None:
         putting = asyncio.create_task(put_until(cluster, random, is_over))
         for _ in range(CHANGES):
             await disturb(cluster, random)
+        await cluster.until(lambda: cluster[leader].machine.revision > 31)
         is_over.set()
         await putting
         await cluster.level()

@@ -59,6 +59,7 @@ async def test_a_token_created_on_a_restarting_node_does_not_outlive_its_parent(
         found = await bench.service(Caller(parent.text.encode()), follower)
         child = await found.users.create_token("ann", "child", lasts_ms=0)
         assert child.ends_in_ms is not None
+        await cluster.level()
         tokens = cluster[bench.leader].machine.users.tokens.by_id
         assert 0 < tokens[child.id].end_ms <= tokens[parent.id].end_ms
         await asyncio.sleep(31)

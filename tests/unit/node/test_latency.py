@@ -2,6 +2,7 @@
 
 from prometheus_client import CollectorRegistry
 
+from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.node.latency import HUNG_S, Latency, LatencyMonitor, StallDetector
 from kvorum.node.member import core_options
 from kvorum.raft.core import Core
@@ -17,7 +18,8 @@ class StallBench:
     def __init__(self) -> None:
         self.clock, self.registry, self.able = FakeClock(), CollectorRegistry(), [True]
         core = Core(core_options(OPTIONS), Membership((OPTIONS.member,)), max, HardState())
-        monitor = LatencyMonitor(OPTIONS, core.state, self.clock, Latency(OPTIONS, self.clock))
+        latency = Latency(OPTIONS, self.clock)
+        monitor = LatencyMonitor(OPTIONS, core.state, self.clock, latency, lambda: NEWEST_LEVEL)
         metrics = StateMetrics(self.registry)
         self.watch = StallDetector(
             OPTIONS, self.clock, metrics, self.able.append, core=core, monitor=monitor

@@ -56,6 +56,7 @@ SAMPLE = NodeSample(
     has_leader=True,
     is_serving=True,
     is_disk_stalled=False,
+    is_committing_early=False,
     election_timeout_seconds=0.7,
     request_timeout_seconds=5.0,
     voters=3,

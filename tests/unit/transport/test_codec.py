@@ -141,6 +141,7 @@ def appends(draw: st.DrawFn) -> AppendEntries:
         entries=entries,
         commit=draw(indexes),
         round=draw(rounds),
+        durable=draw(indexes),
     )
 
 
@@ -166,7 +167,14 @@ messages: st.SearchStrategy[Message] = st.one_of(
         round=rounds,
         **ends,
     ),
-    st.builds(Propose, term=terms, ticket=tickets, data=st.binary(max_size=50), **ends),
+    st.builds(
+        Propose,
+        term=terms,
+        ticket=tickets,
+        data=st.binary(max_size=50),
+        wants_report=st.booleans(),
+        **ends,
+    ),
     st.builds(
         Propose,
         term=terms,

@@ -38,6 +38,7 @@ def test_two_followers_get_the_same_frame(encoder: FrameEncoder) -> None:
         replace(APPEND, commit=Index(6)),
         replace(APPEND, round=3),
         replace(APPEND, is_notice=True),
+        replace(APPEND, durable=Index(1)),
         replace(APPEND, term=Term(4)),
         replace(APPEND, sender=OTHER),
         replace(APPEND, entries=()),

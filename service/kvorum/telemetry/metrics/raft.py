@@ -224,6 +224,7 @@ class NodeSample(Struct, frozen=True, kw_only=True):
     has_leader: bool
     is_serving: bool
     is_disk_stalled: bool
+    is_committing_early: bool
     election_timeout_seconds: float
     request_timeout_seconds: float
     voters: int
@@ -259,6 +260,9 @@ _GAUGES: dict[str, str] = {
     "is in doubt; see its log.",
     "is_disk_stalled": "1 while a log write has taken longer than an election timeout, else 0. "
     "Meanwhile a follower does not campaign, and a leader hands over if other voters are faster.",
+    "is_committing_early": "1 on a follower whose writes take one round trip to the leader instead "
+    "of two, else 0. This needs two or three voters, format level 9 and syncs within 10 ms. If it "
+    "is often 0 on such a follower, check its disk.",
     "election_timeout_seconds": "MAX_ELECTION_TIMEOUT_MS plus the extension for measured disk and "
     "network latency. Above the configured value, the cluster is slow and failover takes longer.",
     "request_timeout_seconds": "REQUEST_TIMEOUT_MS plus the extension for measured commit and "

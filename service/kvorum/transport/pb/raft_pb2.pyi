@@ -180,6 +180,7 @@ class AppendEntriesRequest(_message.Message):
     LEADERCOMMIT_FIELD_NUMBER: _builtins.int
     ROUND_FIELD_NUMBER: _builtins.int
     ISNOTICE_FIELD_NUMBER: _builtins.int
+    LEADERDURABLE_FIELD_NUMBER: _builtins.int
     term: _builtins.int
     leaderId: _builtins.str
     """member id of the leader"""
@@ -190,7 +191,11 @@ class AppendEntriesRequest(_message.Message):
     round: _builtins.int
     """the leader's latest ReadIndex round (§6.4); echoed in the response"""
     isNotice: _builtins.bool
-    """only reports leaderCommit; a follower that accepts it need not respond"""
+    """only reports indexes; a follower that accepts it need not respond"""
+    leaderDurable: _builtins.int
+    """An index up to which the leader's log is on its disk, or 0. A follower that forms a majority
+    with the leader may commit the entries of this term that both have on disk.
+    """
     @_builtins.property
     def entries(self) -> _containers.RepeatedCompositeFieldContainer[Global___LogEntry]: ...
     def __init__(
@@ -204,10 +209,11 @@ class AppendEntriesRequest(_message.Message):
         leaderCommit: _builtins.int = ...,
         round: _builtins.int = ...,
         isNotice: _builtins.bool = ...,
+        leaderDurable: _builtins.int = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["entries", b"entries", "isNotice", b"isNotice", "leaderCommit", b"leaderCommit", "leaderId", b"leaderId", "prevLogIndex", b"prevLogIndex", "prevLogTerm", b"prevLogTerm", "round", b"round", "term", b"term"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["entries", b"entries", "isNotice", b"isNotice", "leaderCommit", b"leaderCommit", "leaderDurable", b"leaderDurable", "leaderId", b"leaderId", "prevLogIndex", b"prevLogIndex", "prevLogTerm", b"prevLogTerm", "round", b"round", "term", b"term"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -269,6 +275,7 @@ class Propose(_message.Message):
     TICKET_FIELD_NUMBER: _builtins.int
     DATA_FIELD_NUMBER: _builtins.int
     KIND_FIELD_NUMBER: _builtins.int
+    WANTSREPORT_FIELD_NUMBER: _builtins.int
     term: _builtins.int
     ticket: _builtins.int
     """chosen by the sender and echoed in the response"""
@@ -276,6 +283,8 @@ class Propose(_message.Message):
     """a batch of commands, or a membership change"""
     kind: Global___EntryKind.ValueType
     """COMMANDS or MEMBERSHIP"""
+    wantsReport: _builtins.bool
+    """asks for leaderDurable to cover the entry; only from format level 9"""
     def __init__(
         self,
         *,
@@ -283,10 +292,11 @@ class Propose(_message.Message):
         ticket: _builtins.int = ...,
         data: _builtins.bytes = ...,
         kind: Global___EntryKind.ValueType = ...,
+        wantsReport: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["data", b"data", "kind", b"kind", "term", b"term", "ticket", b"ticket"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["data", b"data", "kind", b"kind", "term", b"term", "ticket", b"ticket", "wantsReport", b"wantsReport"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -366,7 +376,9 @@ class ReadIndexResponse(_message.Message):
     term: _builtins.int
     ticket: _builtins.int
     index: _builtins.int
-    """absent: the sender could not confirm its leadership"""
+    """Absent if the sender could not confirm its leadership. From format level 9 it may be
+    uncommitted, and the read can also be served once an entry of a later term is applied.
+    """
     def __init__(
         self,
         *,
