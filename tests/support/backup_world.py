@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 from msgspec import Struct
 
-from kvorum.app.restore_backup import _first_revision, new_restore_id
+from kvorum.app.restore_backup import first_revision, new_restore_id
 from kvorum.backup.age import Keys
 from kvorum.backup.archive import Archive, Point, Users
 from kvorum.backup.choice import Request
@@ -312,7 +312,7 @@ class World:
         machine = point.backup.machine
         restore_id = new_restore_id(EPOCH_MS * 1000, 0)  # No clock helps the revisions to grow.
         restore_id = restore_id.pinned("0" * 8, (machine.revision, archive.highest_revision))
-        machine.rebase(_first_revision(machine.revision, BUMP, restore_id) - machine.revision)
+        machine.rebase(first_revision(machine.revision, BUMP, restore_id) - machine.revision)
         machine.apply_level(machine.applied_index + 1, 7)
         self.clock.now_ms += 2000
         cluster = RecordingCluster(
