@@ -69,7 +69,7 @@ BACKUPS = (
     _mutant(
         "revisions-from-the-point",
         "a restored cluster starts above its point, not above the whole target",
-        Edit(restore_backup, "_first_revision", "restore_id.highest_revision", "0"),
+        Edit(restore_backup, "first_revision", "restore_id.highest_revision", "0"),
     ),
     _mutant(
         "merge-drops-a-segment",
