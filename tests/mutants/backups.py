@@ -68,8 +68,8 @@ BACKUPS = (
     ),
     _mutant(
         "revisions-from-the-point",
-        "a restored cluster starts above its point, not above the whole target",
-        Edit(restore_backup, "first_revision", "restore_id.highest_revision", "0"),
+        "a restored cluster ignores the highest revision that clients have seen",
+        Edit(restore_backup, "first_revision", "highest_revision + bump_revision", "bump_revision"),
     ),
     _mutant(
         "merge-drops-a-segment",

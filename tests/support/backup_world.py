@@ -312,7 +312,8 @@ class World:
         machine = point.backup.machine
         restore_id = new_restore_id(EPOCH_MS * 1000, 0)  # No clock helps the revisions to grow.
         restore_id = restore_id.pinned("0" * 8, (machine.revision, archive.highest_revision))
-        machine.rebase(first_revision(machine.revision, BUMP, restore_id) - machine.revision)
+        highest = max(machine.revision, restore_id.highest_revision)
+        machine.rebase(first_revision(highest, BUMP, restore_id.time_us) - machine.revision)
         machine.apply_level(machine.applied_index + 1, 7)
         self.clock.now_ms += 2000
         cluster = RecordingCluster(
