@@ -462,9 +462,9 @@ class Driver:
             match message:
                 case AppendResponse():
                     step(message)
-                    self._timing.heard(message)
+                    self._timing.on_append_response(message)
                 case AppendEntries() | InstallSnapshot() if message.term >= state.term:
-                    self._leadership.heard(message.term)
+                    self._leadership.on_leader_message(message.term)
                     step(message)
                     if type(message) is AppendEntries:
                         highest = max(message.commit, message.durable)
@@ -473,9 +473,9 @@ class Driver:
                 case Propose(kind=EntryKind.COMMANDS):
                     self._step_proposal(message)
                 case StateHash():
-                    self._state_check.heard(message)
+                    self._state_check.on_state_hash(message)
                 case StatusNote():
-                    self._reports.heard(message)
+                    self._reports.on_status_note(message)
                 case RequestVote() | VoteResponse():
                     self._monitor.received(message)
                     step(message)

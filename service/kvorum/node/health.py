@@ -465,7 +465,7 @@ class StateComparison:
         if self._interval_ms:
             self._period = self._machine.time_ms // self._interval_ms
 
-    def heard(self, message: StateHash) -> None:
+    def on_state_hash(self, message: StateHash) -> None:
         """Record a peer's state hash, unless it is older than all checks that are kept."""
         oldest = min(self._hashes, default=Index(0))
         if len(self._hashes) >= CHECKS_KEPT_MAX and message.index < oldest:

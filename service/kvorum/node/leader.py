@@ -39,7 +39,7 @@ class Freshness:
     """
 
     __slots__ = (
-        *("_asked_s", "_clock", "_complete_s", "_first_ticket", "_heard_s", "_last_asked_s"),
+        *("_asked_s", "_clock", "_complete_s", "_first_ticket", "_contact_s", "_last_asked_s"),
         *("_silence_s_max", "_target", "_ticket", "_trusted_s", "_trusted_until_s"),
         "needs_confirmation",
     )
@@ -52,7 +52,7 @@ class Freshness:
         self._complete_s: float | None = None
         # A commit index that is not applied yet, its term, and when it was current.
         self._target: tuple[Index, Term, float] | None = None
-        self._heard_s: float | None = None
+        self._contact_s: float | None = None
         self._ticket = Ticket(options.incarnation + _TICKET_OFFSET)
         self._first_ticket = self._ticket  # of the outstanding requests
         self._asked_s: float | None = None  # when the first of them was sent
@@ -65,9 +65,9 @@ class Freshness:
         ``commit`` is the highest index that any node can have committed when the message was sent.
         """
         now_s = self._clock.monotonic_s()
-        if self._heard_s is None or now_s - self._heard_s > self._silence_s_max:
+        if self._contact_s is None or now_s - self._contact_s > self._silence_s_max:
             self.invalidate()
-        self._heard_s = now_s
+        self._contact_s = now_s
         if now_s >= self._trusted_until_s - self._trusted_s / 2:
             self.needs_confirmation = True
         if now_s < self._trusted_until_s:
@@ -161,11 +161,11 @@ class KnownLeader:
         self.leader: NodeId | None = None
         self.is_leader = False
         self._leaderless_since_s = clock.monotonic_s()
-        self._heard_s: float | None = None
+        self._contact_s: float | None = None
         self._reached_s = clock.monotonic_s()
         self.freshness = Freshness(options, self._boot_clock)
         self.latency = Latency(options, clock)
-        self._heard_term: Term | None = None
+        self._contact_term: Term | None = None
         self._rejection = ""
         self._rejected_s = 0.0
 
@@ -173,26 +173,26 @@ class KnownLeader:
         """Record why a peer rejected this node's connection, which may explain a missing leader."""
         self._rejection, self._rejected_s = why, self._clock.monotonic_s()
 
-    def heard(self, term: Term | None = None) -> None:
+    def on_leader_message(self, term: Term | None = None) -> None:
         """Record that a message from the leader of ``term`` has just arrived."""
         now_s = self._boot_clock.monotonic_s()
-        gap_s = 0.0 if self._heard_s is None else now_s - self._heard_s
-        if gap_s > self.latency.normal_s_max and term is not None and term == self._heard_term:
+        gap_s = 0.0 if self._contact_s is None else now_s - self._contact_s
+        if gap_s > self.latency.normal_s_max and term is not None and term == self._contact_term:
             self.latency.heartbeat_gap(gap_s)
-        self._heard_s, self._heard_term = now_s, term
+        self._contact_s, self._contact_term = now_s, term
 
     def last_contact_s(self) -> float | None:
         """Return the time since the last message from a leader: 0 on the leader, None if never."""
         if self.is_leader:
             return 0.0
-        return None if self._heard_s is None else self._boot_clock.monotonic_s() - self._heard_s
+        return None if self._contact_s is None else self._boot_clock.monotonic_s() - self._contact_s
 
     def report(self, leader: NodeId | None) -> None:
         """Set the current leader, or None if there is none."""
         if leader is None and self.leader is not None:
             self._leaderless_since_s = self._clock.monotonic_s()
         if self.is_leader and leader != self._self:
-            self.heard()  # It was in contact with a leader, itself, until now.
+            self.on_leader_message()  # It was in contact with a leader, itself, until now.
         if leader == self._self and not self.is_leader:
             self.freshness.invalidate()
         self.leader, self.is_leader = leader, leader == self._self

@@ -38,7 +38,7 @@ class WaitTimes:
         self._commits = CommitTimes(context.metrics.replication.commits)
         self._round_trips = RoundTrips(context.metrics.replication)
 
-    def heard(self, response: AppendResponse) -> None:
+    def on_append_response(self, response: AppendResponse) -> None:
         """Measure a peer's round trip if ``response`` is for the term that this node leads."""
         if response.term == self._led_term and self._state.role is Role.LEADER:
             seconds = self._round_trips.on_response(response, self._clock.monotonic_s())

@@ -228,10 +228,10 @@ class Reports:
             for peer, (report, heard_s) in self._latest.items()
         }
 
-    def heard(self, note: StatusNote) -> None:
+    def on_status_note(self, note: StatusNote) -> None:
         """Respond to a peer's request for this node's status, or store the report that it sent."""
         if note.report.startswith(NOTE_START):
-            self.load.heard(note)
+            self.load.on_status_note(note)
             return
         if not note.report:
             self._send(note.sender, _encode(self.own.make()))
@@ -256,7 +256,7 @@ class Reports:
     def _ask(self) -> None:
         state = self._core.state
         peers = self._core.membership.peers_of(state.node)
-        self._latest = {peer: heard for peer, heard in self._latest.items() if peer in peers}
+        self._latest = {peer: report for peer, report in self._latest.items() if peer in peers}
         known = [report.commit_index for report, _ in self._latest.values()]
         self._committed = max(state.leader_commit, state.log.commit, *known)
         self._started_s = self._clock.monotonic_s()

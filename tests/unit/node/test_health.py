@@ -135,7 +135,7 @@ class CheckBench:
         return Index(index)
 
     def hear(self, sender: NodeId, index: int, value: int) -> None:
-        self.check.heard(
+        self.check.on_state_hash(
             StateHash(to=SELF, sender=sender, term=Term(1), index=Index(index), hash=value)
         )
 

@@ -65,7 +65,7 @@ def test_last_contact_is_unknown_then_grows_and_is_zero_on_the_leader() -> None:
     watch = KnownLeader(OPTIONS, clock)
     assert watch.last_contact_s() is None
     watch.report(OTHER)
-    watch.heard()
+    watch.on_leader_message()
     clock.advance(1.5)
     assert watch.last_contact_s() == 1.5
     watch.report(SELF)
@@ -76,7 +76,7 @@ def test_a_former_leader_counts_contact_from_the_end_of_its_leadership() -> None
     clock = FakeClock()
     watch = KnownLeader(OPTIONS, clock)
     watch.report(OTHER)
-    watch.heard()
+    watch.on_leader_message()
     watch.report(SELF)
     clock.advance(3600)
     watch.report(None)
@@ -88,7 +88,7 @@ def test_contact_age_includes_the_time_of_a_suspension() -> None:
     lasting = FakeClock()
     watch = KnownLeader(OPTIONS, FakeClock(), boot_clock=lasting)
     watch.report(OTHER)
-    watch.heard()
+    watch.on_leader_message()
     log = RaftLog([], Index(0))
     ticket = watch.freshness.request_confirmation()
     assert ticket is not None

@@ -149,7 +149,7 @@ async def test_a_stale_read_is_local_and_reports_its_staleness() -> None:
     bench = ServiceBench(log, commit=2, applied=1)
     bench.core.state.log.take_committed(1, 1 << 30)
     assert bench.service.get_stale("r", b"k").staleness == Staleness(None, 1, 2)
-    bench.leadership.heard()
+    bench.leadership.on_leader_message()
     bench.clock.advance(0.25)
     result = bench.service.get_stale("r", b"k")
     assert result.record == Record(b"1", 1, 1, 1)

@@ -48,7 +48,7 @@ class LoadExchange:
         self._awaited: set[NodeId] = set()
         self._round: Future[None] | None = None
 
-    def heard(self, note: StatusNote) -> None:
+    def on_status_note(self, note: StatusNote) -> None:
         try:
             ranking = msgspec.json.decode(note.report, type=_Note).load
         except (msgspec.DecodeError, RecursionError) as error:
