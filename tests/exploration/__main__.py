@@ -13,7 +13,7 @@ import msgspec
 
 from tests.exploration.bounds import Bounds
 from tests.exploration.search import Result, Search
-from tests.exploration.story import tell
+from tests.exploration.story import describe_violation
 from tests.exploration.world import World
 
 LIMIT_S = 600.0
@@ -47,7 +47,7 @@ def main(words: list[str]) -> int:
     result = Search(world, limit_s=seconds, say=lambda line: print(line, flush=True)).run()
     print(report(bounds, result))
     if result.violation:
-        print(tell(world, result))
+        print(describe_violation(world, result))
         return 1
     return 0
 

@@ -15,7 +15,7 @@ from kvorum.raft.membership import Promote, Remove
 from kvorum.raft.messages import AppendResponse, EventKind, Message, ReadState, Ready
 from kvorum.raft.types import Entry, NodeId, Role, Term
 from tests.exploration.canonical import Names, canonical, digest
-from tests.exploration.node import Node
+from tests.exploration.node import ExploredNode
 from tests.exploration.numbering import Numbers
 
 TICK, SYNC, CRASH, CRASH_STORED = range(4)
@@ -72,7 +72,7 @@ class Locals:
         """The number of distinct single-node transitions computed so far."""
         return len(self._steps)
 
-    def keep(self, node: Node) -> int:
+    def keep(self, node: ExploredNode) -> int:
         """Store a copy of the node's state if it is new, and return the state's number."""
         name = digest(canonical(node, self._identity))
         number = self._numbers.setdefault(name, len(self._frozen))
@@ -84,8 +84,8 @@ class Locals:
             self.kinds.append(min(self.forms[-1]))
         return number
 
-    def thaw(self, state: int) -> Node:
-        return cast(Node, pickle.loads(self._frozen[state]))
+    def thaw(self, state: int) -> ExploredNode:
+        return cast(ExploredNode, pickle.loads(self._frozen[state]))
 
     def step(self, state: int, given: int) -> Step:
         key = state << 24 | given
@@ -96,7 +96,7 @@ class Locals:
 
     # --- computing a new transition --------------------------------------------------
 
-    def act(self, node: Node, given: int) -> list[Ready]:
+    def act(self, node: ExploredNode, given: int) -> list[Ready]:
         """Apply the input to the real node and return its output."""
         if given >= DELIVER:
             return node.deliver(self.messages[given - DELIVER])
@@ -106,7 +106,7 @@ class Locals:
             return node.tick()
         return node.sync() if given == SYNC else node.restart(stored=given == CRASH_STORED)
 
-    def _ask(self, node: Node, given: int) -> list[Ready]:
+    def _ask(self, node: ExploredNode, given: int) -> list[Ready]:
         if given >= READ:
             return node.read(given - READ)
         if given >= TRANSFER:
@@ -144,7 +144,7 @@ class Locals:
             notable=bool(changed or elected or decided or acknowledged or reads),
         )
 
-    def _facts(self, node: Node) -> Facts:
+    def _facts(self, node: ExploredNode) -> Facts:
         state = node.core.state
         return Facts(
             state.term,

@@ -69,7 +69,7 @@ class Disk:
         return save
 
 
-class Node:
+class ExploredNode:
     def __init__(self, node: NodeId, membership: Membership) -> None:
         self.node = node
         self.base = membership
@@ -172,7 +172,7 @@ class Node:
         require(kept, "durable before said", message, durable)
 
 
-def elect_first(nodes: Sequence[Node]) -> tuple[Entry, ...]:
+def elect_first(nodes: Sequence[ExploredNode]) -> tuple[Entry, ...]:
     """Elect the first node in term 1 on a perfect network, and return the committed log."""
     under_way: list[Message] = []
     by_id = {node.node: node for node in nodes}

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from kvorum.raft.types import NodeId
 from tests.exploration.local import CRASH, CRASH_STORED, DELIVER, READ, SYNC, TICK, Locals
-from tests.exploration.node import Node
+from tests.exploration.node import ExploredNode
 from tests.exploration.search import Result
 from tests.exploration.world import Action, World
 from tests.support.raft_trace import consequences, describe
@@ -17,7 +17,7 @@ _WHAT = {
 }
 
 
-def tell(world: World, result: Result) -> str:
+def describe_violation(world: World, result: Result) -> str:
     """Describe the violation and the shortest path to it."""
     nodes = [world.locals.thaw(state) for state in world.unpack(world.initial())[0]]
     lines = [f"violated: {result.violation}"]
@@ -25,7 +25,7 @@ def tell(world: World, result: Result) -> str:
     return "\n".join(lines)
 
 
-def _lines(world: World, nodes: Sequence[Node], path: Sequence[Action]) -> Iterator[str]:
+def _lines(world: World, nodes: Sequence[ExploredNode], path: Sequence[Action]) -> Iterator[str]:
     for number, action in enumerate(path, 1):
         node = nodes[action.node]
         line = f"{number:>3}. {_cause(world.locals, world.ids[action.node], action)}"

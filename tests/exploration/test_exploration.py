@@ -13,7 +13,7 @@ from kvorum.raft.types import NodeId
 from tests.exploration.__main__ import bounds_from, report
 from tests.exploration.bounds import Bounds
 from tests.exploration.search import Result, Search
-from tests.exploration.story import tell
+from tests.exploration.story import describe_violation
 from tests.exploration.world import World
 
 
@@ -46,7 +46,7 @@ def _unheard(_line: str) -> None:
 )
 def test_all_states_within_the_bounds_are_safe(bounds: Bounds) -> None:
     world, result = explore(bounds)
-    assert not result.violation, tell(world, result)
+    assert not result.violation, describe_violation(world, result)
     assert result.complete
     decided = {world.histories[n].decided for n in range(len(world.histories))}
     assert len(decided) > 1, "a search in which nothing is decided proves nothing"
@@ -61,13 +61,15 @@ def test_a_vote_sent_before_it_is_durable_is_detected(
     monkeypatch.setattr(State, "send_after_sync", send_at_once)
     world, result = explore(Bounds(terms=1, entries=0, messages=2))
     assert "durable before said" in result.violation
-    lines = tell(world, result).splitlines()
+    lines = describe_violation(world, result).splitlines()
     assert lines[1] == "  1. 1 time passes: pre-campaign term=0"
     assert "durable before said" in lines[-1]
     assert result.depth == 3, "no shorter way leads there"
 
 
-def test_a_change_that_one_majority_decides_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_change_committed_by_one_majority_only_is_detected(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """§4.3: the missing majority of the new voters is detected before any data is lost."""
 
     def outgoing(membership: Membership, node: NodeId) -> tuple[Quorum, ...]:
@@ -75,7 +77,7 @@ def test_a_change_that_one_majority_decides_is_found(monkeypatch: pytest.MonkeyP
 
     monkeypatch.setattr(raft_state, "quorums_of", outgoing)
     world, result = explore(Bounds(led=1, terms=1, ticks=0, entries=0, messages=2, changes=1))
-    assert "decided by each majority" in result.violation, tell(world, result)
+    assert "decided by each majority" in result.violation, describe_violation(world, result)
 
 
 def test_renaming_the_nodes_makes_no_difference() -> None:

@@ -38,7 +38,7 @@ from tests.exploration.local import (
     Step,
 )
 from tests.exploration.naming import Naming
-from tests.exploration.node import Node, elect_first
+from tests.exploration.node import ExploredNode, elect_first
 from tests.exploration.numbering import Numbers
 from tests.exploration.symmetry import Symmetry
 from tests.support.raft_invariants import InvariantError
@@ -82,7 +82,7 @@ class World:
 
     def initial(self) -> State:
         history = History((-1,) * (self.bounds.terms + 1), self.locals.logs.of(()))
-        nodes = [Node(node, self.membership) for node in self.ids]
+        nodes = [ExploredNode(node, self.membership) for node in self.ids]
         if self.bounds.led:
             decided = elect_first(nodes)
             history = History(history.leaders, self.locals.logs.of(decided)).won(1, 0)

@@ -9,7 +9,7 @@ from random import Random
 
 from kvorum.raft.messages import AppendEntries, Message
 from tests.support.raft_chaos import RECOVERY_TICKS_MAX, seeded_ticks, small_limits
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import ELECTION_TICKS_MAX
 from tests.support.raft_invariants import require
 
@@ -18,7 +18,7 @@ def disturb(seed: int) -> None:
     """Run one of the four scenarios, selected by the seed."""
     random = Random(seed)
     size = random.choice((3, 5))
-    cluster = Cluster(size, base=small_limits(), random_ticks=seeded_ticks(seed))
+    cluster = RaftCluster(size, base=small_limits(), random_ticks=seeded_ticks(seed))
     leader = elected(cluster)
     for number in range(random.randint(0, 5)):
         cluster.propose(leader, b"%d" % number)
@@ -27,7 +27,7 @@ def disturb(seed: int) -> None:
     (_returns, _is_alone, _hands_over, _pauses)[seed % 4](cluster, leader, follower, random)
 
 
-def elected(cluster: Cluster) -> int:
+def elected(cluster: RaftCluster) -> int:
     """Tick until a leader is elected, possibly after split votes, and return it."""
     for _ in range(RECOVERY_TICKS_MAX):
         cluster.tick()
@@ -37,7 +37,7 @@ def elected(cluster: Cluster) -> int:
     raise AssertionError("no leader was elected")
 
 
-def _returns(cluster: Cluster, leader: int, follower: int, random: Random) -> None:
+def _returns(cluster: RaftCluster, leader: int, follower: int, random: Random) -> None:
     """Check that a rejoining node changes neither the leader nor the term (§9.6, §4.2.3)."""
     term = cluster[leader].running.state.term
     cluster.net.isolate(follower)
@@ -60,7 +60,7 @@ def _returns(cluster: Cluster, leader: int, follower: int, random: Random) -> No
     )
 
 
-def _is_alone(cluster: Cluster, leader: int, _follower: int, _random: Random) -> None:
+def _is_alone(cluster: RaftCluster, leader: int, _follower: int, _random: Random) -> None:
     """Check that a leader without a quorum steps down (§6.2)."""
     cluster.net.isolate(leader)
     for _ in range(2 * ELECTION_TICKS_MAX + 1):
@@ -69,7 +69,7 @@ def _is_alone(cluster: Cluster, leader: int, _follower: int, _random: Random) ->
     require(leader not in cluster.leaders, "a leader that is alone steps down", leader)
 
 
-def _pauses(cluster: Cluster, leader: int, _follower: int, _random: Random) -> None:
+def _pauses(cluster: RaftCluster, leader: int, _follower: int, _random: Random) -> None:
     """Check that a leader that was paused and replaced serves no stale read (§6.4).
 
     Its clock did not see the pause, so only a quorum round started after the read is safe.
@@ -89,7 +89,7 @@ def _pauses(cluster: Cluster, leader: int, _follower: int, _random: Random) -> N
     cluster.settle()
 
 
-def _hands_over(cluster: Cluster, leader: int, follower: int, random: Random) -> None:
+def _hands_over(cluster: RaftCluster, leader: int, follower: int, random: Random) -> None:
     """Check that a lagging transfer target wins in one election while writes continue (§3.10)."""
     term, target = cluster[leader].running.state.term, cluster[follower].node
 

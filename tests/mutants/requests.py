@@ -18,13 +18,13 @@ from tests.mutants.mutant import Edit, Mutant
 REQUESTS = (
     Mutant(
         "read-round-reused",
-        "all rounds of leadership checks have the same number, so an old answer confirms a new one",
+        "all rounds of leadership checks have the same number, so an old ack confirms a new one",
         ("model", "simulator"),
         (Edit(ReadQueue, "start_round", "self.round += 1", "self.round = 1"),),
     ),
     Mutant(
         "read-ticket-reused",
-        "the answer to an earlier batch of reads serves a later one",
+        "the response to an earlier batch of reads serves a later one",
         ("reads", "simulator"),
         (
             Edit(
@@ -51,7 +51,7 @@ REQUESTS = (
     ),
     Mutant(
         "lease-read-after-pause",
-        "whoever was heard some ticks ago counts as a follower, but a paused leader does not tick",
+        "a recent response counts as a confirmation, but a paused leader does not tick",
         ("disruption", "simulator"),
         (
             Edit(
@@ -64,7 +64,7 @@ REQUESTS = (
     ),
     Mutant(
         "stale-leader-reads",
-        "a leader answers reads without asking whether it still leads",
+        "a leader serves reads without confirming its leadership",
         ("model", "simulator"),
         (Edit(read_only, "confirm", "if not is_majority(", "if False and not is_majority("),),
     ),

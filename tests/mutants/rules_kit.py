@@ -11,13 +11,15 @@ from tests.paper.test_lost_disk import (
     test_a_node_with_empty_state_rejects_candidates_that_have_a_log,
 )
 from tests.paper.test_membership import (
-    test_a_membership_that_loses_its_place_is_no_longer_in_force,
+    test_a_truncated_membership_is_reverted,
 )
 from tests.paper.test_reads import (
-    test_a_follower_vouches_for_nothing_but_its_own_reads,
+    test_a_follower_read_request_does_not_confirm_other_reads,
     test_a_read_request_from_a_later_term_confirms_nothing,
 )
-from tests.paper.test_snapshots import test_only_what_is_covered_applied_and_durable_is_compacted
+from tests.paper.test_snapshots import (
+    test_only_applied_durable_entries_covered_by_a_snapshot_are_compacted,
+)
 from tests.unit.transport.test_members import (
     test_an_empty_caller_waits_while_another_registration_is_pending,
 )
@@ -25,11 +27,11 @@ from tests.unit.transport.test_members import (
 RULES = (
     test_a_node_with_empty_state_rejects_candidates_that_have_a_log,
     test_a_read_request_from_a_later_term_confirms_nothing,
-    test_a_follower_vouches_for_nothing_but_its_own_reads,
+    test_a_follower_read_request_does_not_confirm_other_reads,
     test_an_empty_caller_waits_while_another_registration_is_pending,
     test_a_watch_ends_as_compacted_when_a_snapshot_skips_its_revisions,
-    test_a_membership_that_loses_its_place_is_no_longer_in_force,
-    test_only_what_is_covered_applied_and_durable_is_compacted,
+    test_a_truncated_membership_is_reverted,
+    test_only_applied_durable_entries_covered_by_a_snapshot_are_compacted,
 )
 EARLY_RULES = tuple(
     test

@@ -9,25 +9,25 @@ from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import Index
 from tests.mutants.disruption_kit import elected
 from tests.support.raft_chaos import seeded_ticks, small_limits
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_invariants import require
 
 
 def restore(seed: int) -> None:
     """Run one of the three scenarios, selected by the seed."""
     random = Random(seed)
-    cluster = Cluster(3, base=small_limits(), random_ticks=seeded_ticks(seed))
+    cluster = RaftCluster(3, base=small_limits(), random_ticks=seeded_ticks(seed))
     leader = elected(cluster)
     (_is_overtaken, _joins, _is_offered_late)[seed % 3](cluster, leader, random)
 
 
-def _write(cluster: Cluster, leader: int, count: int) -> None:
+def _write(cluster: RaftCluster, leader: int, count: int) -> None:
     for number in range(count):
         cluster.propose(leader, b"%d" % number)
     cluster.spread()
 
 
-def _is_overtaken(cluster: Cluster, leader: int, random: Random) -> None:
+def _is_overtaken(cluster: RaftCluster, leader: int, random: Random) -> None:
     """Check that a loading snapshot is dropped if another leader sends its entries meanwhile."""
     lagging, other = [number for number in cluster.numbers if number != leader]
     cluster.net.isolate(lagging)
@@ -47,7 +47,7 @@ def _is_overtaken(cluster: Cluster, leader: int, random: Random) -> None:
     require(after >= before > 0, "nothing that was applied is undone", lagging, before, after)
 
 
-def _is_offered_late(cluster: Cluster, leader: int, random: Random) -> None:
+def _is_offered_late(cluster: RaftCluster, leader: int, random: Random) -> None:
     """Check that entries appended while a snapshot was being written are kept (§5.1)."""
     lagging = next(number for number in cluster.numbers if number != leader)
     cluster.net.isolate(lagging)
@@ -65,7 +65,7 @@ def _is_offered_late(cluster: Cluster, leader: int, random: Random) -> None:
     require(ours == theirs, "snapshot and log together are everything", lagging, theirs, ours)
 
 
-def _joins(cluster: Cluster, leader: int, random: Random) -> None:
+def _joins(cluster: RaftCluster, leader: int, random: Random) -> None:
     """Check that a node that joins from a snapshot learns the membership from it (§5.1)."""
     _write(cluster, leader, random.randint(0, 5))
     cluster.change(leader, AddLearner("9"))

@@ -5,7 +5,7 @@ import pytest
 from kvorum.raft.core import COMMITTED_MAX
 from kvorum.raft.messages import AppendEntries, AppendResponse, Propose
 from kvorum.raft.types import EntryKind, HardState, Index, Term, Ticket
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ack,
     append_entries,
@@ -64,7 +64,7 @@ def test_figure_8(own_entry_arrives: bool) -> None:
         4: (HardState(Term(3)), log_of(1)),
         5: (HardState(Term(3)), log_of(1, 3)),
     }
-    cluster = Cluster(5, disks=past)
+    cluster = RaftCluster(5, disks=past)
     cluster.net.partition((1, 2, 3))
     if not own_entry_arrives:
         cluster.net.hold(

@@ -4,12 +4,13 @@ import pytest
 
 from kvorum.raft.messages import AppendResponse, EventKind, RequestVote, VoteResponse
 from kvorum.raft.types import Role
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     ELECTION_TICKS_MIN,
     ack,
     append_entries,
+    append_rejection,
     drain,
     eid,
     feed,
@@ -17,7 +18,6 @@ from tests.support.raft_cores import (
     make_core,
     make_leader,
     node_id,
-    refusal,
     time_out,
     vote_request,
     vote_response,
@@ -125,7 +125,7 @@ def test_a_rejected_pre_vote_teaches_the_current_term() -> None:
 
 def test_an_isolated_node_does_not_inflate_its_term() -> None:
     """§9.6: its term stays the same however often it times out."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     cluster.net.isolate(3)
     for _ in range(10):
@@ -136,7 +136,7 @@ def test_an_isolated_node_does_not_inflate_its_term() -> None:
 
 def test_a_rejoining_node_does_not_depose_the_leader() -> None:
     """§9.6: the leader stays, its term stays, the node catches up."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     cluster.net.isolate(3)
     cluster.propose(1, b"x")
@@ -172,7 +172,9 @@ def test_a_leader_without_a_majority_steps_down() -> None:
     assert "silent" in stepped_down.reason
 
 
-@pytest.mark.parametrize("response", [ack(3, term=1, match=0), refusal(3, term=1, rejected=9)])
+@pytest.mark.parametrize(
+    "response", [ack(3, term=1, match=0), append_rejection(3, term=1, rejected=9)]
+)
 def test_any_response_from_a_majority_keeps_a_leader(response: AppendResponse) -> None:
     """§6.2: a follower that rejects an append is still alive."""
     leader = make_leader(voters=5)
@@ -184,7 +186,7 @@ def test_any_response_from_a_majority_keeps_a_leader(response: AppendResponse) -
 
 def test_a_cut_off_leader_is_replaced_and_returns_as_a_follower() -> None:
     """§6.2: both sides agree in the end, and what the old leader could not commit is gone."""
-    cluster = Cluster(5)
+    cluster = RaftCluster(5)
     cluster.elect(1)
     cluster.net.partition((1, 2), (3, 4, 5))
     doomed = cluster.propose(1, b"doomed")

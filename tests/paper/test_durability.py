@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.raft.messages import AppendEntries, AppendResponse, RequestVote, VoteResponse
 from kvorum.raft.types import Role, Ticket
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ack,
     append_entries,
@@ -200,7 +200,7 @@ def test_nothing_is_saved_when_nothing_changed() -> None:
 
 def test_a_crash_between_vote_and_disk_leaves_the_vote_free() -> None:
     """§3.8: a vote lost in a crash was never sent, and a vote that was sent is never lost."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.slow_disk(3)
     cluster.net.cut(1, 2)
     cluster.timeout(1)

@@ -7,12 +7,13 @@ from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendResponse, EventKind, Message, RequestVote, VoteResponse
 from kvorum.raft.types import EntryId, RandomTicks, Role, Term
 from tests.support.raft_chaos import seeded_ticks
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     ELECTION_TICKS_MIN,
     HEARTBEAT_TICKS,
     append_entries,
+    append_rejection,
     drain,
     eid,
     elect,
@@ -23,7 +24,6 @@ from tests.support.raft_cores import (
     make_leader,
     node_id,
     options,
-    refusal,
     time_out,
     vote_request,
     vote_response,
@@ -37,7 +37,7 @@ def test_election_safety() -> None:
 
     Five candidates compete in one term. The cluster's invariants fail on a second leader.
     """
-    cluster = Cluster(5)
+    cluster = RaftCluster(5)
     for number in range(1, 6):
         cluster.timeout(number)
     cluster.settle()
@@ -304,7 +304,7 @@ def test_short_restart_timeouts_end_with_a_campaign() -> None:
 @pytest.mark.parametrize("seed", range(20))
 def test_a_split_vote_resolves(seed: int) -> None:
     """§3.4: with randomised timeouts one of the candidates soon comes first."""
-    cluster = Cluster(4, random_ticks=seeded_ticks(seed))
+    cluster = RaftCluster(4, random_ticks=seeded_ticks(seed))
     cluster.net.hold(lambda message: isinstance(message, RequestVote) and not message.pre)
     cluster.timeout(1)
     cluster.timeout(2)
@@ -373,7 +373,7 @@ def test_a_campaign_has_a_whole_timeout() -> None:
 def test_a_later_term_is_adopted(leading: bool) -> None:
     """§3.3: candidates and leaders whose term is out of date step down."""
     core = make_leader(term=2) if leading else make_core(term=2, vote=1)
-    out = feed(core, refusal(2, term=7, rejected=0))
+    out = feed(core, append_rejection(2, term=7, rejected=0))
     assert (core.state.role, core.state.term, core.state.vote) == (Role.FOLLOWER, 7, None)
     assert core.state.leader is None
     assert bool(out.told(EventKind.STEP_DOWN)) is leading

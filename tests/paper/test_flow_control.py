@@ -8,13 +8,13 @@ from kvorum.raft.types import Ticket
 from tests.support.raft_cores import (
     HEARTBEAT_TICKS,
     ack,
+    append_rejection,
     drain,
     eid,
     feed,
     log_of,
     make_leader,
     node_id,
-    refusal,
 )
 
 
@@ -106,7 +106,7 @@ def test_a_rejection_returns_to_probing() -> None:
     """§10.2.1: the pipeline is discarded, and a single probe finds the matching entry."""
     leader = replicating_leader()
     propose(leader, b"a", b"b", b"c")
-    leader.step(refusal(2, term=1, rejected=3, conflict=eid(0, 2)))
+    leader.step(append_rejection(2, term=1, rejected=3, conflict=eid(0, 2)))
     [probe] = to_2(leader)
     assert probe.prev == eid(1, 1)
     progress = progress_of(leader)
@@ -120,10 +120,10 @@ def test_rejections_of_pipelined_appends_cause_one_probe() -> None:
     """§10.2.1: every append after a lost one is rejected, but only the first rejection matters."""
     leader = replicating_leader()
     propose(leader, b"a", b"b", b"c", b"d")
-    leader.step(refusal(2, term=1, rejected=2, conflict=eid(0, 2)))
+    leader.step(append_rejection(2, term=1, rejected=2, conflict=eid(0, 2)))
     assert len(to_2(leader)) == 1
     for rejected in (3, 4, 2):
-        leader.step(refusal(2, term=1, rejected=rejected, conflict=eid(0, 2)))
+        leader.step(append_rejection(2, term=1, rejected=rejected, conflict=eid(0, 2)))
         assert to_2(leader) == []
 
 
@@ -132,7 +132,7 @@ def test_a_rejection_overtaken_by_an_ack_is_ignored() -> None:
     leader = replicating_leader()
     propose(leader, b"a", b"b")
     feed(leader, ack(2, term=1, match=3))
-    leader.step(refusal(2, term=1, rejected=2, conflict=eid(0, 2)))
+    leader.step(append_rejection(2, term=1, rejected=2, conflict=eid(0, 2)))
     assert to_2(leader) == []
     assert progress_of(leader).state is ProgressState.REPLICATE
 
@@ -140,7 +140,7 @@ def test_a_rejection_overtaken_by_an_ack_is_ignored() -> None:
 def test_a_rejection_of_an_unsent_index_is_ignored() -> None:
     """The rejection does not correspond to any request."""
     leader = replicating_leader()
-    feed(leader, refusal(2, term=1, rejected=50, conflict=eid(0, 40)))
+    feed(leader, append_rejection(2, term=1, rejected=50, conflict=eid(0, 40)))
     assert progress_of(leader).state is ProgressState.REPLICATE
 
 
@@ -159,7 +159,7 @@ def test_a_lost_pipeline_is_found_by_the_heartbeat() -> None:
     heartbeat(leader)
     [beat] = to_2(leader)
     assert (beat.prev.index, beat.entries) == (2, ())
-    leader.step(refusal(2, term=1, rejected=2, conflict=eid(0, 2)))
+    leader.step(append_rejection(2, term=1, rejected=2, conflict=eid(0, 2)))
     [again] = to_2(leader)
     assert [entry.data for entry in again.entries] == [b"a", b"b"]
 

@@ -9,7 +9,7 @@ from kvorum.raft.messages import (
     Receipt,
 )
 from kvorum.raft.types import Index, Term, Ticket
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ack,
     append_entries,
@@ -56,7 +56,7 @@ def test_a_follower_rejects_forwarded_proposals_and_reads() -> None:
     assert core.state.log.last_index == 0
 
 
-def test_without_a_leader_everything_is_refused_at_once() -> None:
+def test_without_a_leader_everything_is_rejected_at_once() -> None:
     """This applies to a new node, and to one that has lost its leader and is campaigning."""
     for core in (make_core(), make_core(term=1)):
         if core.state.term:
@@ -83,7 +83,7 @@ def test_a_read_on_a_follower_is_confirmed_by_the_leader() -> None:
 
 def test_a_lost_receipt_leaves_the_outcome_open() -> None:
     """Without a receipt the outcome is unknown, and the entry may still be applied."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     ticket = cluster.propose(2, b"x")
     cluster.net.hold(lambda message: kind_of(message) == "Receipt")
@@ -95,7 +95,7 @@ def test_a_lost_receipt_leaves_the_outcome_open() -> None:
 
 def test_a_lost_proposal_leaves_the_outcome_open() -> None:
     """The proposer cannot distinguish a lost proposal from a lost receipt."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     ticket = cluster.propose(2, b"x")
     cluster.net.drop(lambda message: kind_of(message) == "Propose")
@@ -104,7 +104,7 @@ def test_a_lost_proposal_leaves_the_outcome_open() -> None:
     assert cluster[2].data == []
 
 
-def test_a_receipt_leaves_before_the_entry_it_speaks_of() -> None:
+def test_a_receipt_is_sent_before_its_entry() -> None:
     """On an ordered link, the proposer learns its entry's index before it can be applied."""
     leader = make_leader()
     feed(leader, ack(2, term=1, match=1))

@@ -6,7 +6,7 @@ from kvorum.raft.membership import Membership, Promote, encode_change
 from kvorum.raft.messages import EventKind, RequestVote, VoteResponse
 from kvorum.raft.progress import CONTRADICTIONS_MAX
 from kvorum.raft.types import ORIGIN, EntryKind, HardState, NodeId, Term, Ticket
-from tests.support.raft_cluster import Cluster, Disk
+from tests.support.raft_cluster import Disk, RaftCluster
 from tests.support.raft_cores import (
     HEARTBEAT_TICKS,
     ack,
@@ -23,7 +23,7 @@ LEARNER = NodeId("3#1")
 
 def test_a_follower_with_an_empty_disk_gets_everything_again() -> None:
     """§3.8 assumes that disks are not lost. The leader still detects it and resends the log."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     for number in range(5):
         cluster.propose(1, b"%d" % number)

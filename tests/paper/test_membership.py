@@ -31,7 +31,7 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.reconfiguration import PROMOTE_LAG_MAX
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Role, Term, Ticket
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     HEARTBEAT_TICKS,
@@ -105,7 +105,7 @@ def test_the_latest_membership_in_the_log_is_used_at_once() -> None:
     assert {request.to for request in drain(core).of(RequestVote)} == set(ids(2, 3, 4, 5))
 
 
-def test_a_membership_that_loses_its_place_is_no_longer_in_force() -> None:
+def test_a_truncated_membership_is_reverted() -> None:
     """§4.1: after truncation, the previous membership in the log applies."""
     log = (*log_of(1), membership_entry(1, 2, voters_up_to(5)))
     core = make_core(term=1, log=log)
@@ -336,7 +336,7 @@ def test_bytes_that_are_no_change_are_rejected() -> None:
 
 def test_a_follower_forwards_a_change_and_receives_its_rejection() -> None:
     """§6.2: a change is forwarded like any other proposal."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     accepted = cluster.change(2, AddLearner("4"))
     cluster.settle()
@@ -475,7 +475,7 @@ def test_a_voter_that_lost_its_disk_is_replaced_by_a_learner_that_inherits_its_v
 
     The leader promotes the replacement automatically once it has caught up.
     """
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     cluster.propose(1, b"x")
     cluster.settle()

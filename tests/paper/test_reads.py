@@ -5,12 +5,13 @@ import pytest
 from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendEntries, ReadIndex, ReadIndexResponse, ReadState
 from kvorum.raft.types import Index, Term, Ticket
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     HEARTBEAT_TICKS,
     ack,
     append_entries,
+    append_rejection,
     drain,
     eid,
     feed,
@@ -18,7 +19,6 @@ from tests.support.raft_cores import (
     make_core,
     make_leader,
     node_id,
-    refusal,
     time_out,
 )
 
@@ -108,7 +108,7 @@ def test_a_rejected_append_of_the_same_term_confirms_leadership() -> None:
     """§6.4: the follower's log may differ, but it follows this leader."""
     leader = reading_leader()
     ask(leader, 1)
-    out = feed(leader, refusal(2, term=1, rejected=1, conflict=eid(0, 1), read_round=1))
+    out = feed(leader, append_rejection(2, term=1, rejected=1, conflict=eid(0, 1), read_round=1))
     assert [state.ticket for state in out.read_states] == [1]
 
 
@@ -125,7 +125,7 @@ def test_the_read_index_is_the_commit_index_at_the_start_of_the_round() -> None:
     assert out.read_states == [ReadState(Ticket(9), Index(2), Term(1))]
 
 
-def test_a_lost_question_is_repeated_with_the_next_heartbeat() -> None:
+def test_a_lost_read_round_is_repeated_with_the_next_heartbeat() -> None:
     """§6.4, §3.4: the heartbeat carries the round, no other message is needed."""
     leader = reading_leader()
     ask(leader, 1)
@@ -172,7 +172,7 @@ def test_a_delayed_round_is_sent_to_all_followers() -> None:
     leader.tick()
     assert [(q.to, q.round) for q in drain(leader).of(AppendEntries)] == [("2", 2), ("4", 2)]
     feed(leader, *(ack(n, term=1, match=1, read_round=2) for n in (4, 3)))
-    assert [q.to for q in ask(leader, 3)] == ["3", "4"], "whoever answered first"
+    assert [q.to for q in ask(leader, 3)] == ["3", "4"], "the first followers to respond"
 
 
 def test_each_round_has_its_own_timeout() -> None:
@@ -196,7 +196,7 @@ def test_each_heartbeat_reselects_the_preferred_followers() -> None:
     assert [q.to for q in ask(leader, 3)] == ["2", "4"]
 
 
-def test_a_follower_vouches_for_its_own_reads() -> None:
+def test_a_follower_read_request_counts_as_its_confirmation() -> None:
     """§6.4: its request confirms the term after the reads arrived, which is two of three nodes."""
     leader = reading_leader()
     leader.tick()
@@ -204,7 +204,7 @@ def test_a_follower_vouches_for_its_own_reads() -> None:
     question = ReadIndex(to=node_id(1), sender=node_id(3), term=Term(1), ticket=Ticket(8))
     out = feed(leader, question)
     assert [(r.to, r.ticket, r.index) for r in out.of(ReadIndexResponse)] == [("3", 8, 1)]
-    assert out.of(AppendEntries) == [], "nobody is asked"
+    assert out.of(AppendEntries) == [], "no round is needed"
 
 
 def test_a_follower_gets_the_commit_index_along_with_its_read_index() -> None:
@@ -219,7 +219,7 @@ def test_a_follower_gets_the_commit_index_along_with_its_read_index() -> None:
     assert [(append.to, append.commit) for append in out.of(AppendEntries)] == [("3", 2)]
 
 
-def test_and_so_does_one_that_was_no_witness_of_the_round() -> None:
+def test_a_reading_follower_outside_the_round_also_gets_the_commit_index() -> None:
     leader = confirmed_leader(5, 3)
     leader.propose(Ticket(9), b"x")
     drain(leader)
@@ -245,7 +245,7 @@ def test_a_notice_does_not_replace_the_heartbeat_of_a_round() -> None:
     assert asked == [("2", False), ("4", False)]
 
 
-def test_a_follower_vouches_for_nothing_but_its_own_reads() -> None:
+def test_a_follower_read_request_does_not_confirm_other_reads() -> None:
     """Other reads may have arrived after the follower sent its request."""
     leader = reading_leader()
     ask(leader, 1)
@@ -280,7 +280,7 @@ def test_a_deposed_leader_rejects_pending_reads() -> None:
 
 def test_a_leader_that_is_cut_off_cannot_confirm() -> None:
     """§6.4: an old value is never served; CheckQuorum ends the wait."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     cluster.net.isolate(1)
     cluster.elect(2)
@@ -312,7 +312,7 @@ def test_a_single_node_serves_reads_once_its_no_op_is_durable() -> None:
 @pytest.mark.parametrize("reader", [1, 2, 3])
 def test_a_read_sees_every_previously_acknowledged_write(reader: int) -> None:
     """§6.4: on leaders and followers, the read index covers what any node has applied."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     cluster.net.hold(lambda m: m.to == node_id(2) and isinstance(m, AppendEntries) and m.round == 0)
     cluster.propose(1, b"x")

@@ -10,13 +10,13 @@ from tests.paper.test_snapshots import SIZE_BYTES, chunk, snapshot
 from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     append_entries,
+    append_rejection,
     drain,
     eid,
     feed,
     log_of,
     make_core,
     node_id,
-    refusal,
     time_out,
     vote_response,
     voters_up_to,
@@ -153,5 +153,5 @@ def test_a_node_that_installed_a_snapshot_may_send_it() -> None:
     for pre in (True, False):
         feed(core, vote_response(node_id(3), core, term=4, granted=True, pre=pre))
     assert core.state.role is Role.LEADER
-    out = feed(core, refusal(2, term=4, rejected=5, conflict=eid(0, 3)))
+    out = feed(core, append_rejection(2, term=4, rejected=5, conflict=eid(0, 3)))
     assert [one.snapshot for one in out.chunks_wanted] == [snapshot(3, 5)]

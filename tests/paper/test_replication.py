@@ -7,10 +7,11 @@ import pytest
 from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendEntries, AppendResponse, EventKind
 from kvorum.raft.types import Entry, HardState, Index, Term, Ticket
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ack,
     append_entries,
+    append_rejection,
     drain,
     eid,
     feed,
@@ -18,7 +19,6 @@ from tests.support.raft_cores import (
     make_core,
     make_leader,
     node_id,
-    refusal,
     time_out,
     vote_response,
 )
@@ -41,8 +41,8 @@ def test_a_leader_only_appends() -> None:
     before = log.page(Index(1), 9)
     feed(
         leader,
-        refusal(2, term=4, rejected=3, conflict=eid(2, 1)),
-        refusal(3, term=4, rejected=3, conflict=eid(0, 1)),
+        append_rejection(2, term=4, rejected=3, conflict=eid(2, 1)),
+        append_rejection(3, term=4, rejected=3, conflict=eid(0, 1)),
         append_entries(2, 2, term=3, prev=eid(1, 1)),
         append_entries(2, 4, term=4, prev=eid(1, 1)),
     )
@@ -53,7 +53,7 @@ def test_a_leader_only_appends() -> None:
 
 def test_log_matching() -> None:
     """Figure 3, "Log Matching": after any repair, equal terms at an index mean equal prefixes."""
-    cluster = Cluster(3, disks={1: past(3, 1, 1, 3), 2: past(2, 1, 1, 2, 2), 3: past(1, 1)})
+    cluster = RaftCluster(3, disks={1: past(3, 1, 1, 3), 2: past(2, 1, 1, 2, 2), 3: past(1, 1)})
     cluster.elect(1)
     cluster.propose(1, b"x")
     cluster.settle()
@@ -115,7 +115,7 @@ def test_a_delayed_message_never_removes_what_was_acknowledged() -> None:
 
 def test_an_acknowledged_write_survives_a_delayed_append() -> None:
     """§3.5, end to end: a delayed append must not truncate the log."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     cluster.propose(1, b"first")
     late = cluster.net.take(lambda m: kind_of(m) == "Append" and m.to == node_id(2))
@@ -159,7 +159,7 @@ def test_figure_7_all_followers_converge() -> None:
     """Raft paper Figure 7: missing and extraneous entries of every kind, one leader of term 8."""
     leader = (1, 1, 1, 4, 4, 5, 5, 6, 6, 6)
     disks = {number: past(7, *terms) for number, terms in FIGURE_7.items()}
-    cluster = Cluster(7, disks={1: past(7, *leader), **disks})
+    cluster = RaftCluster(7, disks={1: past(7, *leader), **disks})
     cluster.elect(1)
     assert cluster[1].running.state.term == 8
     assert {tuple(member.terms) for member in cluster.members.values()} == {(*leader, 8)}
@@ -205,7 +205,7 @@ def test_a_rejection_never_moves_next_below_the_match_index() -> None:
     """§3.5: the match index is a floor for whatever a follower claims."""
     leader = make_leader(term=2, log=log_of(1, 1, 1))
     feed(leader, ack(2, term=2, match=3))
-    feed(leader, refusal(2, term=2, rejected=3, conflict=eid(0, 1)))
+    feed(leader, append_rejection(2, term=2, rejected=3, conflict=eid(0, 1)))
     assert leader.state.progress[node_id(2)].next > 3
 
 
@@ -221,7 +221,7 @@ def test_a_leader_sends_everyone_what_is_new() -> None:
 
 def test_appends_are_retried_until_a_follower_responds() -> None:
     """§3.5: "retries indefinitely"."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     cluster.crash(3)
     for number in range(5):

@@ -17,7 +17,7 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.progress import ProgressState
 from kvorum.raft.types import ORIGIN, HardState, Index, Term, Ticket
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     ELECTION_TICKS_MIN,
@@ -25,6 +25,7 @@ from tests.support.raft_cores import (
     Collected,
     ack,
     append_entries,
+    append_rejection,
     drain,
     eid,
     elect,
@@ -33,7 +34,6 @@ from tests.support.raft_cores import (
     make_core,
     make_leader,
     node_id,
-    refusal,
     time_out,
     vote_request,
     voters_up_to,
@@ -93,7 +93,7 @@ def test_the_entry_before_the_log_is_known_by_its_id() -> None:
     assert not response.granted, "a snapshot counts like the entries it stands for"
 
 
-def test_only_what_is_covered_applied_and_durable_is_compacted() -> None:
+def test_only_applied_durable_entries_covered_by_a_snapshot_are_compacted() -> None:
     """§5.1: this holds even if the caller asks to compact further."""
     core = make_core(term=1, log=log_of(1, 1, 1, 1, 1, 1))
     core.offer(snapshot(1, 4), Index(99))
@@ -200,7 +200,7 @@ def test_a_follower_that_rejects_the_oldest_entry_gets_a_snapshot() -> None:
         core = make_core(term=4, base=eid(4, 4), log=log_of(4, first=5))
         core.offer(snapshot(4, 4), Index(0))
         elect(core)
-        refused = refusal(3, term=5, rejected=5, conflict=conflict)
+        refused = append_rejection(3, term=5, rejected=5, conflict=conflict)
         assert wanted(feed(core, refused)) == [0]
 
 
@@ -269,7 +269,9 @@ def test_heartbeats_continue_while_a_snapshot_is_sent() -> None:
     [heartbeat] = [m for m in beat(leader).of(AppendEntries) if m.to == "3"]
     assert (heartbeat.prev, heartbeat.entries, heartbeat.commit) == (ORIGIN, (), 6)
     progress = leader.state.progress[node_id(3)]
-    feed(leader, ack(3, term=1, match=0), refusal(3, term=1, rejected=0, conflict=eid(0, 1)))
+    feed(
+        leader, ack(3, term=1, match=0), append_rejection(3, term=1, rejected=0, conflict=eid(0, 1))
+    )
     assert (progress.state, progress.match) == (ProgressState.SNAPSHOT, 0)
     assert progress.recent_active
 
@@ -345,7 +347,7 @@ def test_a_deposed_leader_sends_nothing_more() -> None:
 
 def test_a_new_node_gets_everything_by_snapshot() -> None:
     """§5.3: it receives the state machine and the membership, and then the later entries."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     cluster.net.isolate(3)
     for number in range(9):
@@ -363,7 +365,7 @@ def test_a_new_node_gets_everything_by_snapshot() -> None:
 
 def test_a_crash_between_a_complete_snapshot_and_its_installation_loses_nothing() -> None:
     """The log does not lead up to the stored snapshot, so recovery restarts the log after it."""
-    cluster = Cluster(3)
+    cluster = RaftCluster(3)
     cluster.elect(1)
     cluster.net.isolate(3)
     for number in range(5):

@@ -14,7 +14,7 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import EntryKind, NodeId, Role, Term, Ticket
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     HEARTBEAT_TICKS,
@@ -211,7 +211,7 @@ def test_the_old_leader_gives_its_vote_too() -> None:
 
 def test_no_timeout_passes() -> None:
     """§3.10: the transfer completes after one round of votes."""
-    cluster = Cluster(5)
+    cluster = RaftCluster(5)
     cluster.elect(1)
     cluster.transfer(1, 4)
     cluster.settle()

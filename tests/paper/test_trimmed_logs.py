@@ -14,6 +14,7 @@ from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     ack,
     append_entries,
+    append_rejection,
     drain,
     eid,
     feed,
@@ -21,7 +22,6 @@ from tests.support.raft_cores import (
     make_core,
     make_leader,
     node_id,
-    refusal,
 )
 
 
@@ -61,7 +61,9 @@ def test_entries_that_a_follower_lacks_are_kept() -> None:
     trim(leader, 0)
     assert leader.state.log.first_index == 6
     leader.propose(Ticket(1), b"x")
-    appended = feed(leader, refusal(3, term=1, rejected=9, conflict=eid(0, 6))).of(AppendEntries)
+    appended = feed(leader, append_rejection(3, term=1, rejected=9, conflict=eid(0, 6))).of(
+        AppendEntries
+    )
     assert [entry.index for entry in appended[-1].entries] == [6, 7, 8, 9, 10]
 
 
@@ -94,7 +96,7 @@ def test_entries_that_a_follower_lacks_are_trimmed_once_a_snapshot_covers_them()
     assert leader.state.log.first_index == 3, "an eighth and a bit"
     trim(leader, 0)
     assert leader.state.log.first_index == 8, "the snapshot ends before"
-    out = feed(leader, refusal(3, term=1, rejected=9, conflict=eid(0, 2)))
+    out = feed(leader, append_rejection(3, term=1, rejected=9, conflict=eid(0, 2)))
     assert (wanted(out), leader.lacks_snapshot) == ([0], False)
 
 
@@ -117,7 +119,9 @@ def test_a_follower_that_needs_trimmed_entries_gets_a_new_snapshot() -> None:
     trim(leader, 0)
     assert not leader.lacks_snapshot, "no follower needs one"
     leader.propose(Ticket(1), b"x")
-    lost_its_disk = [refusal(3, term=1, rejected=9, conflict=eid(0, 1))] * (CONTRADICTIONS_MAX + 1)
+    lost_its_disk = [append_rejection(3, term=1, rejected=9, conflict=eid(0, 1))] * (
+        CONTRADICTIONS_MAX + 1
+    )
     out = feed(leader, *lost_its_disk)
     assert (wanted(out), leader.lacks_snapshot, leader.sending) == ([], True, ())
     newer = snapshot(1, 9)

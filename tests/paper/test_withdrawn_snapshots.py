@@ -20,6 +20,7 @@ from tests.paper.test_snapshots import (
 from tests.support.raft_cores import (
     ELECTION_TICKS_MAX,
     ack,
+    append_rejection,
     drain,
     eid,
     elect,
@@ -27,7 +28,6 @@ from tests.support.raft_cores import (
     log_of,
     make_core,
     node_id,
-    refusal,
 )
 
 NEWER = snapshot(1, 6, 8)
@@ -91,7 +91,7 @@ def test_a_node_can_lead_without_a_snapshot(conflict: EntryId) -> None:
     core.offer(snapshot(4, 4), Index(0))
     core.withdraw(snapshot(4, 4))
     elect(core)
-    refused = refusal(3, term=5, rejected=5, conflict=conflict)
+    refused = append_rejection(3, term=5, rejected=5, conflict=conflict)
     assert wanted(feed(core, refused)) == []
     progress = core.state.progress[node_id(3)]
     assert (progress.state, progress.snapshot) == (ProgressState.SNAPSHOT, None)

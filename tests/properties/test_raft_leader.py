@@ -11,7 +11,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message, Save
 from kvorum.raft.progress import ProgressState
 from kvorum.raft.types import EntryId, Index, Role, Term, Ticket
-from tests.support.raft_cores import ack, eid, log_of, make_leader, node_id, refusal
+from tests.support.raft_cores import ack, append_rejection, eid, log_of, make_leader, node_id
 
 TERM = 5
 INFLIGHT_MAX = 3
@@ -22,7 +22,7 @@ CONFLICTS = st.builds(eid, st.integers(0, TERM), st.integers(1, 25))
 ANSWERS = st.one_of(
     st.builds(lambda peer, match: ack(peer, term=TERM, match=match), PEERS, INDEXES),
     st.builds(
-        lambda peer, rejected, conflict: refusal(
+        lambda peer, rejected, conflict: append_rejection(
             peer, term=TERM, rejected=rejected, conflict=conflict
         ),
         PEERS,

@@ -10,7 +10,7 @@ from random import Random
 import pytest
 
 from tests.support.raft_chaos import seeded_ticks
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import ELECTION_TICKS_MAX
 
 LINKS = tuple(permutations((1, 2, 3), 2))
@@ -28,7 +28,7 @@ CUTS = [
 ]
 
 
-def decides(cluster: Cluster, ticks: int) -> bool:
+def decides(cluster: RaftCluster, ticks: int) -> bool:
     """Propose to every leader on each tick, and return whether a proposal commits in time."""
     before = len(cluster.invariants.decided)
     for _ in range(ticks):
@@ -45,7 +45,7 @@ def decides(cluster: Cluster, ticks: int) -> bool:
 @pytest.mark.parametrize("cut", CUTS, ids=lambda cut: " ".join(f"{a}-{b}" for a, b in sorted(cut)))
 def test_one_connected_pair_of_three_is_enough(cut: set[tuple[int, int]]) -> None:
     """This covers every set of cut links that leaves two of three nodes connected."""
-    cluster = Cluster(3, random_ticks=seeded_ticks(1))
+    cluster = RaftCluster(3, random_ticks=seeded_ticks(1))
     cluster.elect(1)
     for sender, receiver in cut:
         cluster.net.cut(sender, receiver)
@@ -61,7 +61,7 @@ def test_one_connected_pair_of_three_is_enough(cut: set[tuple[int, int]]) -> Non
 @pytest.mark.parametrize("size", [3, 5])
 def test_lost_messages_only_slow_it_down(size: int, loss_percent: int) -> None:
     random = Random(loss_percent)
-    cluster = Cluster(size, random_ticks=seeded_ticks(2))
+    cluster = RaftCluster(size, random_ticks=seeded_ticks(2))
     cluster.timeout(1)
     proposed = 0
     for ticks in range(4000):

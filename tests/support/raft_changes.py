@@ -16,13 +16,13 @@ from kvorum.raft.membership import (
 )
 from kvorum.raft.messages import Propose
 from kvorum.raft.types import EntryKind, NodeId
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 
 SPARE_ADDRESSES = 2
 
 
 class Changes:
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: RaftCluster) -> None:
         self._cluster = cluster
         self._addresses = len(cluster.numbers) + SPARE_ADDRESSES
         self._lost: set[NodeId] = set()

@@ -10,7 +10,7 @@ from random import Random
 from kvorum.raft.messages import Ready
 from kvorum.raft.types import CoreOptions, NodeId, RandomTicks, Term
 from tests.support.raft_changes import Changes
-from tests.support.raft_cluster import Cluster, Member, Observer
+from tests.support.raft_cluster import Member, Observer, RaftCluster
 from tests.support.raft_cores import ELECTION_TICKS_MAX, options
 from tests.support.raft_invariants import log_matching
 
@@ -60,7 +60,7 @@ class Chaos:
         *,
         changing: bool = False,
     ) -> None:
-        self.cluster = Cluster(
+        self.cluster = RaftCluster(
             size, base=small_limits(), random_ticks=seeded_ticks(seed), observer=observer
         )
         self._proposed = 0

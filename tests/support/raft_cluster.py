@@ -31,7 +31,7 @@ from tests.support.raft_invariants import Invariants
 from tests.support.raft_member import Member, Shelf
 from tests.support.raft_network import Network, Selector, every
 
-__all__ = ["Cluster", "Disk", "Member", "Observer"]
+__all__ = ["Disk", "Member", "Observer", "RaftCluster"]
 
 SETTLE_MAX = 100_000  # More deliveries than this indicate a livelock.
 
@@ -46,7 +46,7 @@ class Observer:
     def ready(self, node: Member, ready: Ready) -> None: ...
 
 
-class Cluster:
+class RaftCluster:
     def __init__(
         self,
         size: int = 3,

@@ -245,7 +245,7 @@ def ack(sender: int, *, to: int = 1, term: int, match: int, read_round: int = 0)
     )
 
 
-def refusal(
+def append_rejection(
     sender: int,
     *,
     to: int = 1,

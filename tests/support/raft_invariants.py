@@ -24,7 +24,7 @@ from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, 
 from tests.support.raft_disk import Disk, Recovered
 
 
-class Node(Protocol):
+class CheckedNode(Protocol):
     """A node as the checks see it: its disk, and its core unless it is down."""
 
     core: Core | None
@@ -77,7 +77,7 @@ class Invariants:
         core: Core,
         ready: Ready,
         applied: Sequence[Entry],
-        members: Mapping[NodeId, Node],
+        members: Mapping[NodeId, CheckedNode],
     ) -> None:
         """Check all invariants. ``applied`` holds the entries applied before this ``ready``."""
         node = core.state.node
@@ -108,7 +108,7 @@ class Invariants:
             require(now.vote == seen.vote, "one vote per term", state.node, seen, now)
         self._seen[state.node] = now
 
-    def _commit(self, core: Core, members: Mapping[NodeId, Node]) -> None:
+    def _commit(self, core: Core, members: Mapping[NodeId, CheckedNode]) -> None:
         """Check that a majority of each voter set has stored what a node commits first (§4.3)."""
         state, log = core.state, core.state.log
         seen = self._seen.get(state.node)

@@ -6,7 +6,7 @@ from itertools import takewhile
 from kvorum.raft.membership import AddLearner, Change, Promote, Remove, Replace, address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Entry, HardState, NodeId, Term
-from tests.support.raft_cluster import Cluster
+from tests.support.raft_cluster import RaftCluster
 from tests.support.raft_cores import log_of, options
 from tests.support.raft_network import Selector
 from tests.support.raft_trace import Trace, describe, kind_of, summary
@@ -37,7 +37,7 @@ def run(script: str) -> str:
     limits = {name: int(value) for name, value in (word.split("=") for word in words[2:])}
     past = list(takewhile(lambda command: command[0] == "past", rest))
     disks = dict(map(_past, past))
-    cluster = Cluster(int(words[1]), base=options(**limits), disks=disks, observer=trace)
+    cluster = RaftCluster(int(words[1]), base=options(**limits), disks=disks, observer=trace)
     player = Player(cluster, trace)
     for command in rest[len(past) :]:
         player.play(command)
@@ -46,7 +46,7 @@ def run(script: str) -> str:
 
 
 class Player:
-    def __init__(self, cluster: Cluster, trace: Trace) -> None:
+    def __init__(self, cluster: RaftCluster, trace: Trace) -> None:
         self.cluster = cluster
         self.trace = trace
 

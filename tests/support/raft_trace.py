@@ -138,7 +138,7 @@ def at(entry: EntryId) -> str:
     return f"{entry.term}/{entry.index}"
 
 
-def _told(event: Event) -> str:  # noqa: PLR0911 - one line per kind of event
+def _format_event(event: Event) -> str:  # noqa: PLR0911 - one line per kind of event
     """Format an event with its node and reason, where it has them."""
     match event.kind:
         case EventKind.PRE_CAMPAIGN | EventKind.CAMPAIGN | EventKind.LEADER:
@@ -181,7 +181,7 @@ def _content_of(entry: Entry) -> str:
 
 def consequences(ready: Ready) -> list[str]:
     """Describe the events, receipts, reads and applied entries in ``ready``."""
-    done = [_told(event) for event in ready.events]
+    done = [_format_event(event) for event in ready.events]
     done += [f"receipt {r.ticket} {_place(r.entry, r.refusal)}" for r in ready.receipts]
     done += [f"read {r.ticket} {_read(r.index)}" for r in ready.read_states]
     if ready.committed:

@@ -36,7 +36,7 @@ def test_the_files_are_what_the_sources_say() -> None:
     assert outdated(rendered()) == []
 
 
-def test_there_is_one_for_each_question() -> None:
+def test_there_are_four_dashboards_with_distinct_uids() -> None:
     assert [path.name for path in FILES] == [
         f"kvorum-{name}.json" for name in ("api", "overview", "raft", "storage")
     ]
@@ -77,7 +77,7 @@ def test_the_overview_shows_programs_that_use_etcds_api_alone(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("rare", RARE, ids=lambda rare: rare.query)
-def test_a_query_that_is_empty_in_health_shows_what_there_is(rare: Rare, tmp_path: Path) -> None:
+def test_queries_for_rare_events_return_data_once_they_occur(rare: Rare, tmp_path: Path) -> None:
     show(rare, tmp_path)
 
 
@@ -101,7 +101,7 @@ def test_rates_are_as_wide_as_grafana_says() -> None:
     assert windows == {"$__rate_interval"}
 
 
-def test_the_service_shows_nothing_that_no_panel_asks_for() -> None:
+def test_every_metric_has_a_panel_or_is_listed_as_unused() -> None:
     """A metric without a panel is either unnecessary or missing from the dashboards."""
     asked = {name for one in targets() for name in metrics_of(one.expr)}
     families = {re.sub("_(bucket|sum|count)$", "", name) for name in asked}
@@ -155,7 +155,7 @@ class TestEachDashboard:
         area = sum(place["w"] * place["h"] for place in places)
         assert area == WIDTH * max(place["y"] + place["h"] for place in places)
 
-    def test_rows_stand_in_order(self, path: Path) -> None:
+    def test_panels_are_sorted_by_position(self, path: Path) -> None:
         places = [panel["gridPos"] for panel in load(path)["panels"]]
         assert all((a["y"], a["x"]) < (b["y"], b["x"]) for a, b in pairwise(places))
 
@@ -164,7 +164,7 @@ class TestEachDashboard:
         assert len({panel["id"] for panel in all_panels}) == len(all_panels)
         assert len({panel["title"] for panel in all_panels}) == len(all_panels)
 
-    def test_every_panel_says_what_is_normal(self, path: Path) -> None:
+    def test_every_panel_has_a_description_and_a_unit(self, path: Path) -> None:
         for panel in panels(load(path)):
             assert len(panel["description"]) > 40, panel["title"]
             assert panel["description"].endswith((".", "md")), panel["title"]
@@ -186,7 +186,7 @@ class TestEachDashboard:
                 for label in re.findall(r"\{\{(\w+)\}\}", target["legendFormat"]):
                     assert label in target["expr"] or label in ("instance", "peer"), panel["title"]
 
-    def test_the_four_belong_together(self, path: Path) -> None:
+    def test_dashboards_share_links_and_variables(self, path: Path) -> None:
         document = load(path)
         (link,) = document["links"]
         assert (link["type"], link["tags"]) == ("dashboards", ["kvorum"])

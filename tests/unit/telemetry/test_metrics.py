@@ -266,7 +266,7 @@ def test_connection_of_a_peer(registry: CollectorRegistry) -> None:
     assert figures() == [1, 2, 2]
 
 
-def test_without_a_source_nothing_is_claimed(registry: CollectorRegistry) -> None:
+def test_gauges_without_a_source_have_no_samples(registry: CollectorRegistry) -> None:
     NodeMetrics(registry)
     DiskMetrics(registry).sample_from(lambda: DiskSample(wal_size_bytes=64))
     shown = {
@@ -275,7 +275,7 @@ def test_without_a_source_nothing_is_claimed(registry: CollectorRegistry) -> Non
     assert shown == {"kvorum_wal_size_bytes"}
 
 
-def test_what_only_a_leader_knows_has_no_series_elsewhere(registry: CollectorRegistry) -> None:
+def test_leader_only_metrics_have_no_series_on_followers(registry: CollectorRegistry) -> None:
     follower = msgspec.structs.replace(SAMPLE, active_voters=None, quorum_margin=None, leader="")
     NodeMetrics(registry).sample_from(lambda: follower)
     shown = {family.name for family in registry.collect() if family.samples}
