@@ -55,6 +55,15 @@ def indent_lists(text: str) -> str:
     return "\n".join(lines) + "\n"
 
 
+def unescape_pipes(text: str) -> str:
+    """Remove the backslash that GitHub needs before a pipe in a table's code spans."""
+
+    def unescape(row: re.Match[str]) -> str:
+        return re.sub(r"`[^`]*`", lambda code: code[0].replace("\\|", "|"), row[0])
+
+    return re.sub(r"(?m)^\|.*\|$", unescape, text)
+
+
 def release_notes(changelog: str, version: str) -> str:
     """Return the changelog's section for a version, without its heading."""
     heading = "## [Unreleased]" if is_development(version) else f"## [{version}]"

@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 
 from tools.release.common import ROOT, run, tool
-from tools.release.markdown import indent_lists, relink
+from tools.release.markdown import indent_lists, relink, unescape_pipes
 
 CONTENTS = "docs/README.md"
 RUNBOOKS = "docs/runbooks/README.md"
@@ -66,7 +66,7 @@ def build_site(destination: Path, version: str, source_url: str) -> None:
             if copy.suffix == ".md":
                 text = copy.read_text(encoding="utf-8")
                 text = relink(text, name, root=ROOT, kept=names, source_url=source_url)
-                copy.write_text(indent_lists(text), encoding="utf-8")
+                copy.write_text(indent_lists(unescape_pipes(text)), encoding="utf-8")
         settings = project / "mkdocs.yml"
         settings.write_text(SETTINGS.format(version=version, navigation=json.dumps(navigation())))
         run(tool("zensical"), "build", "--strict", "--config-file", settings)

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tools.release.common import ReleaseError
-from tools.release.markdown import indent_lists, release_notes, relink
+from tools.release.markdown import indent_lists, release_notes, relink, unescape_pipes
 
 CHANGELOG = "# Log\n\n## [Unreleased]\n\n- new\n\n## [1.2.0] - 2026-01-01\n\n### Fixed\n\n- old\n"
 
@@ -34,6 +34,11 @@ def test_code_blocks_stay_inside_their_list_items() -> None:
     assert indent_lists(text) == (
         "1. Run:\n\n    ```sh\n    ls\n    ```\n\n2. Stop.\n\n```yaml\n- a:\n  b: 1\n```\n"
     )
+
+
+def test_pipes_are_unescaped_only_in_the_code_spans_of_tables() -> None:
+    text = "| `a \\| b` | c \\| d |\ngrep `a\\|b`\n"
+    assert unescape_pipes(text) == "| `a | b` | c \\| d |\ngrep `a\\|b`\n"
 
 
 def test_release_notes_are_the_section_of_the_version() -> None:
