@@ -4,8 +4,8 @@ from enum import Enum, auto
 
 from msgspec import Struct
 
-from kvorum.testing.linearizability import Kind, Operation
 from kvorum.testing.linearizability import Answer as Result
+from kvorum.testing.linearizability import Kind, Operation
 from tests.chaos.rest_client import RestResponse
 
 

@@ -29,7 +29,7 @@ ROLE = f"oidc:{SUBJECT}"
 
 
 @dataclass
-class Cluster:
+class OidcNode:
     node: NodeProcess
     issuer: IssuerServer
     root: Client
@@ -50,7 +50,7 @@ class Cluster:
 
 
 @pytest.fixture(scope="module")
-def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[OidcNode]:
     directory = tmp_path_factory.mktemp("apply")
     (directory / "users").mkdir()
     (directory / "users/root").write_text(PASSWORD)
@@ -70,13 +70,13 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         try:
             node.start()
             with Client(node.url, user="root", password=PASSWORD, timeout_s=60) as root:
-                yield Cluster(node, issuer, root)
+                yield OidcNode(node, issuer, root)
         finally:
             node.close()
 
 
 @pytest.fixture
-def cluster(shared: Cluster) -> Iterator[Cluster]:
+def cluster(shared: OidcNode) -> Iterator[OidcNode]:
     """Check that applying an empty list removes all that the test has applied, and nothing else."""
     before = shared.state()
     yield shared
@@ -84,7 +84,7 @@ def cluster(shared: Cluster) -> Iterator[Cluster]:
     assert shared.state() == before
 
 
-def test_apply_is_idempotent_and_a_dry_run_prints_the_same_changes(cluster: Cluster) -> None:
+def test_apply_is_idempotent_and_a_dry_run_prints_the_same_changes(cluster: OidcNode) -> None:
     before, applications = cluster.state(), {"shop": SHOP, "all": {"read": [""]}}
     planned = cluster.apply(applications, "--dry-run").lines
     assert cluster.state() == before
@@ -102,7 +102,7 @@ def test_apply_is_idempotent_and_a_dry_run_prints_the_same_changes(cluster: Clus
     ]
 
 
-def test_a_service_account_gets_exactly_the_listed_access(cluster: Cluster) -> None:
+def test_a_service_account_gets_exactly_the_listed_access(cluster: OidcNode) -> None:
     cluster.apply({"shop": SHOP})
     with Client(cluster.node.url, token=KEY.token(), timeout_s=60) as shop:
         with shop.lock("shop/checkout"):
@@ -117,7 +117,7 @@ def test_a_service_account_gets_exactly_the_listed_access(cluster: Cluster) -> N
             shop.users.me()
 
 
-def test_a_password_is_set_only_when_it_differs(cluster: Cluster) -> None:
+def test_a_password_is_set_only_when_it_differs(cluster: OidcNode) -> None:
     file, applications = cluster.node.directory / "password", {"a": {"passwordFile": "password"}}
     file.write_text("short")
     assert "fewer than 12" in cluster.apply(applications, code=2).err
@@ -134,7 +134,7 @@ def test_a_password_is_set_only_when_it_differs(cluster: Cluster) -> None:
     assert (user.has_password, user.roles) == (False, ("applied:a", "kvorum:backup", ROLE))
 
 
-def test_other_users_and_administrators_are_never_changed(cluster: Cluster) -> None:
+def test_other_users_and_administrators_are_never_changed(cluster: OidcNode) -> None:
     users = cluster.root.users
     users.roles.add(ROLE)
     users.add("ann", roles=[ROLE])
@@ -151,7 +151,7 @@ def test_other_users_and_administrators_are_never_changed(cluster: Cluster) -> N
     cluster.apply({"ann": SHOP})
 
 
-def test_an_interrupted_apply_is_completed_by_the_next(cluster: Cluster) -> None:
+def test_an_interrupted_apply_is_completed_by_the_next(cluster: OidcNode) -> None:
     wanted = {"b": Application(subject="x", read=("b/",)), "c": Application(subject="y")}
     for count in (1, 2, 3, 4, 5, 8):
         cluster.apply({"a": {"subject": "x"}, "b": {"subject": "y", "read": ["a/"]}})
@@ -165,7 +165,7 @@ def test_an_interrupted_apply_is_completed_by_the_next(cluster: Cluster) -> None
 
 
 def test_a_watch_and_a_lease_survive_rotations_and_a_restart_during_an_outage(
-    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    cluster: OidcNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster.apply({"shop": SHOP})
     file, second = tmp_path / "token", SigningKey("second")
