@@ -26,6 +26,11 @@ def counted(count: int, noun: str, nouns: str = "") -> str:
     return f"{count} {noun if count == 1 else nouns or f'{noun}s'}"
 
 
+def counted_voters(count: int) -> str:
+    """Describe a number of voters, and how many of them can fail."""
+    return f"{counted(count, 'voter')}, of which {(count - 1) // 2} may fail"
+
+
 def width_of(text: str) -> int:
     """Return the width in terminal cells. Wide characters take two, combining marks none."""
     return len(text) if text.isascii() else sum(map(_cells, text))

@@ -18,7 +18,6 @@ from asyncio import Event, Task, TaskGroup
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
-from importlib.metadata import version
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -70,6 +69,7 @@ from kvorum.telemetry.audit import AuditLog
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.store import DiskMetrics, DiskSample
 from kvorum.telemetry.stalls import StallWatchdog
+from kvorum.version import full_version
 
 if TYPE_CHECKING:
     from kvorum.app.oidc import OidcVerifier
@@ -124,7 +124,7 @@ _log = logging.getLogger("kvorum.node")
 
 STOPPED, FAILED = 0, 1
 
-_RELEASE = version("kvorum")
+_RELEASE = full_version()
 
 _WRONG_FIRST_MEMBERS = (
     "OTHER_NODES is not what this node first started with, and it has never had a leader, so it "

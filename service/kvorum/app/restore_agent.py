@@ -235,7 +235,7 @@ class RestoreAgent:
                 state = replace(state, failed_attempt=attempt, failure=failure)
                 call.respond(HTTPStatus.OK, msgspec.json.encode(state))
                 return
-            case "GET", "/backup":
+            case "GET", "/backup" if self.is_pending:
                 self._send_backup(call)
                 return
             case "PUT", "/staged" if self.is_pending:

@@ -13,7 +13,7 @@ from msgspec import Struct, structs
 from kvorum.addresses import split_address
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CACERT_HINT, CommandFailed, failed, has_unknown_ca, hint_of
-from kvorum.cli.output import columns, counted
+from kvorum.cli.output import columns
 from kvorum.cli.session import Access, Run, access_of, reports_errors
 from kvorum.client import Client, calls
 from kvorum.client.cluster_tag import KnownCluster
@@ -24,6 +24,7 @@ from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.shell import shell_of
 from kvorum.health_issues import Kind
 from kvorum.member_status import MemberStatusItem
+from kvorum.text import counted_voters
 
 # --- Requests --------------------------------------------------------------------------------
 #
@@ -169,8 +170,7 @@ def _notes(response: Members) -> list[str]:
 
 def voters_of(response: Members) -> str:
     """Describe the number of voters and how many of them can fail."""
-    count = sum(member.role == "voter" for member in response.members)
-    return f"{counted(count, 'voter')}, of which {(count - 1) // 2} may fail"
+    return counted_voters(sum(member.role == "voter" for member in response.members))
 
 
 def learner_instructions(member: Member, response: Members) -> str:

@@ -15,10 +15,10 @@ from kvorum.cli.node_setup import node_settings
 from kvorum.cli.parsers.node import BUMP
 from kvorum.cli.point_in_time import load
 from kvorum.cli.recovery import warn_of_limits
-from kvorum.cli.rollout import ProgressLines, node_sets
-from kvorum.cli.rollout_plan import short_name
+from kvorum.cli.rollout import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
 from kvorum.errors import ConfigurationError
+from kvorum.rollout.plan import short_name
 from kvorum.settings import Settings
 
 _USERS = {"backup": Users.AT_POINT, "latest": Users.LATEST, "none": Users.NONE}
@@ -53,9 +53,8 @@ def run_restore(arguments: Namespace, console: Console) -> int:
 
 
 def _options(arguments: Namespace) -> RestoreOptions:
-    ordinals, readers = node_sets(arguments)
-    voters = tuple(map(ordinals.address, range(arguments.replicas)))
-    replicas = tuple(map(readers.address, range(arguments.read_replicas))) if readers else ()
+    nodes = rollout_options(arguments)
+    voters, replicas = nodes.voters.addresses, nodes.readers.addresses if nodes.readers else ()
     by_name = {short_name(node): node for node in (*voters, *replicas)}
     if arguments.from_node and arguments.from_node not in by_name:
         raise usage_error(f"--from-node {arguments.from_node} is none of {', '.join(by_name)}")

@@ -2,19 +2,22 @@
 
 import os
 import signal
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from shutil import rmtree
+from unittest.mock import patch
 
 import httpx
+import pyrage
 import pytest
 
 from kvorum.client import Client
-from tests.support.nodes import PYTHON, NodeProcess, PodCluster
+from tests.support.command_line import CommandLine
+from tests.support.nodes import NodeProcess, PodCluster
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
+ETCD_SNAPSHOT = Path(__file__).parents[2] / "etcd/snapshots/3.5.16.db.gz"
 SECRET = "a-cluster-secret-for-tests"
 PASSWORDS = {"root": "root-password-1", "jobs": "jobs-password-1"}
 
@@ -49,15 +52,9 @@ class Release:
         self.request_file.with_suffix(".new").replace(self.request_file)
         words = ["--request", request, "--attempt", attempt, "--timeout", "60s"]
         words += ["--replicas", str(self.size), "--members", self.pods.pattern]
-        done = subprocess.run(
-            [PYTHON, "-m", "kvorum.cli.main", "rollout", "restore", *words, *options],
-            env={**os.environ, **self.settings, "DATA_DIR": str(self.directory)},
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            check=False,
-        )
-        return done.returncode, done.stdout
+        with patch.dict(os.environ, self.settings, DATA_DIR=str(self.directory)):
+            output, code = CommandLine("").shown("rollout", "restore", *words, *options)
+        return code, output
 
     def client(self, number: int, **access: str) -> Client:
         self.pods[number].await_ready()
@@ -84,6 +81,7 @@ def save_backup(node: NodeProcess, file: Path) -> str:
     return str(file)
 
 
+@pytest.mark.timeout(300)
 def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     three: Release, tmp_path: Path
 ) -> None:
@@ -157,24 +155,62 @@ def test_a_new_release_waits_for_its_backup_and_gets_the_initial_users(
     assert node.request("GET", "/snapshot", auth=("jobs", PASSWORDS["jobs"])).status_code == 200
 
 
-def test_a_node_that_cannot_start_is_restored(single: Release, tmp_path: Path) -> None:
-    node = single.pods[0]
-    single.start(0)
-    with single.client(0) as client:
-        client.put("colour", "green")
-    backup = save_backup(node, tmp_path / "backup")
-    node.stop()
-    (single.pods.data(0) / "identity.json").write_text("damaged")
+def test_a_node_that_cannot_start_is_restored_from_an_etcd_snapshot(single: Release) -> None:
+    node, identity = single.pods[0], Path("identity.json")
+    single.pods.data(0).mkdir()
+    (single.pods.data(0) / identity).write_text("damaged")
     single.request_file.write_text("1/a")
     single.start(0)
     eventually("the node has failed", lambda: "waits to be restored" in node.log)
 
-    code, output = single.restore("1/a", "--from", backup)
+    code, output = single.restore("1/a", "--from", str(ETCD_SNAPSHOT))
+    assert (code, "restore.users=none" in output) == (1, True), output
+    code, output = single.restore("1/b", "--from", str(ETCD_SNAPSHOT), "--users", "none")
 
     assert code == 0, output
     with single.client(0) as client:
+        assert client.count(prefix="")
+    assert (single.pods.data(0) / "before-restore-1" / identity).read_text() == "damaged"
+
+
+@pytest.mark.long
+def test_a_delete_is_undone_from_an_encrypted_backup_that_keeps_running(
+    single: Release, tmp_path: Path
+) -> None:
+    key, keys, target = pyrage.x25519.Identity.generate(), tmp_path / "keys", tmp_path / "backups"
+    keys.mkdir()
+    target.mkdir()
+    single.start(0)
+    follow = ("backup", str(target), "--follow", "--max-lag", "1s")
+    kvorum = CommandLine(single.pods.url(0))
+
+    def restorable(client: Client, revision: int) -> None:
+        def is_stored() -> bool:
+            return client.value("_backups/continuous", {"revision": 0})["revision"] >= revision
+
+        eventually(f"revision {revision} is backed up", is_stored, within_s=90)
+
+    with single.client(0) as client, kvorum.started(*follow, "--encrypt-to", str(key.to_public())):
+        restorable(client, 1)
+        revision = client.put("colour", "green").revision
+        client.delete("colour")
+        restorable(client, revision + 1)
+        options = ("--from", str(target), "--identity-dir", str(keys))
+        options += ("--until-revision", str(revision))
+
+        code, output = single.restore("1/a", *options)
+        assert (code, "with restore.identitySecret" in output) == (1, True), output
+        (keys / "key.txt").write_text(str(pyrage.x25519.Identity.generate()))
+        code, output = single.restore("2/a", *options)
+        assert (code, "another key" in output) == (1, True), output
+        assert client.value("colour", None) is None
+        (keys / "key.txt").write_text(str(key))
+        code, output = single.restore("3/a", *options)
+
+        assert (code, "can be deleted" in output) == (0, True), output
         assert client.value("colour") == "green"
-    assert (single.pods.data(0) / "before-restore-1" / "identity.json").read_text() == "damaged"
+        restorable(client, client.put("after", "the restore").revision)
+        kvorum("snapshot", "status", str(target), "--identity", str(keys / "key.txt"))
 
 
 def test_a_majority_of_new_nodes_waits_for_the_rest(three: Release) -> None:

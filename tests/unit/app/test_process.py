@@ -13,6 +13,7 @@ import pytest
 
 from kvorum.app import process
 from kvorum.app.process import _stop, disk_sample
+from kvorum.app.restore_agent import RestoreAgent
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.snapshots import load_state
 from kvorum.node.status import Assignment
@@ -68,7 +69,9 @@ def test_a_stop_signal_cancels_the_restart(
             "DATA_DIR": str(tmp_path),
         },
     )
-    assert process._run_once(settings) == (process.STOPPED, None if is_reported else JOINED)
+    assert process._run_once(settings, RestoreAgent(settings)) == (
+        process.STOPPED if is_reported else None
+    )
     assert recorded(tmp_path).member_id == JOINED.member_id, (
         "the next start continues as that member"
     )
@@ -76,13 +79,13 @@ def test_a_stop_signal_cancels_the_restart(
 
 def test_frozen_objects_are_released_before_a_restart(monkeypatch: pytest.MonkeyPatch) -> None:
     """Objects that exist when a node becomes ready are frozen, and must be unfrozen."""
-    assignments = [JOINED, None]
+    codes = [None, 0]
     frozen: list[int] = []
 
-    def run_once(_settings: Settings) -> tuple[int, Assignment | None]:
+    def run_once(_settings: Settings, _agent: RestoreAgent) -> int | None:
         frozen.append(gc.get_freeze_count())
         gc.freeze()
-        return 0, assignments.pop(0)
+        return codes.pop(0)
 
     monkeypatch.setattr(process, "_run_once", run_once)
     monkeypatch.setattr(process, "disable_created_metrics", lambda: None)

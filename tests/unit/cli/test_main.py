@@ -183,12 +183,13 @@ def test_a_node_builds_its_routes_before_it_opens_its_ports() -> None:
     code = """
 import sys
 from kvorum.app import process
-def open_ports(settings):
+from kvorum.settings import load_settings
+def open_ports(settings, agent):
     built = sys.modules["kvorum.rest.api"].create_api.cache_info().currsize
     print(built, "litestar.plugins.pydantic" in sys.modules)
-    return 0, None
+    return 0
 process._run_once = open_ports
-process.run(None)
+process.run(load_settings(None, {"SELF_ID": "Node-1", "OTHER_NODES": ""}))
 """
     done = subprocess.run([sys.executable, "-c", code], check=True, capture_output=True, text=True)
     assert done.stdout == "1 False\n"

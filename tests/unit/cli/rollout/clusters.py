@@ -1,7 +1,7 @@
 """Builders for the leader's view of a cluster."""
 
-from kvorum.cli.rollout_plan import Ordinals, View
 from kvorum.client.model import Member, Members
+from kvorum.rollout.plan import Ordinals, View
 
 PATTERN = "kv-{}.kv-headless.db.svc.cluster.local:8001"
 ORDINALS = Ordinals.of(PATTERN)

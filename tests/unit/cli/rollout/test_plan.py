@@ -3,7 +3,20 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.cli.rollout_plan import (
+from kvorum.client.model import Member
+from kvorum.raft.membership import (
+    EMPTY_MEMBERSHIP,
+    AddLearner,
+    Change,
+    Membership,
+    Promote,
+    Remove,
+    address_of,
+    apply_change,
+    leave_joint,
+)
+from kvorum.raft.types import Index, NodeId
+from kvorum.rollout.plan import (
     Abort,
     AddMember,
     Finished,
@@ -21,19 +34,6 @@ from kvorum.cli.rollout_plan import (
     remarks,
     short_name,
 )
-from kvorum.client.model import Member
-from kvorum.raft.membership import (
-    EMPTY_MEMBERSHIP,
-    AddLearner,
-    Change,
-    Membership,
-    Promote,
-    Remove,
-    address_of,
-    apply_change,
-    leave_joint,
-)
-from kvorum.raft.types import Index, NodeId
 from tests.unit.cli.rollout.clusters import (
     ORDINALS,
     PATTERN,

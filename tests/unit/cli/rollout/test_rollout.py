@@ -3,10 +3,12 @@
 import io
 import json
 import re
+import socket
 from collections.abc import Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import TypeVar, cast
+from typing import TypeVar
+from unittest.mock import Mock
 
 import httpx
 import msgspec
@@ -14,15 +16,17 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.cli import members
-from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed
-from kvorum.cli.rollout import LeaderView, Limits, Plan, ProgressLines, Rollout
-from kvorum.cli.rollout_plan import Step, View, next_after, next_before
+from kvorum.cli.console import Console
+from kvorum.cli.rollout import LeaderView, ProgressLines
 from kvorum.cli.session import Access
 from kvorum.client import Client
 from kvorum.client.model import Members
 from kvorum.client.request import Call, Response
 from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.rollout.errors import RolloutError, Unavailable, UnknownOutcome
+from kvorum.rollout.loop import Limits, Plan, Rollout
+from kvorum.rollout.phases import NodeSet, may_exist, nothing_to_prepare
+from kvorum.rollout.plan import Step, View, next_after, next_before
 from tests.unit.cli.health.test_cluster_view import documented
 from tests.unit.cli.rollout.clusters import (
     ORDINALS,
@@ -44,10 +48,10 @@ LIMITS = Limits(
     way_out="THE WAY OUT.",
     no_cluster="INSTALL IT.",
 )
-UNREACHED = CommandFailed(Exit.UNAVAILABLE, "http://kv:8081 cannot be reached")
+UNREACHED = Unavailable("http://kv:8081 cannot be reached")
 
 T = TypeVar("T")
-Look = Members | CommandFailed
+Look = Members | RolloutError
 
 
 class FakeCluster:
@@ -61,7 +65,7 @@ class FakeCluster:
         self.states = list(states)
         self.at_first: list[Look] = []
         self.asked: list[str] = []
-        self.refusals: list[CommandFailed] = []
+        self.refusals: list[RolloutError] = []
         self.happens = False
         self.drained: list[str] = []
         self.undrainable: set[str] = set()
@@ -70,7 +74,7 @@ class FakeCluster:
 
     def read_members(self) -> Members:
         look = self.at_first.pop(0) if self.at_first else self.states[0]
-        if isinstance(look, CommandFailed):
+        if isinstance(look, RolloutError):
             raise look
         return look
 
@@ -84,7 +88,7 @@ class FakeCluster:
         assert address == member, "members of this test have their first ids"
         assert seconds > LIMITS.drain_s, "ready again before it is removed"
         if member in self.undrainable:
-            raise CommandFailed(Exit.FAILED, "there is no such route")
+            raise RolloutError("there is no such route")
         self.drained.append(member.partition(".")[0])
 
     def change(self, call: Call[T]) -> T:
@@ -118,7 +122,7 @@ class Run:
 
     def _carry_out(self, plan: Plan, limits: Limits, *, removes: bool) -> "Run":
         Rollout(
-            cast("LeaderView", self.cluster),
+            self.cluster,
             ORDINALS,
             self._replicas,
             limits=limits,
@@ -140,8 +144,8 @@ class Run:
     def after(self) -> "Run":
         return self._carry_out(next_after, replace(LIMITS, steady_s=0.0), removes=False)
 
-    def fails(self, carry: Callable[[], object]) -> CommandFailed:
-        with pytest.raises(CommandFailed) as caught:
+    def fails(self, carry: Callable[[], object]) -> RolloutError:
+        with pytest.raises(RolloutError) as caught:
             carry()
         return caught.value
 
@@ -210,7 +214,7 @@ def test_no_change_is_made_until_all_voters_have_been_healthy_for_a_while() -> N
     assert "Nothing was changed." in str(failed)
     assert "kubectl -n db logs kv-2" in str(failed)
     assert "THE WAY OUT." in str(failed)
-    assert failed.code == Exit.FAILED
+    assert type(failed) is RolloutError
 
 
 def test_leadership_is_not_transferred_to_a_node_that_rejects_requests() -> None:
@@ -233,7 +237,7 @@ def test_only_lasting_waits_are_logged_periodically() -> None:
 def test_each_problem_gets_its_own_timeout() -> None:
     """The leader repeatedly reports a member as unresponsive for a moment."""
     run = Run(THREE)
-    a_moment: list[Members | CommandFailed] = [
+    a_moment: list[Members | RolloutError] = [
         members_response(*voters(0, 1), silent(2)),
         *[THREE] * 30,
     ]
@@ -248,25 +252,27 @@ def test_a_cluster_that_cannot_be_asked_is_given_up() -> None:
     failed = run.fails(run.before)
     assert "the release name or namespace is wrong" in str(failed)
     assert str(failed).endswith("THE WAY OUT.\n  INSTALL IT.")
-    assert failed.code == Exit.UNAVAILABLE
+    assert type(failed) is Unavailable
     assert "restore a majority first" in str(failed)
     assert run.clock_s == pytest.approx(115, abs=0.5)
 
 
 def test_a_permanent_error_fails_at_once() -> None:
     run = Run(THREE)
-    run.cluster.at_first = [CommandFailed(Exit.FAILED, "this is no answer of a kvorum node")]
-    assert run.fails(run.before).code == Exit.FAILED
+    run.cluster.at_first = [RolloutError("this is no answer of a kvorum node")]
+    assert type(run.fails(run.before)) is RolloutError
     assert run.clock_s == 100
 
 
 GROWN = members_response(*voters(0, 1, 2), to_come(3))
 
 
-@pytest.mark.parametrize("code", [Exit.UNAVAILABLE, Exit.UNKNOWN, Exit.FAILED])
-def test_a_change_that_failed_is_asked_for_again_if_it_is_still_due(code: Exit) -> None:
+@pytest.mark.parametrize("kind", [Unavailable, UnknownOutcome, RolloutError])
+def test_a_failed_change_is_retried_if_it_is_still_due(
+    kind: type[RolloutError],
+) -> None:
     run = Run(THREE, GROWN, replicas=4)
-    run.cluster.refusals = [CommandFailed(code, "the leader changed")] * 3
+    run.cluster.refusals = [kind("the leader changed")] * 3
     run.before()
     assert run.cluster.asked == ["POST kv-3"] * 4
     assert run.told[-1].startswith("the pods can now be changed")
@@ -274,7 +280,7 @@ def test_a_change_that_failed_is_asked_for_again_if_it_is_still_due(code: Exit) 
 
 def test_an_applied_change_with_unknown_outcome_is_not_repeated() -> None:
     run = Run(THREE, GROWN, replicas=4)
-    run.cluster.refusals, run.cluster.happens = [CommandFailed(Exit.UNKNOWN, "who knows")], True
+    run.cluster.refusals, run.cluster.happens = [UnknownOutcome("who knows")], True
     run.before()
     assert run.cluster.asked == ["POST kv-3"]
     assert run.told[-1].startswith("the pods can now be changed")
@@ -282,9 +288,9 @@ def test_an_applied_change_with_unknown_outcome_is_not_repeated() -> None:
 
 def test_a_change_that_is_always_rejected_fails_with_its_reason() -> None:
     run = Run(THREE, GROWN, replicas=4)
-    run.cluster.refusals = [CommandFailed(Exit.FAILED, "no majority could decide this now")] * 1000
+    run.cluster.refusals = [RolloutError("no majority could decide this now")] * 1000
     failed = run.fails(run.before)
-    assert failed.code == Exit.FAILED
+    assert type(failed) is RolloutError
     assert run.clock_s == pytest.approx(160, abs=3)
     assert str(failed).startswith("no majority could decide this now")
 
@@ -311,6 +317,39 @@ def test_after_lets_learners_vote_one_by_one() -> None:
         "promoted kv-4 to voter: 5 voters, of which 2 may fail",
         "all 5 nodes are voters and have caught up: 5 voters, of which 2 may fail",
     ]
+
+
+def test_the_charts_last_hook_removes_members_whose_pods_are_gone() -> None:
+    """With `kubectl apply`, no hook runs before the pods are deleted."""
+    run = Run(members_response(*voters(0, 1, 2), silent(3)), THREE)
+    run._carry_out(partial(next_after, removes=True), replace(LIMITS, drain_s=0), removes=True)
+    assert run.cluster.asked == ["DELETE kv-3"]
+
+
+@pytest.mark.parametrize(
+    ("pods", "is_applied", "expected"),
+    [
+        ((), False, "no pod exists yet"),
+        ((2,), False, ""),
+        ((0, 1, 2), True, "the StatefulSet already has these values"),
+        ((0, 1, 2, 3), True, ""),
+    ],
+    ids=["first sync", "upgrade", "kubectl apply", "surplus pod"],
+)
+def test_the_charts_first_hook_runs_only_if_there_is_something_to_prepare(
+    pods: tuple[int, ...], expected: str, *, is_applied: bool
+) -> None:
+    exists = set(map(ORDINALS.address, pods)).__contains__
+    why = nothing_to_prepare(NodeSet(ORDINALS, 3), exists, is_applied=is_applied)
+    assert why.partition(",")[0] == expected
+
+
+@pytest.mark.parametrize(("code", "exists"), [(socket.EAI_NONAME, False), (socket.EAI_AGAIN, True)])
+def test_a_dns_outage_is_not_mistaken_for_a_first_sync(
+    monkeypatch: pytest.MonkeyPatch, code: int, *, exists: bool
+) -> None:
+    monkeypatch.setattr(socket, "getaddrinfo", Mock(side_effect=socket.gaierror(code, "")))
+    assert may_exist(ORDINALS.address(0)) is exists
 
 
 def test_unchanged_members_are_listed() -> None:
@@ -341,7 +380,7 @@ def test_a_release_that_cannot_read_the_format_is_rejected(*, force: bool) -> No
     run.cluster.level = NEWEST_LEVEL + 1
     plan = partial(next_before, may_move_lead=True, force=force)
     failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
-    assert failure.code == Exit.FAILED
+    assert type(failure) is RolloutError
     assert f"uses format version {NEWEST_LEVEL + 1}" in str(failure)
     assert not run.cluster.asked
 
@@ -379,10 +418,10 @@ def test_by_the_socket_only_the_leader_can_be_asked(
     if leads:
         assert view.read_members().is_leader
     else:
-        with pytest.raises(CommandFailed, match=r"^kv-2 is the leader, .*--user") as caught:
+        with pytest.raises(RolloutError, match=r"^kv-2 is the leader, .*--user") as caught:
             view.read_members()
-        assert caught.value.code == Exit.FAILED
-        with pytest.raises(CommandFailed, match=r"^kv-2.* must be drained, .*--user"):
+        assert type(caught.value) is RolloutError
+        with pytest.raises(RolloutError, match=r"^kv-2.* must be drained, .*--user"):
             view.drain("kv-2.kv:8001", "m2", 10)
     assert set(asked) == {"localhost"}
 

@@ -1,0 +1,116 @@
+"""The two phases of a rollout: before the pods change, and after."""
+
+import socket
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+
+from msgspec import Struct
+
+from kvorum.addresses import split_address
+from kvorum.rollout.loop import Leader, Limits, Plan, Reporter, Rollout
+from kvorum.rollout.plan import Ordinals, next_after, next_before, next_replica_step, pod_of
+
+NO_HOOKS = (
+    "To upgrade anyway, without this check or any membership change, run `helm upgrade "
+    "--no-hooks`; see docs/how-to/manage-members.md for the manual steps."
+)
+AGAIN = "Fix the cause and run the command again; it continues where it stopped."
+NO_CLUSTER = (
+    "If the first install failed, there is no cluster to upgrade yet: fix the cause, then `helm "
+    "uninstall` the release and install it again. If the release also contains other "
+    "applications, upgrade it once without kvorum and then with it instead."
+)
+
+BEFORE_S, AFTER_S = 60.0, 240.0
+"""The default timeouts. They stay below Helm's default of five minutes per hook."""
+
+_UNHEALTHY_S = 10.0
+"""How long to wait for an unhealthy voter. It is enough for a restart."""
+_UNREACHED_S = 15.0
+"""How long to wait for an unavailable cluster. An election takes a second or two."""
+
+_STEADY_S = 2.0
+
+
+class NodeSet(Struct, frozen=True):
+    """The addresses of a StatefulSet's nodes, and how many there should be."""
+
+    ordinals: Ordinals
+    replicas: int
+
+    @property
+    def addresses(self) -> tuple[str, ...]:
+        return tuple(map(self.ordinals.address, range(self.replicas)))
+
+
+class RolloutOptions(Struct, frozen=True, kw_only=True):
+    voters: NodeSet
+    readers: NodeSet | None = None
+    timeout_s: float | None = None  # None: the phase's default
+
+
+@dataclass(frozen=True)
+class Phases:
+    """Runs a phase for the voters, and then for the read replicas. Methods raise RolloutError."""
+
+    leader: Leader
+    options: RolloutOptions
+    progress: Reporter
+    pause: Callable[[float], object]
+
+    def before(self, *, may_move_lead: bool, force: bool, drain_s: float) -> None:
+        """Prepare the cluster, and return when its pods can be changed."""
+        limits = Limits(
+            timeout_s=self.options.timeout_s or BEFORE_S,
+            wait_s=_UNHEALTHY_S,
+            unreached_s=_UNREACHED_S,
+            steady_s=_STEADY_S,
+            drain_s=drain_s,
+            way_out=NO_HOOKS,
+            no_cluster=NO_CLUSTER,
+        )
+        plan = partial(next_before, may_move_lead=may_move_lead, force=force)
+        self._run(plan, limits, removes=True)
+
+    def after(self, *, removes: bool) -> None:
+        """Wait until all nodes are voters that have caught up. ``removes`` surplus voters first."""
+        timeout_s = self.options.timeout_s or AFTER_S
+        limits = Limits(timeout_s, wait_s=timeout_s, unreached_s=timeout_s, way_out=AGAIN)
+        self._run(partial(next_after, removes=removes), limits, removes=removes)
+
+    def _run(self, plan: Plan, limits: Limits, *, removes: bool) -> None:
+        voters, readers = self.options.voters, self.options.readers
+        rollout = partial(
+            Rollout, self.leader, limits=limits, progress=self.progress, pause=self.pause
+        )
+        beside = None if readers is None else readers.ordinals
+        rollout(voters.ordinals, voters.replicas, beside=beside).execute_plan(plan, removes=removes)
+        if readers is not None:
+            second = rollout(readers.ordinals, readers.replicas, beside=voters.ordinals)
+            second.execute_plan(next_replica_step, removes=removes)
+
+
+def nothing_to_prepare(voters: NodeSet, exists: Callable[[str], bool], *, is_applied: bool) -> str:
+    """Return why the chart's hook has no work before the pods change, or "".
+
+    Argo CD runs the hook before the first install too, and `kubectl apply` runs it when the
+    StatefulSet ``is_applied`` already. ``exists`` is called with the address of a pod.
+    """
+    if exists(voters.ordinals.address(voters.replicas)):
+        return ""  # That pod will be removed, and its member first.
+    if is_applied:
+        return "the StatefulSet already has these values, so no pod is about to change"
+    if not any(map(exists, voters.addresses)):
+        return "no pod exists yet, so there is no cluster to prepare"
+    return ""
+
+
+def may_exist(address: str) -> bool:
+    """Return False only if DNS responds that there is no such host, and not if it fails."""
+    host, port = split_address(address)
+    try:  # The dot skips the search domains, whose servers may not respond.
+        socket.getaddrinfo(f"{host}." if pod_of(address) else host, port)
+    except socket.gaierror as error:
+        return error.errno != socket.EAI_NONAME
+    return True
