@@ -22,7 +22,9 @@ def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
 
 
 def render(chart: Path, values: Path) -> dict[str, Manifest]:
-    text = helm("template", "prod", str(chart), f"--namespace={NAMESPACE}", f"--values={values}")
+    """Render a chart. Hooks keep their released names only without the random suffix."""
+    options = [f"--namespace={NAMESPACE}", f"--values={values}"]
+    text = helm("template", "prod", str(chart), *options, *["--set=hookSuffix="] * (chart == CHART))
     return {f"{one['kind']}/{one['metadata']['name']}": one for one in manifests(text)}
 
 
