@@ -1,6 +1,6 @@
 """kvorum beside etcd, on this machine, in one run: ``python -m bench`` (``make bench``).
 
-    python -m bench run                   all loads (about an hour)
+    python -m bench run                   all loads (about 90 minutes)
     python -m bench run --quick           the essential ones, in two minutes
     python -m bench run --only put get    some loads
     python -m bench report FILE           print a run's tables; --write updates the docs
@@ -28,7 +28,7 @@ from bench.plan import FULL, QUICK, chosen, full_plan, quick_plan
 from bench.plots import draw
 from bench.programs import ensure_programs
 from bench.progress import Progress, minutes
-from bench.results import Results, Row, from_json, to_json
+from bench.results import Results, Row, from_json, to_json, updated
 from bench.stage import Effort, Stage, Step, open_stage
 from bench.tables import PICTURE, for_report, for_terminal, replace_figures
 from tools.ensure_programs import ROOT, MissingError
@@ -136,9 +136,11 @@ def show(results: Results, file: Path) -> None:
 def report(arguments: argparse.Namespace) -> None:
     results = from_json(arguments.file.read_bytes())
     if arguments.write:
+        shown = REPORT.with_suffix(".json")
+        results = updated(from_json(shown.read_bytes()), results)
         DOCUMENT.write_text(replace_figures(DOCUMENT.read_text(), results))
         REPORT.write_text(for_report(results))
-        keep(results, REPORT.with_suffix(".json"))
+        keep(results, shown)
         draw(results, IMAGES / PICTURE)
     else:
         print(for_terminal(results))
@@ -172,7 +174,9 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
     reporting.set_defaults(call=report)
     reporting.add_argument("file", type=Path)
     reporting.add_argument(
-        "--write", action="store_true", help="update performance.md and bench/results/shown.md"
+        "--write",
+        action="store_true",
+        help="update the run's rows in performance.md and bench/results/shown.md",
     )
     plotting = commands.add_parser("plot", help="draw a run")
     plotting.set_defaults(call=plot)

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.processes import Cluster, ask, running
+from bench.zones import listen_port
 
 CLIENT_PORT, PEER_PORT, SECRET_PORT = 24790, 24890, 24990
 
@@ -27,23 +28,34 @@ class EtcdCluster(Cluster):
     """A local etcd cluster with client ports from 24791 and peer ports from 24891."""
 
     def __init__(
-        self, program: Path, size: int, directory: Path, tls: TlsFiles | None = None
+        self,
+        program: Path,
+        size: int,
+        directory: Path,
+        tls: TlsFiles | None = None,
+        *,
+        is_delayed: bool = False,
     ) -> None:
-        """Configure the cluster. ``tls`` enables peer TLS and a separate TLS port for clients."""
+        """Configure the cluster. ``tls`` enables peer TLS and a separate TLS port for clients.
+
+        With ``is_delayed``, the caller must relay the peer ports (:mod:`bench.zones`).
+        """
         super().__init__(size, directory)
         self._program = program
         self._tls = tls
+        self._is_delayed = is_delayed
 
     def start(self, node: int) -> None:
         name = f"n{node}"
         scheme = "http" if self._tls is None else "https"
         peers = {each: f"{scheme}://127.0.0.1:{PEER_PORT + each}" for each in self.nodes}
+        port = listen_port(PEER_PORT + node, is_delayed=self._is_delayed)
         options = {
             "name": name,
             "data-dir": str(self._directory / name),
             "listen-client-urls": self.url(node),
             "advertise-client-urls": self.url(node),
-            "listen-peer-urls": peers[node],
+            "listen-peer-urls": f"{scheme}://127.0.0.1:{port}",
             "initial-advertise-peer-urls": peers[node],
             "initial-cluster": ",".join(f"n{each}={url}" for each, url in peers.items()),
             "initial-cluster-state": "new",
@@ -76,9 +88,10 @@ class EtcdCluster(Cluster):
 
 
 def etcd_cluster(
-    program: Path, size: int, tls: TlsFiles | None = None
+    program: Path, size: int, tls: TlsFiles | None = None, *, is_delayed: bool = False
 ) -> AbstractContextManager[EtcdCluster]:
     """Run a temporary etcd cluster. The context is entered once it has a leader."""
     return running(
-        lambda directory: EtcdCluster(program, size, directory, tls), prefix="etcd-bench-"
+        lambda directory: EtcdCluster(program, size, directory, tls, is_delayed=is_delayed),
+        prefix="etcd-bench-",
     )

@@ -52,6 +52,7 @@ type workload func() (operation func(worker, number int), finish func())
 
 var workloads = map[string]workload{
 	"put": puts, "get": gets, "update": updates, "list": lists, "lease": leases, "mutex": mutexes,
+	"mix": mixes,
 }
 
 var result = map[string]float64{}
@@ -213,6 +214,28 @@ func gets() (func(int, int), func()) {
 		must(err)
 		check(len(response.Kvs) == 1 && len(response.Kvs[0].Value) == *valueBytes, "wrong value")
 	}, expectRevisions(0)
+}
+
+// mixes alternates at random between puts and linearizable gets, and reports the gets' latency.
+func mixes() (func(int, int), func()) {
+	put, _ := puts()
+	get, _ := gets()
+	var reads latencies
+	before := revision()
+	operation := func(worker, number int) {
+		if rand.Intn(2) == 0 {
+			put(worker, number)
+			return
+		}
+		start := time.Now()
+		get(worker, number)
+		reads.addSince(start)
+	}
+	return operation, func() {
+		made, expected := revision()-before, int64(result["requests"])-int64(len(reads.all))
+		check(made == expected, "%d revisions instead of %d", made, expected)
+		result["read_p50_ms"] = reads.quantileMs(0.5)
+	}
 }
 
 func lists() (func(int, int), func()) {

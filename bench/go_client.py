@@ -23,6 +23,7 @@ from bench.targets import GO_LOADS, KUBERNETES, clients_of
 
 PODS = Keys("/registry/pods/", count=20_000, value_bytes=2048)
 MANY_PODS = Keys("/registry/pods/", count=150_000, value_bytes=4096)
+ZONES = Scene("etcd's Go client across zones", is_delayed=True)
 WARM_UP_S = 1
 KUBERNETES_S = 25
 """Long enough for two compactions."""
@@ -36,6 +37,7 @@ class Report(Struct):
     p50_ms: float
     p99_ms: float
     watch_p99_ms: float = 0.0
+    read_p50_ms: float = 0.0
     list_s: float = 0.0
     cpu_us: float = 0.0
     """The CPU time of all nodes per request."""
@@ -124,7 +126,7 @@ class GoClient:
 
     @property
     def at(self) -> str:
-        return clients_of(self.clients)
+        return clients_of(self.clients, is_delayed=self.scene.is_delayed)
 
     @property
     def title(self) -> str:
@@ -147,6 +149,9 @@ class GoClient:
             _row(self.load, self.at, "p99 ms", reports, lambda r: r.p99_ms),
             _row(self.load, self.at, "µs", reports, lambda r: r.cpu_us),
         ]
+        if self.name == "mix":
+            at = f"{self.at}, only the gets"
+            rows.append(_row(self.load, at, "p50 ms", reports, lambda r: r.read_p50_ms))
         _show(stage, rows[0])
         return rows
 

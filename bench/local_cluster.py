@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 
 from bench.processes import Cluster, ask, running
+from bench.zones import listen_port
 
 GRPC_PORT, REST_PORT, ETCD_PORT = 18000, 18080, 18090
 
@@ -18,10 +19,20 @@ class LocalCluster(Cluster):
     """
 
     def __init__(
-        self, size: int, directory: Path, settings: Mapping[str, str], *, offset: int = 0
+        self,
+        size: int,
+        directory: Path,
+        settings: Mapping[str, str],
+        *,
+        offset: int = 0,
+        is_delayed: bool = False,
     ) -> None:
-        """Configure the cluster. ``offset`` shifts all ports so that two clusters can coexist."""
+        """Configure the cluster. ``offset`` shifts all ports so that two clusters can coexist.
+
+        With ``is_delayed``, the caller must relay the peer ports (:mod:`bench.zones`).
+        """
         super().__init__(size, directory)
+        self._is_delayed = is_delayed
         self._settings = settings
         self._grpc_port, self._rest_port = GRPC_PORT + offset, REST_PORT + offset
         self._etcd_port = ETCD_PORT + offset
@@ -46,6 +57,9 @@ class LocalCluster(Cluster):
             **self._settings,
             **(settings or {}),
         }
+        if self._is_delayed:
+            port = listen_port(self._grpc_port + node, is_delayed=True)
+            environ["LISTEN_ADDRESS"] = f"127.0.0.1:{port}"
         self.launch(node, name, [sys.executable, "-m", "kvorum.cli.main", "serve"], environ)
 
     def url(self, node: int, path: str = "") -> str:
@@ -64,10 +78,16 @@ class LocalCluster(Cluster):
 
 
 def local_cluster(
-    size: int, settings: Mapping[str, str] | None = None, *, offset: int = 0
+    size: int,
+    settings: Mapping[str, str] | None = None,
+    *,
+    offset: int = 0,
+    is_delayed: bool = False,
 ) -> AbstractContextManager[LocalCluster]:
     """Run a temporary kvorum cluster. The context is entered once it has a leader."""
     return running(
-        lambda directory: LocalCluster(size, directory, settings or {}, offset=offset),
+        lambda directory: LocalCluster(
+            size, directory, settings or {}, offset=offset, is_delayed=is_delayed
+        ),
         prefix="kvorum-bench-",
     )

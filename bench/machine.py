@@ -3,6 +3,7 @@
 import os
 import platform
 import subprocess
+from importlib.util import find_spec
 from pathlib import Path
 
 from bench.results import Machine
@@ -26,7 +27,9 @@ def describe_machine() -> Machine:
 def versions(etcd: Path) -> dict[str, str]:
     """Return the versions of kvorum and etcd."""
     printed = subprocess.run([etcd, "--version"], check=True, capture_output=True, text=True).stdout
-    return {"kvorum": VERSION, "etcd": printed.split()[2]}
+    spec = find_spec("kvorum.mvcc.apply")
+    form = "compiled" if spec and str(spec.origin).endswith(".so") else "pure Python"
+    return {"kvorum": f"{VERSION} ({form})", "etcd": printed.split()[2]}
 
 
 def read_commit() -> str:

@@ -1,28 +1,28 @@
 """The benchmark plans, which list the workloads and their variations.
 
-The loads of etcd's Go client come first. For HTTP, the baseline is three nodes, 1,000 keys of 256
-bytes and 64 connections to the leader. Connections, value size, node count, key count and the
-target node are varied one at a time.
+The loads of etcd's Go client come first, on loopback and across zones. For HTTP, the baseline is
+three nodes, 1,000 keys of 256 bytes and 64 connections to the leader. Connections, value size, node
+count, key count and the target node are varied one at a time.
 """
 
 from collections.abc import Iterator, Sequence
 
 from bench.dialects import Keys
 from bench.failover import Failover
-from bench.go_client import GoClient, Kubernetes
+from bench.go_client import ZONES, GoClient, Kubernetes
 from bench.grpc_watching import deliver_by_grpc
 from bench.million import Million, Restart
 from bench.python_client import CALLS, PythonClient
 from bench.secured import Secured
 from bench.stage import Effort, Scene, Step
-from bench.targets import GO_RATIOS, GRPC_WATCH
+from bench.targets import GO_RATIOS, GRPC_WATCH, ZONE_RATIOS
 from bench.throughput import Throughput
 from bench.watching import Watching
 
 CONNECTIONS = (1, 16, 64, 256)
 BASE = Keys("base/")
 LARGE, MANY = Scene("large values"), Scene("many keys")
-FULL = Effort(rounds=5, seconds=3, trials=20)
+FULL = Effort(rounds=5, seconds=5, trials=20)
 QUICK = Effort(rounds=3, seconds=1, trials=3)
 
 
@@ -39,6 +39,7 @@ def quick_plan() -> Sequence[Step]:
 def full_plan() -> Sequence[Step]:
     return [
         *(GoClient(name, clients) for name, clients, _ in GO_RATIOS),
+        *(GoClient(name, clients, "zones", ZONES) for name, clients, _ in ZONE_RATIOS),
         Kubernetes(),
         *_puts_and_gets(),
         *map(PythonClient, CALLS),

@@ -6,6 +6,7 @@ from statistics import median
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from msgspec.structs import replace
 
 from bench.results import Ratio, Results, Row, ratio
 from bench.systems import ETCD, ETCD_GRPC, KVORUM
@@ -17,6 +18,9 @@ TITLES = {"put": "put", "get": "linearizable get"}
 
 def draw(results: Results, to: Path) -> Sequence[Path]:
     """Save the plots as ``to`` plus ``.png`` and ``.svg``, and return the two paths."""
+    runs = (results, *results.earlier)
+    commits = ", ".join(dict.fromkeys(run.commit for run in runs))
+    results = replace(results, rows=[row for run in runs for row in run.rows])
     ratios = _rates_of_both(results)
     lower = max(4.0, 0.21 * len(ratios))
     figure = Figure(figsize=(13, 4.5 + lower), layout="constrained", facecolor="white")
@@ -29,7 +33,7 @@ def draw(results: Results, to: Path) -> Sequence[Path]:
     quick = ", quick form" if results.is_quick else ""
     figure.suptitle(
         f"kvorum and etcd {results.versions['etcd']}, 3 nodes on {results.machine.cores} shared "
-        f"cores, every write synced (commit {results.commit}{quick})"
+        f"cores, every write synced (measured at {commits}{quick})"
     )
     paths = [to.with_name(f"{to.name}.{suffix}") for suffix in ("png", "svg")]
     for path in paths:

@@ -7,6 +7,7 @@ from typing import Literal
 
 import msgspec
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 Measure = Literal["per second", "p50 ms", "p99 ms", "longest ms", "s", "ms", "MiB", "µs"]
 
@@ -42,12 +43,28 @@ class Results(Struct, frozen=True):
     rows: list[Row]
     failures: list[str] = field(default_factory=list)
     """The steps that failed, with their reasons."""
+    earlier: "list[Results]" = field(default_factory=list)
+    """Earlier runs, newest first, each with only the rows that no later run has measured."""
 
     def row(self, load: str, at: str, measure: str) -> Row | None:
         return next(
             (row for row in self.rows if (row.load, row.at, row.measure) == (load, at, measure)),
             None,
         )
+
+
+def updated(published: Results, run: Results) -> Results:
+    """Return ``run`` with the published rows that it did not measure, under their own runs.
+
+    Raises ``ValueError`` if a step failed, because an old figure would then hide the failure.
+    """
+    if run.failures:
+        raise ValueError(f"a run with failures cannot be published: {'; '.join(run.failures)}")
+    measured, earlier = {(row.load, row.at) for row in run.rows}, []
+    for old in (published, *published.earlier):
+        rows = [row for row in old.rows if (row.load, row.at) not in measured]
+        earlier.append(replace(old, rows=rows, earlier=[]))
+    return replace(run, earlier=[old for old in earlier if old.rows])
 
 
 class Ratio(Struct, frozen=True):

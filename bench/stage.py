@@ -11,12 +11,13 @@ from msgspec import Struct
 
 from bench.certificates import certificate, settings
 from bench.dialects import LOADS, Keys
-from bench.etcd_cluster import etcd_cluster
+from bench.etcd_cluster import PEER_PORT, etcd_cluster
 from bench.generators import frames, wrk
-from bench.local_cluster import local_cluster
+from bench.local_cluster import GRPC_PORT, local_cluster
 from bench.progress import Progress
 from bench.results import Row
 from bench.systems import ETCD, KVORUM, Etcd, Kvorum, System
+from bench.zones import delayed
 
 WARM_UP_S = 2
 WARM_UP_CONNECTIONS = 64
@@ -42,6 +43,8 @@ class Scene(Struct, frozen=True):
     nodes: int = 3
     speaks_tls: bool = False
     """Whether peers use TLS and clients can use it."""
+    is_delayed: bool = False
+    """Whether messages between the nodes are delayed, as between zones."""
 
     @property
     def start_s(self) -> float:
@@ -110,11 +113,14 @@ class Step(Protocol):
 @contextmanager
 def open_stage(scene: Scene, program: Path, effort: Effort, progress: Progress) -> Iterator[Stage]:
     """Start and warm up both clusters. On exit, kill them and delete their data."""
+    nodes, is_delayed = scene.nodes, scene.is_delayed
+    peer_ports = [base + node for base in (GRPC_PORT, PEER_PORT) for node in range(1, nodes + 1)]
     with (
         tempfile.TemporaryDirectory(prefix="bench-") as scratch,
         certificate() if scene.speaks_tls else nullcontext() as files,
-        local_cluster(scene.nodes, settings(files) if files else {}) as ours,
-        etcd_cluster(program, scene.nodes, files) as theirs,
+        delayed(peer_ports) if is_delayed else nullcontext(),
+        local_cluster(nodes, settings(files) if files else {}, is_delayed=is_delayed) as ours,
+        etcd_cluster(program, nodes, files, is_delayed=is_delayed) as theirs,
     ):
         stage = Stage(Kvorum(ours), Etcd(theirs), effort, Path(scratch), progress)
         stage.warm_up()

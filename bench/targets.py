@@ -32,14 +32,20 @@ GO_LOADS = {
     "list": "Go client: list of 500 keys",
     "lease": "Go client: grant, put, revoke",
     "mutex": "Go client: lock and unlock of 8 mutexes",
+    "mix": "Go client: half puts, half linearizable gets",
 }
 """The titles of the workloads in ``etcd_load.go``."""
 GO_RATIOS = (
     *(("put", 1, 1.0), ("put", 64, 1.5), ("get", 1, 1.3), ("get", 64, 2.0)),
     *(("update", 1, 1.0), ("update", 64, 1.5)),
-    *(("list", 4, 1.5), ("lease", 64, 2.0), ("mutex", 32, 1.3)),
+    *(("list", 4, 1.5), ("lease", 64, 2.0), ("mutex", 32, 1.3), ("mix", 16, 1.0)),
 )
 """The workload, number of clients and minimum ratio to etcd's rate of each row."""
+ZONE_RATIOS = (
+    *(("put", 1, 1.25), ("put", 64, 1.25), ("get", 1, 1.4)),
+    *(("update", 1, 1.25), ("mutex", 32, 1.25), ("mix", 16, 1.0)),
+)
+"""The same for the rows with a delay between the nodes (:mod:`bench.zones`)."""
 KUBERNETES = "Kubernetes with 5,000 nodes"
 KUBERNETES_MEASURES = (("write", "p99 ms"), ("watch delay", "p99 ms"), ("memory of a node", "MiB"))
 
@@ -85,13 +91,20 @@ class Verdict(Struct, frozen=True):
         return None if self.value is None else self.target.is_met_by(self.value)
 
 
-def clients_of(count: int) -> str:
-    return "1 client" if count == 1 else f"{count} clients"
+def clients_of(count: int, *, is_delayed: bool = False) -> str:
+    clients = "1 client" if count == 1 else f"{count} clients"
+    return f"{clients}, across zones" if is_delayed else clients
+
+
+def go_rows() -> Iterator[tuple[str, str, float]]:
+    """Yield the load, variant and minimum ratio of each of the Go client's rows."""
+    for ratios, is_delayed in ((GO_RATIOS, False), (ZONE_RATIOS, True)):
+        for name, clients, least in ratios:
+            yield GO_LOADS[name], clients_of(clients, is_delayed=is_delayed), least
 
 
 def _go_client() -> Iterator[Target]:
-    for name, clients, least in GO_RATIOS:
-        load, at = GO_LOADS[name], clients_of(clients)
+    for load, at, least in go_rows():
         yield Target(f"{load}, {at}: rate", load, at, "per second", least, ETCD, is_least=True)
     for at, measure in KUBERNETES_MEASURES:
         yield Target(f"{KUBERNETES}, {at}: {measure}", KUBERNETES, at, measure, 1.0, ETCD)

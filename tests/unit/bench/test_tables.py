@@ -7,9 +7,11 @@ import pytest
 from msgspec.structs import replace
 
 from bench.__main__ import DOCUMENT, IMAGES, REPORT
+from bench.go_client import GoClient
+from bench.plan import full_plan
 from bench.plots import draw
 from bench.progress import Progress
-from bench.results import Results, Row
+from bench.results import Results, Row, from_json, to_json, updated
 from bench.tables import (
     BEGIN,
     END,
@@ -109,10 +111,31 @@ def test_the_published_pages_can_take_new_figures() -> None:
     assert (IMAGES / f"{PICTURE}.svg").exists()
 
 
-def test_every_summary_row_names_a_published_load() -> None:
+def test_every_summary_row_names_a_published_or_planned_load() -> None:
     report = REPORT.read_text(encoding="utf-8")
+    planned = {(step.load, step.at) for step in full_plan() if isinstance(step, GoClient)}
     for load, at, measure in SUMMARY_ROWS:
-        assert f"| {name_of(Row(load, at, measure, {}))} |" in report
+        assert (load, at) in planned or f"| {name_of(Row(load, at, measure, {}))} |" in report
+
+
+def test_a_partial_run_keeps_the_other_rows_under_their_own_commit() -> None:
+    def run_of(commit: str, *variants: str) -> Results:
+        rows = [Row("Go client: put", at, "per second", RIVALS) for at in variants]
+        return replace(FULL, commit=commit, rows=rows)
+
+    first = updated(run_of("old", "1 client", "64 clients"), run_of("new", "64 clients"))
+    assert first.earlier == [run_of("old", "1 client")]
+    assert from_json(to_json(first)) == first
+    for page in (for_document(first), for_report(first)):
+        new, old = page.split("commit old")
+        assert ("64 clients" in new, "1 client" in new) == (True, False)
+        assert ("64 clients" in old, "1 client" in old) == (False, True)
+    assert updated(first, run_of("newest", "1 client")).earlier == [run_of("new", "64 clients")]
+
+
+def test_a_run_with_failures_is_not_published() -> None:
+    with pytest.raises(ValueError, match="put: lost"):
+        updated(FULL, replace(FULL, failures=["put: lost"]))
 
 
 @pytest.mark.parametrize("results", [FULL, replace(FULL, rows=[])], ids=["some", "none"])
