@@ -190,7 +190,7 @@ topologySpread:
     whenUnsatisfiable: ScheduleAnyway
   # -- Spread the pods across hosts. This is strict, because two voters on one host fail together.
   # With fewer hosts than pods, the pods are spread evenly. A pod with a local volume can stay
-  # Pending after you add hosts: see docs/how-to/kubernetes.md, or set ScheduleAnyway.
+  # Pending after you add hosts: see docs/runbooks/placement.md, or set ScheduleAnyway.
   host:
     enabled: true
     maxSkew: 1
@@ -427,7 +427,7 @@ certificates:
   renewBefore: 720h
   # -- Extra DNS names for the certificate, besides those of the pods and Services. With
   # tls.mode=generated, names added later have no effect until you replace the certificate (see
-  # docs/how-to/kubernetes.md).
+  # docs/how-to/kubernetes-security.md).
   extraDnsNames: []
 
 # Authentication ---------------------------------------------------------------------------------

@@ -15,8 +15,7 @@ from tests.deploy.chart.helm import ROOT, one, render
 
 GUIDES = ROOT / "docs" / "how-to"
 PAGE = "\n".join(
-    (GUIDES / name).read_text(encoding="utf-8")
-    for name in ("kubernetes.md", "restore-on-kubernetes.md")
+    page.read_text(encoding="utf-8") for page in sorted(GUIDES.glob("*kubernetes*.md"))
 )
 RUNBOOKS = sorted((ROOT / "docs" / "runbooks").glob("*.md"))
 BLOCK = re.compile(r"^( *)```sh\n(.*?)^\1```", re.DOTALL | re.MULTILINE)
@@ -37,6 +36,12 @@ def kubectl_calls(script: str, fake: str = "") -> list[list[str]]:
         env={"PATH": "/usr/bin:/bin"},
     )
     return [line.split("\0")[:-1] for line in done.stdout.splitlines()]
+
+
+def test_the_main_guide_is_short_and_needs_no_shell_function() -> None:
+    text = (GUIDES / "kubernetes.md").read_text(encoding="utf-8")
+    assert len(text.split()) <= 2500
+    assert "() {" not in text
 
 
 def test_documented_commands_parse() -> None:
@@ -92,7 +97,7 @@ def test_commands_in_a_pod_use_files_of_the_users_machine() -> None:
 
 def test_commands_name_the_namespace() -> None:
     commands = re.findall(
-        r"(?:kubectl|helm) (?!install|upgrade|template|test|create namespace).*",
+        r"(?:kubectl|helm) (?!install|upgrade|template|test|create namespace|delete node).*",
         "".join(blocks(PAGE)),
     )
 
