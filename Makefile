@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 # Internal targets, which `make help` does not list.
 .PHONY: compiled-package programs runtime run-tiers types rules
 
-.PHONY: image image-test kind kind-down kubelet dist installs wheels test-compiled soak
+.PHONY: image image-test kind kind-down kind-test dist installs wheels test-compiled soak
 .PHONY: ci check-workflows release release-image site publish github-release
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean explore mutants pods bench
 
@@ -70,9 +70,6 @@ upgrade: setup ## upgrade a released cluster to this version under load, for TIM
 
 pods: setup programs ## test the chart's lifecycle with pods as local processes, as root (7 minutes)
 	@$(BIN)/python -m tests.deploy.pods
-
-kubelet: setup ## check the chart on a real single-node Kubernetes, as root (ARGS="dns restore" for some checks)
-	@$(BIN)/python -m tests.deploy.kubelet $(ARGS)
 
 sim: setup ## run random simulation seeds until one fails (SEED=7 replays one with a trace)
 	@$(BIN)/python -m kvorum.testing.simulate $(if $(SEED),--seed=$(SEED)) $(ARGS)
@@ -147,6 +144,9 @@ kind: ## start three nodes with Prometheus and Grafana on kind (BUILD="--build-a
 
 kind-down: ## delete the cluster that `make kind` created
 	@deploy/kind/down.sh
+
+kind-test: setup ## test install, login, restore and a lost machine on kind (ARGS="helm dns" selects checks)
+	@PATH="$$PATH:$(CURDIR)/$(BIN)" $(BIN)/python -m tests.deploy.kind.real $(ARGS) -- $(BUILD)
 
 mutants: setup ## inject known bugs and check that the tests catch each (MUTANTS="name name" selects some)
 	@$(BIN)/python -m tests.mutants $(MUTANTS)

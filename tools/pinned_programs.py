@@ -58,34 +58,6 @@ KUBERNETES = Package(
     (f"{CONDA_FORGE}/kubernetes-server-1.34.3-h6950dcc_0.conda",),
     "631a0431adb3dde7c9599b4dc0f8b8b2c53d2c7bb3b1dc558f66adef0024c907",
 )
-KUBERNETES_NODE = Package(
-    "kubernetes-node",
-    "1.34.3",
-    ("bin/kubelet", "bin/kube-proxy"),
-    (f"{CONDA_FORGE}/kubernetes-node-1.34.3-h6950dcc_0.conda",),
-    "d1f62e267993e810823d9feecd9937b0295115d285a703e345630a9df4131c16",
-)
-KUBECTL = Package(
-    "kubectl",
-    "1.34.3",
-    ("bin/kubectl",),
-    (f"{CONDA_FORGE}/kubernetes-client-1.34.3-h6950dcc_0.conda",),
-    "1d64241b9bc5bd6513094543b98e19ce80918b9df392cee6e001aebaafadcc8e",
-)
-COREDNS = Package(
-    "coredns",
-    "1.8.4",
-    ("bin/coredns",),
-    (f"{CONDA_FORGE}/coredns-1.8.4-ha8f183a_0.tar.bz2",),
-    "c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e",
-)
-ACTIONLINT = Package(
-    "actionlint",
-    "1.7.12",
-    ("bin/actionlint",),
-    (f"{CONDA_FORGE}/actionlint-1.7.12-h8bc977c_0.conda",),
-    "1fff5ee0d83045ef90104ca83f52b4c44feb4ab2036fc7903fe9733f50721209",
-)
 
 
 def _of_debian(name: str, program: str, sha256: str) -> Package:
@@ -162,10 +134,6 @@ def _try(url: str, sha256: str, file: Path) -> str:
 @contextmanager
 def _contents(file: Path) -> Iterator[tarfile.TarFile]:
     """Open the package's payload as a streaming tar archive."""
-    if file.suffix == ".bz2":
-        with tarfile.open(file, mode="r|bz2") as tar:
-            yield tar
-        return
     if file.suffix == ".deb":
         with file.open("rb") as archive:
             _find_member(archive, b"data.tar.xz")
