@@ -379,3 +379,13 @@ def test_the_cluster_uid_is_inherited_with_a_suffix_at_other_addresses(
     fs = write_backup(MemoryFileSystem(), machine)
     restored(fs, members=members)
     assert re.fullmatch(inherited, started(fs)[0].identity.inherited_uid)
+
+
+def test_the_first_revision_is_above_all_in_a_continuous_backups_target() -> None:
+    highest = 10**13 * 9
+    restore_id = RESTORE.pinned("0" * 8, (1, highest))
+
+    assert (
+        restored(write_backup(MemoryFileSystem(), a_machine()), restore_id=restore_id).revision
+        == highest + 1000
+    )
