@@ -103,7 +103,7 @@ release-image: ## build only the image's OCI archive in dist/, for this machine'
 site: ## build the manual as a static site in build/site; fails on broken links
 	@$(RELEASE) site
 
-publish: setup ## push the image and the chart in dist/ to REGISTRY=host/path (SIGN=1, PLAIN_HTTP=1)
+publish: setup $(filter release,$(MAKECMDGOALS)) ## push the image and the chart in dist/ to REGISTRY=host/path (SIGN=1, PLAIN_HTTP=1)
 	@$(RELEASE) publish $(if $(filter 1,$(SIGN)),--sign) $(if $(filter 1,$(PLAIN_HTTP)),--plain-http)
 
 github-release: ## create the GitHub release of the version's tag from dist/ (needs gh)

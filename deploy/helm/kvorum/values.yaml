@@ -19,7 +19,8 @@ clusterDomain: cluster.local
 # Image ------------------------------------------------------------------------------------------
 
 image:
-  # -- Image repository. No image is published: build one with `make image` and push it.
+  # -- Image repository. There is no public image. A chart from `make publish` names the one that
+  # was pushed with it.
   repository: kvorum
   # -- Image tag. Defaults to the chart's appVersion.
   tag: ""
