@@ -58,6 +58,13 @@ KUBERNETES = Package(
     (f"{CONDA_FORGE}/kubernetes-server-1.34.3-h6950dcc_0.conda",),
     "631a0431adb3dde7c9599b4dc0f8b8b2c53d2c7bb3b1dc558f66adef0024c907",
 )
+ACTIONLINT = Package(
+    "actionlint",
+    "1.7.12",
+    ("bin/actionlint",),
+    (f"{CONDA_FORGE}/actionlint-1.7.12-h8bc977c_0.conda",),
+    "1fff5ee0d83045ef90104ca83f52b4c44feb4ab2036fc7903fe9733f50721209",
+)
 
 
 def _of_debian(name: str, program: str, sha256: str) -> Package:

@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 
 from tools.release import build
+from tools.release.__main__ import main
 from tools.release.build import CHECKSUMS, check_source, checksums, verify
 from tools.release.chart import parse_registry
 from tools.release.common import ReleaseError
@@ -34,6 +35,14 @@ def test_a_registry_is_normalized(text: str, registry: str) -> None:
 def test_a_registry_needs_a_host_and_no_scheme_or_tag(text: str) -> None:
     with pytest.raises(ReleaseError, match="must be a host"):
         parse_registry(text)
+
+
+def test_the_command_reports_a_missing_registry_without_a_traceback(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr("sys.argv", ["release", "publish"])
+    assert main() == 1
+    assert capsys.readouterr().err.startswith('release: REGISTRY="" must be a host')
 
 
 def test_the_tag_must_match_the_version() -> None:
