@@ -13,5 +13,14 @@ def drill(seed: int) -> None:
     def machine() -> Backups:
         return Backups()
 
-    few = hypothesis.settings(SETTINGS, max_examples=8, derandomize=False, print_blob=False)
+    # `make mutants` runs without pytest's profile, which turns off the time limits.
+    few = hypothesis.settings(
+        SETTINGS,
+        max_examples=8,
+        derandomize=False,
+        print_blob=False,
+        database=None,
+        deadline=None,
+        suppress_health_check=[hypothesis.HealthCheck.too_slow],
+    )
     run_state_machine_as_test(machine, settings=few)
