@@ -77,7 +77,7 @@ sim: setup ## run random simulation seeds until one fails (SEED=7 replays one wi
 sim-coverage: setup ## report what the fixed simulation seeds do not reach (ARGS="etcd node" adds packages)
 	@$(BIN)/python -m tests.simulation.reach $(ARGS)
 
-bench: setup ## benchmark kvorum against etcd, an hour (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
+bench: setup ## benchmark kvorum against etcd, 90 minutes (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
 	@$(BIN)/python -m bench run $(if $(QUICK),--quick) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 	  $(if $(SECONDS),--seconds $(SECONDS)) $(if $(TRIALS),--trials $(TRIALS)) $(if $(ONLY),--only $(ONLY))
 
