@@ -36,7 +36,7 @@ def render(
     Raises AssertionError with helm's message if rendering fails.
     """
     # Services are proxied by the test process here, which would delay every Raft message when
-    # that process is busy. `make kubelet` covers the peer Services.
+    # that process is busy. `make kind-test` covers the peer Services.
     values = {"peerServices": False, **values}
     command = [str(HELM), "template", release, str(CHART)]
     command += ["--namespace", namespace, "--values", "-"]
