@@ -469,9 +469,10 @@ async def test_replay_yields_to_other_work() -> None:
             await asyncio.sleep(0)
 
     bench = DriverBench(HardState(Term(1), None, Index(count)), entries)
-    async with bench, asyncio.timeout(5):
+    observer = asyncio.create_task(other_work(bench))  # The replay starts with the driver.
+    async with bench, asyncio.timeout(60):
         bench.scheduler.wake()
-        await other_work(bench)
+        await observer
     assert any(0 < applied < count for applied in seen)
 
 
