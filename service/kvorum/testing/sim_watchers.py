@@ -48,6 +48,8 @@ class Watcher:
         self.endings: Counter[str] = Counter()
         self.progress = 0
         """Every revision up to this one was received or is recorded in ``gaps``."""
+        self.may_read_slowly = True
+        """Whether some sessions pause between batches, which can take minutes for a backlog."""
         self._machines = machines
         self._home = home
         self._session_s = session_s
@@ -119,7 +121,7 @@ class Watcher:
         while self._session == session:
             changes = await watch.next(0.5)
             self._later(self._take, session, changes, watch.progress)
-            if slow:
+            if slow and self.may_read_slowly:
                 await asyncio.sleep(self._random.random() * 2)
 
     def _later(self, do: Callable[..., None], *args: object) -> None:

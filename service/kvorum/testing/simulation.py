@@ -209,6 +209,8 @@ class _Simulation:
         lease_s = 2 * TTL_MS_MAX / 1000  # Clocks may still be slow.
         await cluster.until(lambda: _has_no_leases(cluster), timeout_s + lease_s, "leases expire")
         await cluster.until(lambda: _is_caught_up(cluster), timeout_s, "all nodes caught up again")
+        for watcher in cluster.watchers:
+            watcher.may_read_slowly = False
         back_s = 4 * AWAY_S_MAX  # Watchers may disconnect again.
         await cluster.until(lambda: _all_seen(cluster), timeout_s + back_s, "watchers caught up")
 
