@@ -93,7 +93,7 @@ def damaged(what: str, files: Callable[[Path], list[Path]], kind: str) -> Step:
             arena.faults[f"{what}: {kind}"] += 1
             KINDS[kind](found, arena.random)
         processes.start([node])
-        if await _exits_on_start(arena, node):
+        if await _refuses_to_serve(arena, node):
             _explained(arena, node)
             await asyncio.to_thread(shutil.rmtree, data)
             await asyncio.to_thread(shutil.move, backup, data)
@@ -104,17 +104,27 @@ def damaged(what: str, files: Callable[[Path], list[Path]], kind: str) -> Step:
     return step
 
 
-async def _exits_on_start(arena: Arena, node: int) -> bool:
-    """Wait until the node exits or is ready, and return whether it exited."""
+async def _refuses_to_serve(arena: Arena, node: int) -> bool:
+    """Wait until the node is ready or refuses to serve. In the latter case, it ends up stopped.
+
+    A node repairs itself only once a day. After further damage, it stays in quarantine.
+    """
     processes = arena.processes
 
     async def decided() -> str | None:
         if not processes.is_alive(node):
             return "ended"  # Checked first, because is_ready() fails on an exit.
+        if "because it was repaired less than a day ago" in processes.said(node):
+            return "quarantined"
         return "ready" if await processes.is_ready(node) else None
 
-    if await eventually(f"node {node} starts or exits", decided) == "ready":
+    state = await eventually(f"node {node} starts or refuses to serve", decided)
+    if state == "ready":
         return False
+    if state == "quarantined":
+        assert not await processes.is_ready(node), f"node {node} is ready in quarantine"
+        processes.kill([node])
+        return True
     code = await processes.exit_code(node, within_s=1)
     assert code > 0, f"node {node} ended with {code} on damaged files"
     return True
@@ -123,7 +133,8 @@ async def _exits_on_start(arena: Arena, node: int) -> bool:
 def _explained(arena: Arena, node: int) -> None:
     output = arena.processes.said(node)
     data = re.escape(str(arena.processes.data(node)))
-    assert re.search(rf"cannot start: .*{data}", output), f"node {node} refused unclearly: {output}"
+    names_the_file = re.search(rf"(cannot start|this node stopped serving): .*{data}", output)
+    assert names_the_file, f"node {node} refused unclearly: {output}"
     assert "Traceback" not in output, f"node {node} refused with a traceback: {output}"
 
 
