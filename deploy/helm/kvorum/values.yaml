@@ -556,7 +556,7 @@ restore:
   # -- Replace all data with this backup or etcd snapshot, once: `s3://bucket/path` or `/backups` for
   # a continuous backup, or a file below them. `/backups` is the volume restore.existingClaim.
   from: ""
-  # -- Instead of a backup, recover from the volume of this pod, after the quorum was lost for good.
+  # -- Instead of a backup, recover from the volume of this pod, after the quorum was permanently lost.
   fromPod: ""
   # -- Name of the request. Each name is carried out once, so the values can stay in place. Set a new
   # one to restore again, or to retry after a failure.

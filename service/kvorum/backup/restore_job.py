@@ -203,7 +203,7 @@ class RestoreJob:
         elif machine.users.mode is Mode.ON:
             raise BackupError(
                 "the backup requires authentication, so the chart's Jobs could not log in",
-                hint="Set auth.enabled=true, or restore.users=none for an open cluster.",
+                hint="Set auth.enabled=true, or restore.users=none to drop the users.",
             )
         last = EntryId(backup.head.last.term, Index(machine.applied_index))
         voters = Membership(tuple(map(NodeId, sorted(options.voters))))
