@@ -17,7 +17,6 @@ def corrupt(seed: int) -> None:
     """Damage one part of a node in a small cluster. Consecutive seeds go through all parts."""
 
     class OnePart(Corruption):
-        detection_s = 90.0  # These runs leave little on the disk.
         parts = (PARTS[(seed - 1) % len(PARTS)],)
 
     def configure(_options: ClusterOptions) -> ClusterOptions:

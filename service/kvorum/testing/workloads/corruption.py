@@ -18,6 +18,7 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.types import Status
+from kvorum.node.scrub import SHARE
 from kvorum.raft.types import Index
 from kvorum.storage.inspection import Damage, read_log, read_snapshots
 from kvorum.storage.segment import RECORDS_OFFSET
@@ -27,6 +28,7 @@ from kvorum.testing.memory_faults import FLIPS, flip_entry, flip_value
 from kvorum.testing.memory_fs import no_fault
 from kvorum.testing.sim_boot import SNAPSHOTS, WAL
 from kvorum.testing.sim_cluster import ClusterOptions
+from kvorum.testing.sim_disk import USUAL_SYNC_S
 from kvorum.testing.sim_faults import Action
 from kvorum.testing.sim_node import RunningNode, SimulatedMachine
 from kvorum.testing.workloads.base import Workload
@@ -37,6 +39,8 @@ _FILES: Final = {"log file": (WAL, ".wal"), "snapshot file": (SNAPSHOTS, ".snap"
 PARTS: Final = (*FLIPS, "log entry", *_FILES)
 _RECOVERY_S: Final = 90.0
 _LEASE_MS: Final = 600_000
+_SCRUB_FILE_S: Final = 3 * USUAL_SYNC_S[1] * SHARE
+"""The longest scrub of a simulated file: three disk jobs, and the pause that they cause."""
 
 
 class Corruption(Workload):
@@ -44,8 +48,8 @@ class Corruption(Workload):
 
     parts: ClassVar[tuple[str, ...]] = tuple(part for part in PARTS if part != "member")
     """The epilogue's choices. An update of a damaged member record would change the state hash."""
-    detection_s: ClassVar[float] = 900.0
-    """A scrub pauses 300 times as long as it waits for the disk, so a pass can take minutes."""
+    detection_s: ClassVar[float] = 90.0
+    """The time allowed for detection, in addition to two passes over the damaged node's files."""
 
     @classmethod
     def configure(cls, options: ClusterOptions, random: Random) -> ClusterOptions:
@@ -153,6 +157,7 @@ class Corruption(Workload):
             taker = node.member._taker  # noqa: SLF001 - nothing else takes a snapshot on demand
             node.gate.call_soon(taker.request_snapshot, Index(node.machine.applied_index + 1))
         await self._until(  # An entry that is dropped from memory can do no harm.
+            machine,
             lambda: node.member.fence.reason or log.first_index > index,
             f"a damaged {part} is detected",
         )
@@ -162,12 +167,21 @@ class Corruption(Workload):
 
     async def _check_heals(self, machine: SimulatedMachine, node: RunningNode, part: str) -> None:
         self._flip_file(machine, part)
-        await self._until(lambda: not _has_damaged_file(machine), f"a damaged {part} is replaced")
+        await self._until(
+            machine, lambda: not _has_damaged_file(machine), f"a damaged {part} is replaced"
+        )
         require(node.member.fence.reason is None, "a node that can heal keeps serving")
 
-    async def _until(self, condition: Callable[[], object], what: str) -> None:
-        """Like the cluster's ``until``, but for conditions that are too costly for every tick."""
-        deadline_s = self.loop.time() + self.detection_s
+    async def _until(
+        self, machine: SimulatedMachine, condition: Callable[[], object], what: str
+    ) -> None:
+        """Wait for the scrubs of ``machine`` to make ``condition`` true.
+
+        The current pass may have read the damaged data already, so the next one must end too. The
+        condition is too costly to check at every tick, as the cluster's ``until`` would.
+        """
+        files = sum(len(machine.disk.fs.names(directory)) for directory in (WAL, SNAPSHOTS))
+        deadline_s = self.loop.time() + self.detection_s + 2 * files * _SCRUB_FILE_S
         while not condition():
             self.cluster.check()
             require(self.loop.time() < deadline_s, what)
