@@ -38,9 +38,11 @@ TIERS := $(patsubst test-%,%,$(patsubst test,unit,$(filter test test-system test
 run-tiers: setup $(if $(filter deploy,$(TIERS)),programs)
 	@$(BIN)/python tools/run_tests.py $(addprefix --tier=,$(TIERS)) $(ARGS)
 
-test-long: setup programs ## before a release: long tests, mutants, explorer, chaos, upgrade, installs, soak
+test-long: setup programs ## before a release: long tests, installs, upgrade, chaos, soak, mutants, explorer
 	@$(BIN)/pytest --tier=long $(ARGS)
-	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=1 mutants explore chaos upgrade installs soak)
+	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=1 installs upgrade chaos)
+# The soak takes an hour at any speed, so the searches run beside it, with more time for the explorer.
+	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=2 soak mutants explore SECONDS=1800)
 
 programs: setup
 	@$(PYTHON) -m tools.ensure_programs
