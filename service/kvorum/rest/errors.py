@@ -51,7 +51,9 @@ MALFORMED_JSON = _define(
     400, "malformed-json", "The body is not JSON; see `position`.", "Malformed JSON"
 )
 FUTURE_REVISION = _define(400, "future-revision", "The store has not reached this revision.")
-TOO_MANY_KEYS = _define(400, "too-many-keys", "The request would delete too many keys at once.")
+TOO_MANY_KEYS = _define(
+    400, "too-many-keys", "The request would delete or compare too many keys at once."
+)
 UNAUTHENTICATED = _define(
     401,
     "unauthenticated",

@@ -271,7 +271,7 @@ class Settings(BaseSettings):
     """Maximum age of past revisions, in seconds. If it is unset and ETCD_ADDRESS is set, they are
     kept for a year, because etcd does not compact by age either."""
     history_bytes_max: int = Field(64 * MIB, ge=MIB, le=1 << 40)
-    """Maximum bytes of keys and values in past revisions."""
+    """Maximum size of past revisions: their keys and values, and an overhead for each change."""
     history_age_s_min: int = Field(30, ge=0, le=86_400)
     """Seconds for which revisions are kept beyond HISTORY_REVISIONS_MAX and HISTORY_BYTES_MAX, so
     that a burst of writes does not break lists and watches. If it is unset and one of those is

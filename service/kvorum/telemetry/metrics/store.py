@@ -56,7 +56,7 @@ _STORE_GAUGES: dict[str, str] = {
     "leases": "Number of active leases, including those of keys with a TTL.",
     "compacted_revision": "Oldest revision that can be read. Earlier history is compacted.",
     "history_revisions": "Number of past revisions that can be read and watched.",
-    "history_bytes": "Size of the keys and values in the history.",
+    "history_bytes": "Size of the history: its keys and values, and an overhead for each change.",
     "format_level": "Format version of the stored data. It increases once all members run a "
     "release that supports the next one.",
 }
@@ -145,8 +145,8 @@ class StateMetrics(Topic):
         self.mismatches = self.counter(
             "kvorum_state_mismatches_total",
             "Nodes found with a different state at the same log index; normally 0. A node that "
-            "differs from the majority stops serving. Stop it, keep its data for investigation, "
-            "and restart it with an empty directory.",
+            "differs from the majority stops serving, and is repaired from the others unless "
+            "AUTO_REPAIR is false.",
         )
         self.stalls = self.counters_by(
             "kvorum_stalls_total",
