@@ -26,9 +26,15 @@ def golden() -> dict[str, str]:
         "single.yaml": template(files=[FILES["single"]]),
     }
     return {
-        name: re.sub(r"\n+(---\n|\Z)", r"\n\1", text.replace(VERSION, "VERSION"))
+        name: re.sub(r"\n+(---\n|\Z)", r"\n\1", without_version(text))
         for name, text in texts.items()
     }
+
+
+def without_version(text: str) -> str:
+    """Mask the version, and the checksum of the pods' template, which includes it."""
+    [checksum] = re.findall(r'(?m)^  pods: "([0-9a-f]{16})"$', text)
+    return text.replace(VERSION, "VERSION").replace(checksum, "CHECKSUM")
 
 
 def main() -> None:

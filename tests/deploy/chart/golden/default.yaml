@@ -192,7 +192,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 data:
   restore: ""
-  pods: "791ecb35ffc6fa7d"
+  pods: "CHECKSUM"
 ---
 # Source: kvorum/templates/configmap.yaml
 # Kept with the PVCs, because reinstalling on them requires the previous number of nodes.
@@ -671,7 +671,7 @@ spec:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081"
             - name: KVORUM_ROLLOUT_WANTED
-              value: 791ecb35ffc6fa7d
+              value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
@@ -759,7 +759,7 @@ spec:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081"
             - name: KVORUM_ROLLOUT_WANTED
-              value: 791ecb35ffc6fa7d
+              value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
@@ -847,7 +847,7 @@ spec:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081"
             - name: KVORUM_ROLLOUT_WANTED
-              value: 791ecb35ffc6fa7d
+              value: CHECKSUM
             - name: KVORUM_ROLLOUT_READ_MEMBERS
               value: prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.cluster.local:8001
           resources:

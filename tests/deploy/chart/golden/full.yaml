@@ -278,7 +278,7 @@ metadata:
     example.com/owner: storage
 data:
   restore: ""
-  pods: "2d9c28a6524f8f33"
+  pods: "CHECKSUM"
 ---
 # Source: kvorum/templates/configmap.yaml
 # Kept with the PVCs, because reinstalling on them requires the previous number of nodes.
@@ -1321,7 +1321,7 @@ spec:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081"
             - name: KVORUM_ROLLOUT_WANTED
-              value: 2d9c28a6524f8f33
+              value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
@@ -1430,7 +1430,7 @@ spec:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081"
             - name: KVORUM_ROLLOUT_WANTED
-              value: 2d9c28a6524f8f33
+              value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
@@ -1539,7 +1539,7 @@ spec:
             - name: KVORUM_ENDPOINT
               value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081"
             - name: KVORUM_ROLLOUT_WANTED
-              value: 2d9c28a6524f8f33
+              value: CHECKSUM
             - name: KVORUM_ROLLOUT_READ_MEMBERS
               value: prod-kvorum-read-{}.prod-kvorum-read-headless.data.svc.k8s.example:8001
           resources:

@@ -38,7 +38,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 data:
   restore: ""
-  pods: "dd14c2cbd6029edb"
+  pods: "CHECKSUM"
 ---
 # Source: kvorum/templates/service-headless.yaml
 # DNS names of the pods, for peers and Prometheus. It includes pods that are not ready, because

@@ -192,7 +192,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 data:
   restore: ""
-  pods: "cadd01614b0d3d84"
+  pods: "CHECKSUM"
 ---
 # Source: kvorum/templates/configmap.yaml
 # Kept with the PVCs, because reinstalling on them requires the previous number of nodes.
@@ -794,7 +794,7 @@ spec:
             - name: KVORUM_ENDPOINT
               value: "http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081"
             - name: KVORUM_ROLLOUT_WANTED
-              value: cadd01614b0d3d84
+              value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
@@ -882,7 +882,7 @@ spec:
             - name: KVORUM_ENDPOINT
               value: "http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081"
             - name: KVORUM_ROLLOUT_WANTED
-              value: cadd01614b0d3d84
+              value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
               valueFrom:
                 configMapKeyRef:
@@ -970,7 +970,7 @@ spec:
             - name: KVORUM_ENDPOINT
               value: "http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081"
             - name: KVORUM_ROLLOUT_WANTED
-              value: cadd01614b0d3d84
+              value: CHECKSUM
             - name: KVORUM_ROLLOUT_READ_MEMBERS
               value: store-read-{}.store-read-headless.data.svc.cluster.local:8001
           resources:
