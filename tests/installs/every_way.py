@@ -57,9 +57,12 @@ USE_OF_THE_CLIENT = (
     "tests/integration/client/test_one_node.py",
     "tests/integration/client/test_three_nodes.py",
     "--ignore=tests/unit/client/test_sync_async_parity.py",  # needs ruff
+    "--ignore=tests/unit/client/test_types.py",  # needs mypy and pyright
     "--ignore=tests/unit/client/test_uvloop.py",
     "--ignore=tests/unit/client/test_tls_context.py",  # makes certificates
     "--ignore=tests/unit/client/test_certificates.py",  # the same
+    "--ignore=tests/unit/client/test_token_renewal.py",  # signs tokens
+    "--ignore=tests/unit/client/test_values.py",  # compares with the node's order of JSON values
     "--ignore=tests/unit/client/test_tracing.py",  # needs OpenTelemetry
 )
 
@@ -167,6 +170,7 @@ def test_the_client_alone(
         try_client(environment, endpoint)
     for command in ("serve", "dev", "status", "completion bash"):
         assert "needs the full kvorum package" in environment.refusal(*command.split())
+    environment.uv("install", "attrs", "pydantic-settings")  # for the tests of typed values
     environment.pytest(*USE_OF_THE_CLIENT, checkout=checkout, node=newest)
 
 
