@@ -9,7 +9,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 # Internal targets, which `make help` does not list.
-.PHONY: compiled-package programs runtime run-tiers types rules
+.PHONY: compiled-package long-processes long-searches long-soak programs runtime run-tiers types rules
 
 .PHONY: image image-test kind kind-down kind-test dist installs wheels test-compiled soak
 .PHONY: ci check-workflows release release-image site publish github-release
@@ -38,11 +38,22 @@ TIERS := $(patsubst test-%,%,$(patsubst test,unit,$(filter test test-system test
 run-tiers: setup $(if $(filter deploy,$(TIERS)),programs)
 	@$(BIN)/python tools/run_tests.py $(addprefix --tier=,$(TIERS)) $(ARGS)
 
-test-long: setup programs ## before a release: long tests, installs, upgrade, chaos, soak, mutants, explorer
-	@$(BIN)/pytest --tier=long $(ARGS)
-	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=1 installs upgrade chaos)
-# The soak takes an hour at any speed, so the searches run beside it, with more time for the explorer.
-	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=2 soak mutants explore SECONDS=1800)
+test-long: setup programs ## before a release: long tests, upgrade, chaos, installs, soak, mutants, explorer
+	$(if $(ARGS),@$(BIN)/pytest --tier=long $(ARGS))
+	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=3 long-processes long-soak long-searches)
+
+# These three run side by side. Tests of real processes have deadlines, but mostly wait. The soak
+# takes an hour at any speed, so it gets a share of a core, and the searches get the idle time.
+long-processes:
+	@$(BIN)/pytest --tier=long
+	@$(MAKE) --no-print-directory upgrade
+	@$(MAKE) --no-print-directory chaos
+	@$(MAKE) --no-print-directory installs
+long-soak:
+	@$(MAKE) --no-print-directory soak ARGS="--cpu 0.3"
+long-searches:
+	@nice -n 15 $(MAKE) --no-print-directory mutants
+	@nice -n 15 $(MAKE) --no-print-directory explore SECONDS=3600
 
 programs: setup
 	@$(PYTHON) -m tools.ensure_programs
