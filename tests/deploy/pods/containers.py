@@ -33,6 +33,7 @@ class Container:
             )
         container = cls(process, box.security)
         await eventually(f"{box.hostname} has a first process", container._found)
+        await eventually(f"{box.hostname} has its own root", container._is_set_up)
         return container
 
     async def _found(self) -> bool:
@@ -40,6 +41,13 @@ class Container:
         if pids := _children(self._process.pid):
             self.pid = pids[0]
         return bool(pids) or not self.is_running
+
+    async def _is_set_up(self) -> bool:
+        """Return whether PID 1 has dropped its privileges, which is the last step, or has exited.
+
+        A command that enters the container earlier can be left in the host's detached root.
+        """
+        return _user(self.pid) == self._security.user or not self.is_running
 
     @property
     def is_running(self) -> bool:
@@ -86,6 +94,15 @@ class Container:
 
 def _environment(pid: int) -> list[str]:
     return Path(f"/proc/{pid}/environ").read_text().rstrip("\0").split("\0")
+
+
+def _user(pid: int) -> int | None:
+    """Return the real user ID of a process, or None if the process is gone."""
+    try:
+        status = Path(f"/proc/{pid}/status").read_text()
+    except OSError:
+        return None
+    return int(status.partition("\nUid:")[2].split()[0])
 
 
 def _children(pid: int) -> list[int]:
