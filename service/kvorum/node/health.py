@@ -260,7 +260,7 @@ class Readiness:
             why = self._leadership.rejection or "see this node's log"
             return False, f"the leader ({self._leadership.leader}) cannot be reached: {why}"
         state = self._core.state
-        # A node that waits for a snapshot may not know the leader's commit index yet.
+        # A new member may only have seen a snapshot that is older than its addition.
         known = max(state.leader_commit, state.log.commit, added_at_index(state.node))
         lag = known - self._machine.applied_index
         self._has_caught_up = self._has_caught_up or lag == 0

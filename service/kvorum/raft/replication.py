@@ -365,6 +365,8 @@ def reject_stale_leader(state: State, message: AppendEntries | InstallSnapshot) 
 def on_install_snapshot(state: State, message: InstallSnapshot) -> None:
     """Pass a snapshot chunk to the driver, unless the log already covers the snapshot (§5.1)."""
     state.election_elapsed = 0
+    # A snapshot contains only committed entries, and may arrive before any heartbeat.
+    state.leader_commit = max(state.leader_commit, message.snapshot.last.index)
     if _is_covered(state, message.snapshot):
         _acknowledge(state, message.sender, message.snapshot.last.index)
     else:

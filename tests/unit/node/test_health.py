@@ -13,8 +13,8 @@ from kvorum.node.health import CHECKS_KEPT_MAX, StateComparison
 from kvorum.node.leader import Fence
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
-from kvorum.raft.messages import StateHash
-from kvorum.raft.types import CoreOptions, HardState, Index, NodeId, Term
+from kvorum.raft.messages import InstallSnapshot, Snapshot, StateHash
+from kvorum.raft.types import CoreOptions, EntryId, HardState, Index, NodeId, Term
 from tests.support.node_cluster import MemoryMark
 from tests.unit.node.fakes import (
     OTHER,
@@ -91,10 +91,24 @@ async def test_a_node_that_is_becoming_a_voter_is_not_ready(
 
 
 async def test_a_new_member_is_not_ready_before_it_has_applied_its_addition() -> None:
-    """Its first message may be a snapshot, which does not reveal the leader's commit index."""
+    """Its first message may be a snapshot that is older than its addition."""
     bench = ServiceBench()
     bench.core.state.node = NodeId(f"{SELF}#9")
     why = "catching up after startup: 9 entries behind the leader"
+    assert bench.service.is_ready() == (False, why)
+
+
+async def test_a_restarted_node_is_not_ready_while_it_receives_a_snapshot() -> None:
+    """The leader's first message is the snapshot, so no heartbeat has reported the lag yet."""
+    bench = ServiceBench()
+    state = bench.core.state
+    snapshot = Snapshot(
+        last=EntryId(Term(1), Index(900)), membership=state.membership, size_bytes=10, checksum=0
+    )
+    bench.core.step(
+        InstallSnapshot(to=SELF, sender=OTHER, term=Term(1), snapshot=snapshot, offset=0, data=b"a")
+    )
+    why = "catching up after startup: 900 entries behind the leader"
     assert bench.service.is_ready() == (False, why)
 
 
