@@ -41,7 +41,8 @@ info:
 
     | 400 | `urn:kvorum:problem:future-revision` | The store has not reached this revision. |
 
-    | 400 | `urn:kvorum:problem:too-many-keys` | The request would delete too many keys at once. |
+    | 400 | `urn:kvorum:problem:too-many-keys` | The request would delete or compare too many keys at
+    once. |
 
     | 401 | `urn:kvorum:problem:unauthenticated` | Authentication is enabled, and the credentials are
     missing or invalid. |
