@@ -92,6 +92,7 @@ async def cannot_increment(arena: Arena, node: int) -> None:
         url = "http://{}:{}/increment/n".format(*arena.processes.places.clients[node])
         response = await http.post(url)
     assert response.status_code == 409, response.text
+    assert f"increment requires format version {INCREMENT_LEVEL}" in response.text, response.text
     assert f"Node-{LAST} runs a release without support for it" in response.text, response.text
 
 
