@@ -146,8 +146,12 @@ class Follower:
         return True
 
     def check(self) -> None:
-        """Find out whether the changes are restorable, without a full backup if they are not."""
-        self._attempt("listing the target", self._newest_full)
+        """Find out whether the changes are restorable, without a full backup if they are not.
+
+        It lists the target, because an interrupted step may have stored a file without noting it.
+        """
+        if self._attempt("listing the target", self._catalog.refresh):
+            self._attempt("storing the timeline's origin", self._newest_full)
 
     def _newest_full(self) -> File | None:
         """Return the newest full backup that leads to the last stored segment, if there is one."""

@@ -152,6 +152,28 @@ def test_a_lost_full_backup_is_replaced() -> None:
     assert world.read() == "kept"
 
 
+@pytest.mark.parametrize("is_stored", [True, False])
+def test_the_target_decides_whether_an_interrupted_full_backup_counts(
+    monkeypatch: pytest.MonkeyPatch, is_stored: bool
+) -> None:
+    world = World()
+    world.start()
+    world.run(maintains=False)
+    follower, keep = world.processes[0], world.target.keep
+
+    def interrupted(*arguments: object) -> None:
+        if is_stored:
+            keep(*arguments)
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patch:
+        patch.setattr(world.target, "keep", interrupted)
+        with pytest.raises(KeyboardInterrupt):
+            follower.maintain()
+    follower.check()
+    assert follower.is_restorable == is_stored
+
+
 # --- Work that follows what is new -----------------------------------------------------------
 
 
