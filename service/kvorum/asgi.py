@@ -135,10 +135,15 @@ class ConnectionRequests:
 
     uvicorn lets a request run on after its client has disconnected, so a write that waits for a
     leader would be applied long after the client gave up.
+
+    Each request holds ``starts``, which all connections of a port share, for one iteration of the
+    event loop. A burst would otherwise run in a single iteration, and delay the leader's heartbeats
+    until the followers elect another one.
     """
 
-    def __init__(self, app: ASGIApp) -> None:
+    def __init__(self, app: ASGIApp, starts: asyncio.Semaphore) -> None:
         self._app = app
+        self._starts = starts
         self._tasks: set[asyncio.Task[Any]] = set()
         self._is_cancelled = False
 
@@ -149,6 +154,8 @@ class ConnectionRequests:
         assert task is not None, "each request runs in its own task"
         self._tasks.add(task)
         try:
+            await self._starts.acquire()
+            task.get_loop().call_soon(self._starts.release)
             await self._app(scope, receive, send)
         except asyncio.CancelledError:
             if not self._is_cancelled:

@@ -4,7 +4,7 @@ import logging
 import re
 import sys
 import time
-from asyncio import Transport
+from asyncio import Semaphore, Transport
 from collections.abc import Callable
 from http import HTTPStatus
 from typing import Final, Protocol, cast
@@ -19,6 +19,8 @@ from kvorum.shared_limits import ConnectionShares
 
 RESERVED_MAX: Final = 16
 """The connections reserved for clients above the limit, which get only a 503 or a probe."""
+STARTS_MAX: Final = 32
+"""The ASGI requests that start per event loop iteration. Each takes about 0.3 ms."""
 _WARNING_INTERVAL_S: Final = 30.0
 PROBES: Final = frozenset({"/livez", "/readyz", "/metrics"})
 _LIMIT_PROBLEM: Final = (
@@ -71,6 +73,7 @@ class ConnectionLimiter:
         self.connections_max = connections_max
         self.refused = 0
         self.unread = UnreadResponses()
+        self.starts = Semaphore(STARTS_MAX)
         self._reserved_max = min(RESERVED_MAX, connections_max // 4)
         self.shares = ConnectionShares(port, connections_max - self._reserved_max)
         self._over_limit: dict[Connection, None] = {}

@@ -128,7 +128,7 @@ class HttpProtocol(DetailedErrorProtocol):
         except on the admin socket.
         """
         super().__init__(*arguments, **options)
-        self._requests = ConnectionRequests(cast("ASGIApp", self.app))
+        self._requests = ConnectionRequests(cast("ASGIApp", self.app), limiter.starts)
         self.app = cast("Any", self._requests)
         self.fast_request: FastRequest | None = None
         self._limiter = limiter

@@ -1,0 +1,60 @@
+"""A burst of requests starts over several iterations of the event loop."""
+
+import asyncio
+from collections import Counter
+
+from kvorum.app.http_limits import STARTS_MAX, ConnectionLimiter
+from kvorum.app.http_protocol import HttpProtocol
+from tests.support.virtual_time import in_virtual_time
+from tests.unit.app.wire import connected
+
+REQUESTS = 10 * STARTS_MAX
+
+
+class Burst:
+    """Requests on separate connections to an application that never responds."""
+
+    def __init__(self) -> None:
+        self.iteration = 0
+        self.started: dict[int, int] = {}  # the iteration in which each request started
+        self.connections: list[HttpProtocol] = []
+        self._limiter = ConnectionLimiter(10 * REQUESTS)
+
+    def send(self, count: int) -> None:
+        async def app(scope, _receive, _send) -> None:
+            self.started[int(scope["path"][1:])] = self.iteration
+            await asyncio.Event().wait()
+
+        for _ in range(count):
+            protocol, _ = connected(app, None, limiter=self._limiter)
+            protocol.data_received(b"GET /%d HTTP/1.1\r\nhost: k\r\n\r\n" % len(self.connections))
+            self.connections.append(protocol)
+
+    async def iterate(self, count: int) -> None:
+        for _ in range(count):
+            self.iteration += 1
+            await asyncio.sleep(0)
+
+
+@in_virtual_time
+async def test_a_burst_starts_in_order_and_in_bounded_batches() -> None:
+    burst = Burst()
+    burst.send(REQUESTS)
+    await burst.iterate(REQUESTS)
+    assert list(burst.started) == list(range(REQUESTS))
+    assert max(Counter(burst.started.values()).values()) == STARTS_MAX
+
+
+@in_virtual_time
+async def test_a_waiting_request_is_dropped_when_its_client_disconnects() -> None:
+    burst = Burst()
+    burst.send(REQUESTS)
+    await burst.iterate(2)
+    for protocol in burst.connections:
+        protocol.connection_lost(None)
+    await burst.iterate(REQUESTS)
+    assert list(burst.started) == list(range(STARTS_MAX))
+    burst.started.clear()
+    burst.send(STARTS_MAX)
+    await burst.iterate(1)
+    assert len(burst.started) == STARTS_MAX, "the dropped requests still count"
