@@ -176,7 +176,7 @@ REQUESTS = (
                 StateMachine,
                 "_execute_one",
                 "outcome = self._earlier_outcome(command)",
-                "outcome = None\n    if recorded.get(command.request_id) is not None:\n"
+                "outcome = None\n    if self._outcomes.get(command.request_id) is not None:\n"
                 "        outcome = execution.execute(command, time_ms, index)",
             ),
         ),

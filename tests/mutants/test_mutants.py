@@ -1,5 +1,10 @@
 """Check that a sample of the mutants is detected. `make mutants` runs all of them."""
 
+import builtins
+import dis
+from collections.abc import Iterator
+from types import CodeType
+
 import pytest
 
 from kvorum.raft import membership, replication, state
@@ -48,6 +53,24 @@ def test_every_mutant_applies_and_is_reverted(name: str) -> None:
     after = [vars(edit.owner)[edit.name] for edit in MUTANTS[name].edits]
     assert before == after
     assert not set(map(id, before)) & set(map(id, during))
+
+
+@pytest.mark.parametrize("name", MUTANTS)
+def test_every_mutant_uses_only_defined_names(name: str) -> None:
+    """Any kit would report a NameError, even one that cannot detect the intended bug."""
+    with planted(MUTANTS[name]):
+        for edit in MUTANTS[name].edits:
+            member = vars(edit.owner)[edit.name]
+            function = member.fget if isinstance(member, property) else member
+            defined = function.__globals__.keys() | vars(builtins).keys()
+            assert not set(_global_names(function.__code__)) - defined
+
+
+def _global_names(code: CodeType) -> Iterator[str]:
+    yield from (one.argval for one in dis.get_instructions(code) if one.opname == "LOAD_GLOBAL")
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _global_names(constant)
 
 
 def test_a_mutant_also_patches_modules_that_imported_the_function() -> None:
