@@ -16,11 +16,15 @@ from typing import Any
 
 from kvorum.cli.main import main
 from kvorum.mvcc.leases import Leases
+from kvorum.node.load.accounts import SOURCES_MAX
+from kvorum.node.load.exchange import LoadExchange
+from kvorum.node.load.sketch import TopK
 
 MUTANT_VARIABLE = "PLANTED_MUTANT"
 BLOCKS = "allocated blocks"
 """All small allocations. They include objects that the garbage collector does not track."""
 _FROZEN_LEASES: list[Leases] = []
+_FROZEN_LOADS: list[LoadExchange] = []
 
 
 def _lease_tables() -> list[Leases]:
@@ -34,6 +38,7 @@ def _bounded_caches() -> list[Any]:
     kind = type(_bounded_caches)
     found = [each for each in gc.get_objects() if type(each) is kind and each.cache_info().maxsize]
     _FROZEN_LEASES.extend(_lease_tables())
+    _FROZEN_LOADS.extend(each for each in gc.get_objects() if type(each) is LoadExchange)
     gc.collect()
     gc.freeze()
     return found
@@ -46,6 +51,9 @@ def write_census(file: Path) -> None:
     for leases in _FROZEN_LEASES + _lease_tables():  # So would these, which take an hour to fill.
         leases._ended.clear()
         leases._ended_before.clear()
+    for load in _FROZEN_LOADS:  # These cover a few seconds, so a faster round fills more of them.
+        load.accounts._previous, load.accounts._current = TopK(SOURCES_MAX), TopK(SOURCES_MAX)
+        load._own, load._received = None, {}
     gc.collect()
     blocks = sys.getallocatedblocks()
     types = Counter(map(type, gc.get_objects()))
