@@ -7,12 +7,19 @@ from compileall import compile_dir
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kvorum.mvcc.format_level import BEGIN_LEVEL, FIRST_LEVEL, INCREMENT_LEVEL, USERS_LEVEL
+from kvorum.mvcc.format_level import (
+    BEGIN_LEVEL,
+    FIRST_LEVEL,
+    INCREMENT_LEVEL,
+    PROGRESS_LEVEL,
+    USERS_LEVEL,
+)
 
 HERE = Path(__file__).parent
 V_0_1, V_0_3, V_0_4 = HERE / "b8f27a7", HERE / "ca64036", HERE / "6bec421e"
 V_0_5, AFTER_0_5 = HERE / "c0d5370", HERE / "f4641ce"
-COMMITS = (V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5)
+V_0_6 = HERE / "01887309"
+COMMITS = (V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6)
 """The oldest first."""
 
 
@@ -32,6 +39,7 @@ LEVELS = {
     V_0_4.name: BEGIN_LEVEL,
     V_0_5.name: BEGIN_LEVEL,
     AFTER_0_5.name: INCREMENT_LEVEL,
+    V_0_6.name: PROGRESS_LEVEL,
 }
 
 

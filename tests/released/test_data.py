@@ -31,7 +31,7 @@ MEMBERS = {
     "c0d5370": 1,
     "level-7": 1,
     "f4641ce": 1,
-    "level-9": 1,
+    "01887309": 1,
 }
 """The number of data directories in each data set."""
 
