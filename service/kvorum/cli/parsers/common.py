@@ -48,7 +48,9 @@ class Arguments(NamedTuple):
             metavar = usage.strip("[]")
             names = [options.pop("dest", metavar.lower())]
             options.setdefault("nargs", "?" if usage.startswith("[") else None)
-        self.parser.add_argument(*names, metavar=metavar, help=summary, **options)
+        if metavar is not None:  # Actions without a value do not all accept the argument.
+            options["metavar"] = metavar
+        self.parser.add_argument(*names, help=summary, **options)
 
     def flag(self, name: str, summary: str) -> None:
         self.parser.add_argument(name, action="store_true", help=summary)
