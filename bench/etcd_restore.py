@@ -14,9 +14,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench.programs import etcd_program
-from kvorum.addresses import split_address
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.client import connect
+from kvorum.net.http2.client import connect
+from kvorum.util.addresses import split_address
 from tests.etcd import servers
 
 MIB = 1 << 20

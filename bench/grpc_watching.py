@@ -9,8 +9,8 @@ from bench.dialects import number_of_text, number_value
 from bench.systems import HOST, System
 from bench.watching import VALUE_BYTES, WATCHERS, Arrivals, Delivery, Puts, Send, delivered
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.client import Client, connect
-from kvorum.http2.client_calls import ClientCall
+from kvorum.net.http2.client import Client, connect
+from kvorum.net.http2.client_calls import ClientCall
 
 CONNECTIONS = 10
 """Each carries a hundred watches, roughly like the connections of several API servers."""

@@ -17,9 +17,9 @@ import uvloop
 from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
-from kvorum.asgi import UnreadResponses
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.net.asgi import UnreadResponses
 from kvorum.node.auth.login import Caller
 from kvorum.node.member import Member, Ports
 from kvorum.node.ports import Origin

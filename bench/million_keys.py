@@ -28,7 +28,7 @@ from bench.local_cluster import GRPC_PORT, REST_PORT
 from bench.processes import resident_mib
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.snapshots import load_state
+from kvorum.node.consensus.snapshots import load_state
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
 from kvorum.storage.datadir import DataDirectory, open_storage

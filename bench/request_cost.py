@@ -34,9 +34,9 @@ from bench.local_cluster import LocalCluster
 from bench.processes import running
 from kvorum.cli.main import main as kvorum
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.client import Client, connect
-from kvorum.http2.client_calls import ClientCall
-from kvorum.node.driver import Driver
+from kvorum.net.http2.client import Client, connect
+from kvorum.net.http2.client_calls import ClientCall
+from kvorum.node.consensus.driver import Driver
 
 VALUE = b"x" * 256
 IDLE_S = 2.0

@@ -20,7 +20,7 @@ from bench.dialects import KvorumDialect
 from bench.local_cluster import LocalCluster, local_cluster
 from bench.processes import ask
 from bench.systems import HOST
-from kvorum.tls.connection import dial
+from kvorum.net.tls.connection import dial
 
 PUTS_PER_S = 50
 AT_ONCE = 2048

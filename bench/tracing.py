@@ -27,8 +27,8 @@ import hpack
 from bench.generators import grpc_frame, put_request
 from bench.local_cluster import LocalCluster, local_cluster
 from bench.request_cost import SLOW_CLOCK, VALUE
-from kvorum.http2 import frames
-from kvorum.http2.server_calls import SUCCESS
+from kvorum.net.http2 import frames
+from kvorum.net.http2.server_calls import SUCCESS
 
 REQUESTS = 2000
 """The number of distinct requests, which is more than any cache of headers holds."""

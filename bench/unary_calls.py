@@ -1,4 +1,4 @@
-"""Compare the server CPU time per small unary call of kvorum.http2 and grpc.aio.
+"""Compare the server CPU time per small unary call of kvorum.net.http2 and grpc.aio.
 
     python -m bench.unary_calls [--seconds 3] [--rounds 3]
 
@@ -22,9 +22,9 @@ import grpc
 import uvloop
 
 from bench.generators import parse_h2load
-from kvorum.http2.calls import Handlers, UnaryCall
-from kvorum.http2.server import Server
-from kvorum.http2.stream import framed
+from kvorum.net.http2.calls import Handlers, UnaryCall
+from kvorum.net.http2.server import Server
+from kvorum.net.http2.stream import framed
 
 ECHO = "/bench.Calls/Echo"
 SPENT = "/bench.Calls/Spent"
@@ -67,7 +67,7 @@ async def _grpc(port: Connection) -> None:
 
 
 Serve = Callable[[Connection], Coroutine[None, None, None]]
-SERVERS: dict[str, Serve] = {"kvorum.http2": _own, "grpc.aio": _grpc}
+SERVERS: dict[str, Serve] = {"kvorum.net.http2": _own, "grpc.aio": _grpc}
 
 
 def _run(serve: Serve, port: Connection) -> None:

@@ -12,7 +12,6 @@ from pathlib import Path
 import httpx
 import pytest
 
-from kvorum.addresses import split_address
 from kvorum.client import Client
 from kvorum.etcd.remote import (
     Entry,
@@ -23,6 +22,7 @@ from kvorum.etcd.remote import (
     RevisionCompacted,
     WriteRejected,
 )
+from kvorum.util.addresses import split_address
 from tests.support.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
 from tests.support.plain_http import NO_TLS

@@ -1,11 +1,11 @@
 """Mutants of continuous backups: timelines, the choice of a point, retention and merging."""
 
-from kvorum.app import restore_backup
 from kvorum.backup import choice, retention, timelines
 from kvorum.backup.archive import Archive
 from kvorum.backup.feed import Feed
 from kvorum.backup.timelines import Timeline
 from kvorum.backup.writer import Writer
+from kvorum.restore import load as restore_backup
 from tests.mutants.mutant import Edit, Mutant
 
 

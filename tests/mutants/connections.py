@@ -1,11 +1,11 @@
 """Mutants of the servers: leaks, abandoned requests and tracebacks. Real nodes run them."""
 
 from kvorum.app.web import WebServer
-from kvorum.asgi import ConnectionRequests
 from kvorum.etcd.gateway import JsonUnaryCall
 from kvorum.etcd.kv import KeyRequests
 from kvorum.etcd.slicing import Scheduler
-from kvorum.http2.connection import ConnectionProtocol
+from kvorum.net.asgi import ConnectionRequests
+from kvorum.net.http2.connection import ConnectionProtocol
 from kvorum.rest.fastpath import FastRequest
 from kvorum.rest.probes import Probes
 from tests.mutants.mutant import Edit, Mutant

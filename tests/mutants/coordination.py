@@ -6,12 +6,12 @@ from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import StoreReads
-from kvorum.node import locks, txn_results
-from kvorum.node.locks import LockService
-from kvorum.node.log_time import EmptyBatches, LogTime
-from kvorum.node.reads import ReadService
-from kvorum.node.watches.fanout import Fanout
-from kvorum.node.watches.hub import WatchHub
+from kvorum.node.consensus.log_time import EmptyBatches, LogTime
+from kvorum.node.kv import locks, txn_results
+from kvorum.node.kv.locks import LockService
+from kvorum.node.kv.reads import ReadService
+from kvorum.node.kv.watches.fanout import Fanout
+from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.raft import election
 from kvorum.transport.members import KnownDisks
 from tests.mutants.mutant import Edit, Mutant

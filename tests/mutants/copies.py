@@ -1,11 +1,11 @@
 """Mutants of the detection of clones and old disk images, and of automatic repairs."""
 
 from kvorum.mvcc import member_progress
-from kvorum.node.driver import Driver
-from kvorum.node.membership import MembershipChanges
-from kvorum.node.progress import ProgressTracker
-from kvorum.node.quarantine import Quarantine
-from kvorum.node.status import LocalNodeState
+from kvorum.node.consensus.driver import Driver
+from kvorum.node.consensus.membership import MembershipChanges
+from kvorum.node.integrity.progress import ProgressTracker
+from kvorum.node.integrity.quarantine import Quarantine
+from kvorum.node.transport_view import LocalNodeState
 from kvorum.transport import processes
 from tests.mutants.mutant import Edit, Mutant
 

@@ -3,8 +3,8 @@
 from msgspec.structs import replace
 
 from kvorum.mvcc import verification
-from kvorum.node import snapshots
-from kvorum.node.scrub import DiskScrub, MemoryScrub
+from kvorum.node.consensus import snapshots
+from kvorum.node.integrity.scrub import DiskScrub, MemoryScrub
 from kvorum.storage.scrub import StoredFiles
 from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions
 from kvorum.testing.sim_faults import FaultOptions

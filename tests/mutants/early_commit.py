@@ -1,8 +1,8 @@
 """Mutants of early commit: one for each condition in docs/internals/early-commit.md."""
 
-from kvorum.node.driver import Driver
-from kvorum.node.latency import LatencyMonitor
-from kvorum.node.leader import Freshness
+from kvorum.node.consensus.driver import Driver
+from kvorum.node.consensus.latency import LatencyMonitor
+from kvorum.node.consensus.leader import Freshness
 from kvorum.raft import early_commit, read_only
 from kvorum.raft.messages import ReadState
 from kvorum.raft.state import State

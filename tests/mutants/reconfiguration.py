@@ -1,6 +1,6 @@
 """Mutants of membership changes, leadership transfers and snapshot transfers."""
 
-from kvorum.node.snapshots import SnapshotReceiver
+from kvorum.node.consensus.snapshots import SnapshotReceiver
 from kvorum.raft import (
     compaction,
     core,

@@ -3,13 +3,13 @@
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
-from kvorum.node.applier import Applier
-from kvorum.node.driver import Driver
-from kvorum.node.health import StateComparison
-from kvorum.node.linearizable import LinearizableReads
-from kvorum.node.proposals import PendingWrites, Proposals
-from kvorum.node.snapshots import SnapshotTaker
-from kvorum.node.writes import WriteService
+from kvorum.node.consensus.applier import Applier
+from kvorum.node.consensus.driver import Driver
+from kvorum.node.consensus.linearizable import LinearizableReads
+from kvorum.node.consensus.proposals import PendingWrites, Proposals
+from kvorum.node.consensus.snapshots import SnapshotTaker
+from kvorum.node.integrity.state_check import StateComparison
+from kvorum.node.kv.writes import WriteService
 from kvorum.raft import read_only
 from kvorum.raft.log import RaftLog
 from kvorum.raft.state import ReadQueue

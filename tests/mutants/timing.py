@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from kvorum.etcd import keep_alive
 from kvorum.mvcc import snapshot
-from kvorum.node.format_wait import FormatWait
-from kvorum.node.leader import Freshness
-from kvorum.node.log_time import ApplyGrace
-from kvorum.node.proposals import PendingWrites
+from kvorum.node.bootstrap.format_wait import FormatWait
+from kvorum.node.consensus.leader import Freshness
+from kvorum.node.consensus.log_time import ApplyGrace
+from kvorum.node.consensus.proposals import PendingWrites
 from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulation import Focus, Report, run_seed
 from kvorum.testing.workloads.base import Workload

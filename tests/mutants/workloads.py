@@ -11,7 +11,7 @@ from kvorum.mvcc.changes import Replay
 from kvorum.mvcc.etcd_txn import Decision
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Listing
-from kvorum.node.membership import MembershipChanges
+from kvorum.node.consensus.membership import MembershipChanges
 from kvorum.storage.recover_cluster import _SurvivingData
 from kvorum.transport.members import KnownMembers
 from tests.mutants.mutant import Edit, Mutant

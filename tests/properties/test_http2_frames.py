@@ -6,9 +6,9 @@ from hyperframe import frame as other
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.http2 import frames
-from kvorum.http2.calls import HEADER_BLOCK_BYTES
-from kvorum.http2.frames import ErrorCode, FrameReader, Setting
+from kvorum.net.http2 import frames
+from kvorum.net.http2.calls import HEADER_BLOCK_BYTES
+from kvorum.net.http2.frames import ErrorCode, FrameReader, Setting
 from tests.unit.http2.wire import Frame, Wire, data, headers, message, settings, split, trailers
 
 IDS = st.integers(1, frames.STREAM_ID_MAX)

@@ -7,8 +7,8 @@ from hpack.huffman_constants import REQUEST_CODES, REQUEST_CODES_LENGTH
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.http2 import hpack
-from kvorum.http2.frames import ConnectionFailed
+from kvorum.net.http2 import hpack
+from kvorum.net.http2.frames import ConnectionFailed
 
 NAMES = st.one_of(
     st.sampled_from([":path", ":method", ":status", "te", "grpc-timeout", "content-type", "x"]),

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.http2.stream import MessageReader, framed
+from kvorum.net.http2.stream import MessageReader, framed
 
 
 @given(

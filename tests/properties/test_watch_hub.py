@@ -15,9 +15,9 @@ from hypothesis import strategies as st
 
 from kvorum.errors import Compacted, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
-from kvorum.node.watches import fanout, feed
-from kvorum.node.watches import feed as watch_feed
-from kvorum.node.watches.feed import Selector
+from kvorum.node.kv.watches import fanout, feed
+from kvorum.node.kv.watches import feed as watch_feed
+from kvorum.node.kv.watches.feed import Selector
 from tests.support.fake_history import HubKit
 
 BUFFER_EVENTS = 12
@@ -41,9 +41,9 @@ def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(fanout, "LENGTHS_MAX", 2)
     monkeypatch.setattr(feed, "SLICES_MAX", 3)
     monkeypatch.setattr(feed, "EMPTY_SLICES_MAX", 2)
-    monkeypatch.setattr("kvorum.node.watches.feed.TAKE_CHANGES_MAX", 3)
-    monkeypatch.setattr("kvorum.node.watches.hub.WAKES_PER_STEP", 2)
-    monkeypatch.setattr("kvorum.node.watches.hub.READS_PER_STEP", 1)
+    monkeypatch.setattr("kvorum.node.kv.watches.feed.TAKE_CHANGES_MAX", 3)
+    monkeypatch.setattr("kvorum.node.kv.watches.hub.WAKES_PER_STEP", 2)
+    monkeypatch.setattr("kvorum.node.kv.watches.hub.READS_PER_STEP", 1)
 
 
 class Reader:

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from kvorum.app.restore_backup import load_backup
 from kvorum.client import Client
 from kvorum.mvcc.commands import Access, Mode, Permission
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.types import prefix_range
+from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
 from tests.released.answers import all_keys, ask, level
 from tests.released.kept import HERE, V_0_3, decompress, read, unpack

@@ -7,7 +7,7 @@ import pytest
 from kvorum.mvcc.commands import DeleteOp, LeaseGrant, Put, PutOp, Stamp, Txn, encode_batch
 from kvorum.mvcc.commands import encode_command as encoded
 from kvorum.mvcc.types import Status, prefix_range
-from kvorum.node.watches.feed import Selector
+from kvorum.node.kv.watches.feed import Selector
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.oracle import Oracle

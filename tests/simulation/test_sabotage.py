@@ -12,7 +12,7 @@ import pytest
 from kvorum.mvcc import state_machine
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.node.auth.permissions import UserPermissions
-from kvorum.node.reads import ReadService
+from kvorum.node.kv.reads import ReadService
 from kvorum.node.types import KeyQuery, ReadResult
 from kvorum.raft.state import State
 from kvorum.testing import simulate

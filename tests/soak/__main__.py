@@ -8,7 +8,7 @@ from pathlib import Path
 
 import uvloop
 
-from kvorum.compiling import is_compiled
+from kvorum.util.compiling import is_compiled
 from tests.soak.run import soak
 
 

@@ -7,9 +7,9 @@ from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager
 from typing import Any, NamedTuple, Self
 
-from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import Limits
-from kvorum.http2.client import Client
+from kvorum.net.http2 import frames, hpack
+from kvorum.net.http2.calls import Limits
+from kvorum.net.http2.client import Client
 
 HOST = "127.0.0.1"
 _LIMITS = Limits(message_bytes_max=1 << 26)

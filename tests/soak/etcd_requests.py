@@ -11,8 +11,8 @@ from google.protobuf.message import Message
 
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.gateway import ROUTES
-from kvorum.http2.calls import CallFailed, Status
-from kvorum.http2.client import Client
+from kvorum.net.http2.calls import CallFailed, Status
+from kvorum.net.http2.client import Client
 from kvorum.transport.pb import kvorum_pb2
 from tests.soak.clients import (
     Endpoint,

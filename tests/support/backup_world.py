@@ -12,7 +12,6 @@ from pathlib import Path
 import msgspec
 from msgspec import Struct
 
-from kvorum.app.restore_backup import first_revision, new_restore_id
 from kvorum.backup.age import Keys
 from kvorum.backup.archive import Archive, Point, Users
 from kvorum.backup.choice import Request
@@ -31,6 +30,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Record
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId, Term
+from kvorum.restore.load import first_revision, new_restore_id
 from kvorum.storage.snapshot_file import Head, SnapshotWriter
 from kvorum.testing.memory_fs import MemoryFileSystem
 

@@ -7,8 +7,8 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Compacted
 from kvorum.mvcc.types import Event, Record
+from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.options import WATCH_SLICE_EVENTS
-from kvorum.node.watches.hub import WatchHub
 from kvorum.telemetry.metrics.store import WatchMetrics
 
 

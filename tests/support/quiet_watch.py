@@ -4,8 +4,8 @@ import asyncio
 from typing import cast
 
 from kvorum.mvcc.types import Event, Record
-from kvorum.node.watches.feed import Change, Changes
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.feed import Change, Changes
+from kvorum.node.kv.watches.watch import Watch
 
 
 class Value(bytes):

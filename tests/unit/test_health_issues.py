@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.health_issues import (
+from kvorum.schemas.health_issues import (
     Health,
     HealthIssue,
     Kind,

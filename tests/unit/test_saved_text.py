@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.saved_text import decoded
+from kvorum.util.saved_text import decoded
 
 TEXT = '{"é": "😀"}\r\n'
 

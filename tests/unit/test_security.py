@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import Access, Permission
 from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
-from kvorum.security import (
+from kvorum.node.auth.security import (
     MergedRanges,
     MergedRoles,
     PresentedPassword,

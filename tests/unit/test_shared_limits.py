@@ -7,9 +7,9 @@ from typing import Any, cast
 
 import pytest
 
-from kvorum.asgi import LARGE_BYTES, BodyReader
 from kvorum.errors import Overloaded
-from kvorum.shared_limits import PEER, ConnectionShares, Holder, SharedLimit, current_holder
+from kvorum.net.asgi import LARGE_BYTES, BodyReader
+from kvorum.net.shared_limits import PEER, ConnectionShares, Holder, SharedLimit, current_holder
 
 
 class Pool:

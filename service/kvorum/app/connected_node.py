@@ -9,10 +9,11 @@ from typing import Final
 
 from kvorum.errors import Unauthenticated
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.audit import Audit
+from kvorum.node.auth.audit import Audit
 from kvorum.node.auth.login import Caller
+from kvorum.node.consensus.monitoring import labels_of
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.member import Member, Ports, register_member_metrics
-from kvorum.node.monitoring import labels_of
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import (
     DataFiles,
@@ -23,10 +24,9 @@ from kvorum.node.ports import (
     SnapshotStore,
     StateMark,
 )
-from kvorum.node.status import Assignment, LocalNodeState
-from kvorum.node.tracing import NodeTracing
+from kvorum.node.status.tracing import NodeTracing
+from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.node.types import wait_until_caught_up
-from kvorum.node.watches.watch import Watch
 from kvorum.storage.cgroup import cgroup_memory
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.spans import Spans

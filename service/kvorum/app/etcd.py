@@ -12,7 +12,6 @@ from prometheus_client import CollectorRegistry
 from kvorum.app.connected_node import Node
 from kvorum.app.options import listener_rules
 from kvorum.app.web import WebServer
-from kvorum.asgi import ASGIApp
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.gateway import BODY_BYTES_MAX, EtcdHttp
 from kvorum.etcd.leader import WaitLimits
@@ -21,15 +20,16 @@ from kvorum.etcd.metrics import CallCounts
 from kvorum.etcd.server import services
 from kvorum.etcd.tracing import traced
 from kvorum.etcd.txn import RequestLimits
-from kvorum.http2.calls import Handlers, Limits
-from kvorum.http2.server import Handshakes, RejectingProtocol, Server
-from kvorum.node.health import Serving
+from kvorum.net.asgi import ASGIApp
+from kvorum.net.http2.calls import Handlers, Limits
+from kvorum.net.http2.server import Handshakes, RejectingProtocol, Server
+from kvorum.net.tls.connection import Gate
+from kvorum.node.status.readiness import Serving
 from kvorum.settings import Settings
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.telemetry.metrics.requests import ClientSample
 from kvorum.telemetry.spans import RequestSpans
-from kvorum.tls.connection import Gate
 
 _STOPPED = "etcdserver: server stopped"
 """etcd clients retry on another endpoint when they see this error."""

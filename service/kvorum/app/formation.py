@@ -11,8 +11,8 @@ import logging
 from collections.abc import Sequence
 
 from kvorum.app.connected_node import Node
-from kvorum.app.restore_agent import RestoreAgent
 from kvorum.raft.types import NodeId
+from kvorum.restore.agent import RestoreAgent
 
 _log = logging.getLogger("kvorum.node")
 

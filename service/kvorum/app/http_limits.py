@@ -12,8 +12,8 @@ from typing import Final, Protocol, cast
 from httptools import HttpParserInvalidMethodError, HttpParserInvalidURLError
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
-from kvorum.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadResponses
-from kvorum.shared_limits import ConnectionShares
+from kvorum.net.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadResponses
+from kvorum.net.shared_limits import ConnectionShares
 
 # --- Connection limit -----------------------------------------------------------------------------
 

@@ -21,12 +21,12 @@ from kvorum.app.http_limits import (
     error_response,
 )
 from kvorum.app.security import without_certificate
-from kvorum.asgi import UNREAD, ASGIApp, ConnectionRequests, UnreadResponses
-from kvorum.compiling import mypyc_attr
+from kvorum.net.asgi import UNREAD, ASGIApp, ConnectionRequests, UnreadResponses
+from kvorum.net.tls.peer_certificate import EXTRA, certificate_of
 from kvorum.node.auth.login import Caller
 from kvorum.rest.fastpath import FastPath, FastRequest
 from kvorum.rest.middleware import CALLER, UNSENT
-from kvorum.tls.peer_certificate import EXTRA, certificate_of
+from kvorum.util.compiling import mypyc_attr
 
 HEAD_BYTES_MAX = 128 << 10
 PIECE_BYTES = 16 << 10

@@ -7,8 +7,7 @@ import socket
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from kvorum.addresses import is_loopback, is_wildcard, split_address
-from kvorum.node.log_time import RETRY_WINDOW_MS
+from kvorum.node.consensus.log_time import RETRY_WINDOW_MS
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.raft.types import NodeId
 from kvorum.rest.browser import BrowserRules, build_rules
@@ -18,6 +17,7 @@ from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.process import SpanMetrics
 from kvorum.telemetry.spans import TracingOptions
 from kvorum.transport.options import TransportOptions
+from kvorum.util.addresses import is_loopback, is_wildcard, split_address
 
 if TYPE_CHECKING:
     from kvorum.telemetry.otel import Tracing

@@ -36,7 +36,6 @@ from kvorum.app.options import (
     transport_options,
 )
 from kvorum.app.repair import archive_data, fail_if_alone, open_repair_files, scratch_directory
-from kvorum.app.restore_agent import NodeState, RestoreAgent
 from kvorum.app.security import (
     NodeTls,
     read_users,
@@ -48,18 +47,18 @@ from kvorum.app.security import (
 from kvorum.app.signals import Terminal
 from kvorum.app.trimming import keep_trimmed, resident_bytes
 from kvorum.app.web import WebServer, allow_descriptors
-from kvorum.compiling import is_compiled
 from kvorum.errors import CorruptLog, StartError
 from kvorum.etcd.metrics import EtcdAliasRegistry
-from kvorum.listen import bind
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.audit import Audit
+from kvorum.net.listen import bind
+from kvorum.node.auth.audit import Audit
+from kvorum.node.consensus.snapshots import load_state
 from kvorum.node.ports import HostSample, RepairStore, origin_of
-from kvorum.node.snapshots import load_state
-from kvorum.node.status import Assignment
+from kvorum.node.transport_view import Assignment
 from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
+from kvorum.restore.agent import NodeState, RestoreAgent
 from kvorum.settings import Settings, split_address
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem
@@ -69,6 +68,7 @@ from kvorum.telemetry.audit import AuditLog
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.store import DiskMetrics, DiskSample
 from kvorum.telemetry.stalls import StallWatchdog
+from kvorum.util.compiling import is_compiled
 from kvorum.version import full_version
 
 if TYPE_CHECKING:

@@ -2,7 +2,7 @@
 
 A node whose log is damaged starts all the same, quarantined and on empty scratch storage. It can
 then report the damage through its probes and metrics, and ask its peers for a repair
-(:mod:`kvorum.node.quarantine`). Its own files are not touched until they confirm it.
+(:mod:`kvorum.node.integrity.quarantine`). Its own files are not touched until they confirm it.
 """
 
 import asyncio
@@ -16,8 +16,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from kvorum.errors import CorruptLog, DataDirectoryError
-from kvorum.node.quarantine import RUNBOOK, Quarantine
-from kvorum.node.status import Assignment
+from kvorum.node.integrity.quarantine import RUNBOOK, Quarantine
+from kvorum.node.transport_view import Assignment
 from kvorum.settings import Settings
 from kvorum.storage.datadir import DAMAGED, DataDirectory, open_scratch_directory
 from kvorum.storage.fs import OsFileSystem

@@ -18,9 +18,7 @@ from http import HTTPStatus
 from pathlib import Path
 from typing import Final, Literal
 
-from kvorum.addresses import ADMIN_SOCKET, socket_path, split_address
 from kvorum.app.http_limits import error_response, probes_only
-from kvorum.asgi import ASGIApp
 from kvorum.errors import (
     Conflict,
     InvalidRequest,
@@ -29,7 +27,6 @@ from kvorum.errors import (
     StartError,
     UserChangeRefused,
 )
-from kvorum.health_issues import ANONYMOUS_ACCESS
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT, change_users
 from kvorum.mvcc.commands import (
     Access,
@@ -46,16 +43,19 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
+from kvorum.net.asgi import ASGIApp
+from kvorum.net.tls.certificates import Certificates, Credentials, Files, load
+from kvorum.net.tls.connection import Gate, Handshakes, Rules
 from kvorum.node.auth.admin import NewUser
+from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Passwords
-from kvorum.node.authenticator import Authenticator
-from kvorum.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
+from kvorum.node.auth.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
+from kvorum.schemas.health_issues import ANONYMOUS_ACCESS
 from kvorum.settings import Settings
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
-from kvorum.tls.certificates import Certificates, Credentials, Files, load
-from kvorum.tls.connection import Gate, Handshakes, Rules
 from kvorum.transport.connections import PeerConnector, PeerTls
 from kvorum.transport.hello import WITHOUT_SECRET, PeerAuthenticator
+from kvorum.util.addresses import ADMIN_SOCKET, socket_path, split_address
 
 # --- TLS ------------------------------------------------------------------------------------------
 

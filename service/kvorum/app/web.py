@@ -14,10 +14,10 @@ from wsproto.events import Ping
 
 from kvorum.app.http_limits import ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
-from kvorum.asgi import ASGIApp
+from kvorum.net.asgi import ASGIApp
+from kvorum.net.tls.connection import Gate
 from kvorum.rest.fastpath import FastPath
 from kvorum.telemetry.metrics.requests import ClientSample
-from kvorum.tls.connection import Gate
 
 _BACKLOG = 2048
 _CONNECTIONS_MAX = 1 << 20

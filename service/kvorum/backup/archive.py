@@ -18,7 +18,6 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.app.restore_backup import Backup, BackupLoader, Download
 from kvorum.backup.age import Keys, decrypted
 from kvorum.backup.catalog import read_origin
 from kvorum.backup.choice import (
@@ -56,6 +55,7 @@ from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.snapshot import UsersBlock, decode_block
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.types import EntryId, Index
+from kvorum.restore.load import Backup, BackupLoader, Download
 
 _UNLIMITED = 1 << 64
 _READ_AHEAD = 4

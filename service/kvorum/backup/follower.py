@@ -30,7 +30,7 @@ from kvorum.backup.targets import Target, VerifyingStream, store_download
 from kvorum.backup.timelines import Timeline, tips_of
 from kvorum.backup.writer import IDLE_MS, Writer
 from kvorum.client.errors import ClientError
-from kvorum.sizes import size_text
+from kvorum.util.sizes import size_text
 
 _REPEAT_WARNING_MS = 60_000
 _MERGING_MS = 300_000

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from kvorum.app.restore_backup import Backup, Download, chunks_of, load_backup
 from kvorum.backup.age import MAGIC, Keys, decrypted
 from kvorum.backup.errors import BackupError, InvalidOption
 from kvorum.backup.location import S3Location, access_of
 from kvorum.backup.ports import Reporter
 from kvorum.backup.targets import Directory, Target
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.restore.load import Backup, Download, chunks_of, load_backup
 from kvorum.storage.fs import Opener, OsFileSystem
 
 if TYPE_CHECKING:

@@ -12,7 +12,6 @@ from typing import Protocol
 from msgspec import Struct
 from msgspec.structs import asdict, replace
 
-from kvorum.app.restore_backup import BackupLoader, Download, chunks_of
 from kvorum.backup.age import Keys, encrypted
 from kvorum.backup.errors import BackupError, FileMissing, InProgress
 from kvorum.backup.location import Names
@@ -20,6 +19,7 @@ from kvorum.backup.ports import Progress, Reporter
 from kvorum.client.feeds import BackupHead
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
+from kvorum.restore.load import BackupLoader, Download, chunks_of
 from kvorum.storage.fs import FileSystem
 from kvorum.storage.new_file import unfinished_name, write_advice, written
 

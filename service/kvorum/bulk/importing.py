@@ -29,7 +29,7 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, Refused
 from kvorum.client.txn import key
 from kvorum.storage.new_file import with_ending
-from kvorum.text import printable
+from kvorum.util.text import printable
 
 PARALLEL_MAX = 64
 LAST_KEYS = 100

@@ -24,8 +24,8 @@ from msgspec import UNSET, Raw, Struct, UnsetType
 from kvorum.bulk.errors import BulkError
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
-from kvorum.saved_text import assignments
-from kvorum.text import json_text
+from kvorum.util.saved_text import assignments
+from kvorum.util.text import json_text
 
 LOCK_PREFIXES = ("_locks/", "_elections/")
 """Prefixes of lock and election keys. Imported without leases, they would be held forever."""

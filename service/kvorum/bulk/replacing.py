@@ -11,7 +11,7 @@ from kvorum.bulk.readers import LOCK_PREFIXES, Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, TooLarge
 from kvorum.client.txn import Write, delete, keys, put
-from kvorum.text import counted, printable, shortened
+from kvorum.util.text import counted, printable, shortened
 
 ATTEMPTS_MAX = 5
 _POSITION = re.compile(r"then\[(\d+)\]\.put\.(.*)")

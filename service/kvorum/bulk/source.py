@@ -31,7 +31,7 @@ from kvorum.bulk.readers import (
 )
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
-from kvorum.saved_text import encoding_of
+from kvorum.util.saved_text import encoding_of
 
 READ_BYTES = 1 << 20
 """The read size. It is large because each read makes this thread wait for the writer threads."""

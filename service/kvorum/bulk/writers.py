@@ -7,7 +7,7 @@ import msgspec
 
 from kvorum.bulk.errors import BulkError
 from kvorum.client.model import KeyValue
-from kvorum.text import json_line, printable
+from kvorum.util.text import json_line, printable
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _ESCAPED = re.compile(r"[\\']")

@@ -9,10 +9,10 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
-from kvorum import role_names
 from kvorum.cli.errors import failed, usage_error
 from kvorum.client.model import Access
-from kvorum.saved_text import decoded
+from kvorum.schemas import role_names
+from kvorum.util.saved_text import decoded
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _SERVICE_ACCOUNT = re.compile(r"[a-z0-9-]+/[a-z0-9.-]+")

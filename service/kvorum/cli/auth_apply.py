@@ -1,9 +1,9 @@
 """`kvorum auth apply`, which makes users and roles match a file of applications.
 
 An application ``NAME`` is the user ``NAME``, the role ``applied:NAME`` with its permissions, and
-possibly an ``oidc:`` role (:mod:`kvorum.role_names`). These roles also record what the command
-owns, so it needs no other state. The whole plan is made before the first change. Each change is
-one request, and their order lets a later run complete an interrupted one.
+possibly an ``oidc:`` role (:mod:`kvorum.schemas.role_names`). These roles also record what the
+command owns, so it needs no other state. The whole plan is made before the first change. Each
+change is one request, and their order lets a later run complete an interrupted one.
 """
 
 from argparse import Namespace
@@ -22,7 +22,7 @@ from kvorum.cli.session import with_client
 from kvorum.client import Client, Users
 from kvorum.client.errors import NotSignedIn
 from kvorum.client.model import Permission, User
-from kvorum.role_names import APPLIED, OIDC
+from kvorum.schemas.role_names import APPLIED, OIDC
 
 _PASSWORD_CHARACTERS_MIN = 12
 

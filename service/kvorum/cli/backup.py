@@ -15,7 +15,7 @@ from kvorum.cli.output import json_block
 from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client
-from kvorum.sizes import size_text
+from kvorum.util.sizes import size_text
 
 
 @with_client

@@ -32,9 +32,9 @@ from kvorum.cli.session import access_of, reports_errors, timeout_of
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import AsyncClient, Client
 from kvorum.client.errors import ClientError
-from kvorum.sizes import milliseconds_text
 from kvorum.storage.fs import File, FileSystem, OsFileSystem
 from kvorum.storage.segment import HEADER_BYTES, RECORDS_OFFSET, SEGMENT_BYTES
+from kvorum.util.sizes import milliseconds_text
 
 # --- Thresholds ------------------------------------------------------------------------------
 #

@@ -15,8 +15,8 @@ from kvorum.client.model import Member, Members, NodeStatus
 from kvorum.client.request import Call, Response
 from kvorum.client.retry import Router
 from kvorum.client.sync.shell import shell_of
-from kvorum.health_issues import LIMIT_KINDS, HealthIssue, Kind
-from kvorum.member_status import MemberStatusItem
+from kvorum.schemas.health_issues import LIMIT_KINDS, HealthIssue, Kind
+from kvorum.schemas.member_status import MemberStatusItem
 
 # --- Metrics ---------------------------------------------------------------------------------
 

@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import TypedDict
 from urllib.parse import urlsplit
 
-from kvorum.addresses import ADMIN_SOCKET, socket_path
 from kvorum.cli.errors import usage_error
 from kvorum.client.environment import Environment, read_secret, reread_token
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.http import RenewToken
-from kvorum.saved_text import with_home
+from kvorum.util.addresses import ADMIN_SOCKET, socket_path
+from kvorum.util.saved_text import with_home
 
 _SIGNING_IN = frozenset(("login", "logout"))
 _THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))

@@ -23,7 +23,6 @@ from typing import NamedTuple, TextIO
 
 from msgspec.structs import replace
 
-from kvorum.addresses import ADMIN_SOCKET, rest_url, socket_path
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import Credentials, first_line
 from kvorum.cli.output import counted
@@ -32,6 +31,7 @@ from kvorum.client.aio.shell import shell_of
 from kvorum.client.model import NodeStatus
 from kvorum.errors import ConfigurationError
 from kvorum.settings import Settings, load_settings, split_address
+from kvorum.util.addresses import ADMIN_SOCKET, rest_url, socket_path
 
 # --- Node configuration ----------------------------------------------------------------------
 

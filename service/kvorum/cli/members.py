@@ -10,7 +10,6 @@ from typing import TypeVar
 import msgspec
 from msgspec import Struct, structs
 
-from kvorum.addresses import split_address
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CACERT_HINT, CommandFailed, failed, has_unknown_ca, hint_of
 from kvorum.cli.output import columns
@@ -22,9 +21,10 @@ from kvorum.client.model import Member, Members
 from kvorum.client.request import Call, Response, decoded
 from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.shell import shell_of
-from kvorum.health_issues import Kind
-from kvorum.member_status import MemberStatusItem
-from kvorum.text import counted_voters
+from kvorum.schemas.health_issues import Kind
+from kvorum.schemas.member_status import MemberStatusItem
+from kvorum.util.addresses import split_address
+from kvorum.util.text import counted_voters
 
 # --- Requests --------------------------------------------------------------------------------
 #

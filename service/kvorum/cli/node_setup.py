@@ -10,13 +10,13 @@ from typing import TextIO
 
 import google_crc32c
 
-from kvorum.addresses import rest_url
 from kvorum.cli.console import Exit
 from kvorum.errors import ConfigurationError, DataDirectoryError, StartError
 from kvorum.settings import Settings, load_settings
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import read_identity
 from kvorum.telemetry.logs import configure_logs
+from kvorum.util.addresses import rest_url
 
 _WELCOME = """\
 kvorum: node {name}

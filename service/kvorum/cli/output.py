@@ -18,12 +18,12 @@ from kvorum.bulk.ports import Progress as Progress
 from kvorum.bulk.writers import value_fields as value_fields
 from kvorum.cli.console import Console
 from kvorum.client.model import KeyValue
-from kvorum.text import counted as counted
-from kvorum.text import json_line as json_line
-from kvorum.text import on_one_line
-from kvorum.text import printable as printable
-from kvorum.text import shortened as shortened
-from kvorum.text import width_of as width_of
+from kvorum.util.text import counted as counted
+from kvorum.util.text import json_line as json_line
+from kvorum.util.text import on_one_line
+from kvorum.util.text import printable as printable
+from kvorum.util.text import shortened as shortened
+from kvorum.util.text import width_of as width_of
 
 
 def printable_lines(text: str) -> str:

@@ -7,7 +7,6 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from kvorum.app.restore_backup import Backup
 from kvorum.backup.age import identities_of
 from kvorum.backup.archive import Archive, Users
 from kvorum.backup.choice import (
@@ -30,6 +29,7 @@ from kvorum.cli.session import reports_errors
 from kvorum.cli.snapshot import show_status
 from kvorum.client.model import JSON_TYPE, KeyValue
 from kvorum.mvcc.changes import UNKNOWN_TTL_MS
+from kvorum.restore.load import Backup
 
 
 class Loaded(Struct, frozen=True):

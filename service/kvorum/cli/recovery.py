@@ -10,14 +10,6 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from kvorum.app.restore_backup import (
-    Backup,
-    Restored,
-    RestoreId,
-    fingerprint_of,
-    new_restore_id,
-    restore_backup,
-)
 from kvorum.backup.archive import Users
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import failed, usage_error
@@ -28,6 +20,14 @@ from kvorum.cli.point_in_time import Loaded, load
 from kvorum.cli.session import reports_errors
 from kvorum.errors import ConfigurationError, DataDirectoryError, KvorumError, StartError
 from kvorum.mvcc.commands import Mode
+from kvorum.restore.load import (
+    Backup,
+    Restored,
+    RestoreId,
+    fingerprint_of,
+    new_restore_id,
+    restore_backup,
+)
 from kvorum.settings import Settings
 from kvorum.storage.datadir import check_empty
 from kvorum.storage.fs import ChownFileSystem, FileSystem

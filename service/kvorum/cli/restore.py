@@ -3,11 +3,8 @@
 import os
 from argparse import Namespace
 
-from kvorum.app.restore_agent import RestoreRequest
-from kvorum.app.restore_backup import Backup
 from kvorum.backup.archive import Users
 from kvorum.backup.errors import BackupError
-from kvorum.backup.restore_job import RestoreJob, RestoreOptions
 from kvorum.cli.backup_output import translating_errors
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, usage_error
@@ -18,6 +15,9 @@ from kvorum.cli.recovery import warn_of_limits
 from kvorum.cli.rollout import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
 from kvorum.errors import ConfigurationError
+from kvorum.restore.agent import RestoreRequest
+from kvorum.restore.job import RestoreJob, RestoreOptions
+from kvorum.restore.load import Backup
 from kvorum.rollout.plan import short_name
 from kvorum.settings import Settings
 

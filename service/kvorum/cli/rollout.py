@@ -22,7 +22,7 @@ from kvorum.client.request import Call
 from kvorum.rollout.errors import RolloutError, Unavailable, UnknownOutcome
 from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
 from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, short_name
-from kvorum.text import json_line, printable
+from kvorum.util.text import json_line, printable
 
 T = TypeVar("T")
 

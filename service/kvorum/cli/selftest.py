@@ -17,7 +17,7 @@ from kvorum.cli.signals import graceful_termination
 from kvorum.client import AsyncClient
 from kvorum.client.aio.streams import Watch
 from kvorum.client.errors import ClientError, NotFound, ValueMismatch
-from kvorum.sizes import milliseconds_text
+from kvorum.util.sizes import milliseconds_text
 
 PREFIX = "_selftest"
 _MARGIN_S = 30.0

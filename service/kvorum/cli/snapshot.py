@@ -9,7 +9,6 @@ from pathlib import Path
 
 from msgspec import Struct, structs
 
-from kvorum.app.restore_backup import Backup, reporting
 from kvorum.backup.age import SUFFIX, identities_of, recipients_of
 from kvorum.backup.source import source_of
 from kvorum.backup.targets import Directory, store_download
@@ -28,9 +27,10 @@ from kvorum.client.sync.backup import Backup as SavedBackup
 from kvorum.client.sync.shell import shell_of
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
-from kvorum.sizes import size_text
+from kvorum.restore.load import Backup, reporting
 from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.snapshot_file import SnapshotScan
+from kvorum.util.sizes import size_text
 
 # --- snapshot save ---------------------------------------------------------------------------
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from kvorum import health_issues
 from kvorum.cli.cluster_view import ClusterSample, NodeSample, take_sample
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, printable
@@ -15,8 +14,16 @@ from kvorum.cli.session import with_client
 from kvorum.client import Client
 from kvorum.client.http import UNKNOWN_CA
 from kvorum.client.model import Member
-from kvorum.health_issues import LAG_MAX, Health, HealthIssue, Kind, MemberHealth, StoreUsage
-from kvorum.sizes import duration_text, size_text
+from kvorum.schemas import health_issues
+from kvorum.schemas.health_issues import (
+    LAG_MAX,
+    Health,
+    HealthIssue,
+    Kind,
+    MemberHealth,
+    StoreUsage,
+)
+from kvorum.util.sizes import duration_text, size_text
 
 if TYPE_CHECKING:
     from rich.console import RenderableType

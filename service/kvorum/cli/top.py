@@ -23,8 +23,8 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Call, decoded
 from kvorum.client.sync.shell import shell_of
-from kvorum.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
-from kvorum.sizes import size_text
+from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
+from kvorum.util.sizes import size_text
 
 _ORDERS: Mapping[str, Callable[[LoadRates], float]] = {
     "share": lambda row: row.share,

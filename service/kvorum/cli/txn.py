@@ -23,8 +23,8 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.model import OpResult, TxnResult
 from kvorum.client.txn import Comparison, Delete, Get, Operation, Put
-from kvorum.saved_text import decoded, with_home
-from kvorum.text import json_text
+from kvorum.util.saved_text import decoded, with_home
+from kvorum.util.text import json_text
 
 # --- Line-based syntax -----------------------------------------------------------------------
 #

@@ -18,7 +18,7 @@ from kvorum.client.calls import read_call
 from kvorum.client.errors import ClientError, PermissionDenied
 from kvorum.client.request import decoded
 from kvorum.client.sync.shell import shell_of
-from kvorum.sizes import size_text
+from kvorum.util.sizes import size_text
 
 SCAN_S = 300.0
 """How long a node may take to scan, unless --timeout is given."""

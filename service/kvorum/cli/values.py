@@ -16,8 +16,8 @@ from kvorum.cli.console import Console
 from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
-from kvorum.saved_text import decoded, with_home
-from kvorum.text import json_text
+from kvorum.util.saved_text import decoded, with_home
+from kvorum.util.text import json_text
 
 
 class Value(NamedTuple):

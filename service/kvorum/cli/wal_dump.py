@@ -15,7 +15,6 @@ from kvorum.mvcc.commands import ChangeUsers, Command, decode_batch
 from kvorum.mvcc.format_level import decode_level
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState
-from kvorum.sizes import size_text
 from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.inspection import (
     Damage,
@@ -29,6 +28,7 @@ from kvorum.storage.inspection import (
 )
 from kvorum.storage.layout import IDENTITY, SNAPSHOTS, WAL, FormerIdentity, Identity, read_identity
 from kvorum.storage.recovery import Recovered
+from kvorum.util.sizes import size_text
 
 # --- Log entries as JSON ---------------------------------------------------------------------
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration
 from kvorum.client.retry import parse_endpoints
-from kvorum.saved_text import with_home
+from kvorum.util.saved_text import with_home
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider

@@ -37,7 +37,7 @@ from httptools import (
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import NoResponse, Send
-from kvorum.saved_text import with_home
+from kvorum.util.saved_text import with_home
 
 if TYPE_CHECKING:
     import httpx

@@ -25,7 +25,8 @@ from kvorum.errors import KvorumError, Unauthenticated
 from kvorum.etcd.convert import KVS, add_pair
 from kvorum.etcd.errors import EtcdError, failure_of
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import (
+from kvorum.mvcc.types import Record
+from kvorum.net.http2.calls import (
     Call,
     CallFailed,
     Handlers,
@@ -36,13 +37,12 @@ from kvorum.http2.calls import (
     UnaryHandler,
     host_of,
 )
-from kvorum.mvcc.types import Record
+from kvorum.net.shared_limits import PEER
+from kvorum.net.tls.peer_certificate import PeerCertificate
+from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Caller
-from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
-from kvorum.node.status import MemberView
-from kvorum.shared_limits import PEER
-from kvorum.tls.peer_certificate import PeerCertificate
+from kvorum.node.status.views import MemberView
 
 # --- Handlers -------------------------------------------------------------------------------------
 

@@ -26,7 +26,6 @@ from kvorum.etcd.api import METHODS, Headers, Messages, async_unary, service, st
 from kvorum.etcd.convert import key_range
 from kvorum.etcd.errors import EtcdError, raise_unavailable
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Handlers, Status, host_of
 from kvorum.mvcc.auth import FIXED_ROLES, ROOT
 from kvorum.mvcc.commands import (
     Access,
@@ -45,10 +44,11 @@ from kvorum.mvcc.commands import (
     SetPassword,
 )
 from kvorum.mvcc.types import EVERYTHING, single_key
-from kvorum.node.authenticator import Authenticator
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, host_of
+from kvorum.node.auth.authenticator import Authenticator
+from kvorum.node.auth.security import NAME_CHARACTERS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.types import Action
-from kvorum.security import NAME_CHARACTERS_MAX
 
 BCRYPT_HASH: Final = re.compile(rb"\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}")
 """A bcrypt hash with a cost of at most 16. Checking a costlier one would block all other logins."""

@@ -8,7 +8,6 @@ from urllib.parse import urlsplit
 
 from google.protobuf.message import Message
 
-from kvorum.addresses import peer_address
 from kvorum.errors import Conflict
 from kvorum.etcd.api import (
     Headers,
@@ -23,13 +22,14 @@ from kvorum.etcd.api import (
 )
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import Call, CallFailed, Handlers, Status, StreamHandler, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
+from kvorum.net.http2.calls import Call, CallFailed, Handlers, Status, StreamHandler, UnaryCall
 from kvorum.node.service import KvService
-from kvorum.node.status import MembersView, MemberView
+from kvorum.node.status.views import MembersView, MemberView
 from kvorum.node.types import Action
 from kvorum.raft.membership import AddLearner, Move, Promote, Remove
 from kvorum.raft.types import NodeId
+from kvorum.util.addresses import peer_address
 
 
 @dataclass

@@ -18,11 +18,11 @@ from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.txn import check_key
-from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import KeyRange, Outcome, prefix_range, single_key
 from kvorum.mvcc.types import Status as WriteStatus
-from kvorum.node.locks import (
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler
+from kvorum.node.kv.locks import (
     Item,
     LeaderWatch,
     LeaseRenewal,

@@ -29,7 +29,6 @@ from kvorum.errors import (
     UserLimited,
     WatchEnded,
 )
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.types import (
     LEASES_FULL_MESSAGE,
     TOO_MANY_COMPARED_MESSAGE,
@@ -37,6 +36,7 @@ from kvorum.mvcc.types import (
     Outcome,
 )
 from kvorum.mvcc.types import Status as WriteStatus
+from kvorum.net.http2.calls import CallFailed, Status
 
 _PREFIX = "etcdserver: "
 

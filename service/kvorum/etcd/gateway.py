@@ -31,7 +31,14 @@ from google.protobuf.message import Message
 from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
-from kvorum.asgi import (
+from kvorum.errors import InvalidRequest, KvorumError, Overloaded, TooLarge
+from kvorum.etcd.api import DUPLEX, METHODS, STREAMS, Callers, Method, failure
+from kvorum.etcd.errors import EtcdError
+from kvorum.etcd.maintenance import PROBES, VERSION, health, probe
+from kvorum.etcd.metrics import HealthCounts
+from kvorum.etcd.slicing import TIME_SLICE_S
+from kvorum.etcd.txn import ALL_OPERATIONS_MAX
+from kvorum.net.asgi import (
     JSON_TYPE,
     NO_STORE,
     TEXT_TYPE,
@@ -43,18 +50,11 @@ from kvorum.asgi import (
     cancel_on_disconnect,
     metrics_response,
 )
-from kvorum.errors import InvalidRequest, KvorumError, Overloaded, TooLarge
-from kvorum.etcd.api import DUPLEX, METHODS, STREAMS, Callers, Method, failure
-from kvorum.etcd.errors import EtcdError
-from kvorum.etcd.maintenance import PROBES, VERSION, health, probe
-from kvorum.etcd.metrics import HealthCounts
-from kvorum.etcd.slicing import TIME_SLICE_S
-from kvorum.etcd.txn import ALL_OPERATIONS_MAX
-from kvorum.http2.calls import CallFailed, Handlers, Status
-from kvorum.http2.server import format_peer
-from kvorum.http2.server_calls import read_timeout
-from kvorum.node.authenticator import Authenticator
-from kvorum.tls.peer_certificate import certificate_in
+from kvorum.net.http2.calls import CallFailed, Handlers, Status
+from kvorum.net.http2.server import format_peer
+from kvorum.net.http2.server_calls import read_timeout
+from kvorum.net.tls.peer_certificate import certificate_in
+from kvorum.node.auth.authenticator import Authenticator
 
 # --- HTTP requests and responses ------------------------------------------------------------------
 

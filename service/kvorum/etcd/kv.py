@@ -39,7 +39,6 @@ from kvorum.etcd.txn import (
     put_op,
     translate,
 )
-from kvorum.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.commands import (
     Compare,
@@ -56,8 +55,10 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.etcd_txn import Decision
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.types import BranchRejected, KeyRange, Outcome, Record, Status
+from kvorum.net.http2.calls import Handlers, UnaryCall, UnaryHandler
+from kvorum.node.kv.txn_results import Transaction, revision_before
+from kvorum.node.kv.writes import WriteRequest
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import Transaction, revision_before
 from kvorum.node.types import (
     Action,
     KeyQuery,
@@ -66,7 +67,6 @@ from kvorum.node.types import (
     is_present,
     wait_until_caught_up,
 )
-from kvorum.node.writes import WriteRequest
 
 # --- Local evaluation -----------------------------------------------------------------------------
 

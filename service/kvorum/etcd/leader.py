@@ -23,7 +23,7 @@ from typing import Final, NamedTuple, TypeVar
 from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.etcd.api import STREAMS, CallWrapper, failure
 from kvorum.etcd.errors import EtcdError
-from kvorum.http2.calls import (
+from kvorum.net.http2.calls import (
     Call,
     CallFailed,
     Handlers,
@@ -34,7 +34,7 @@ from kvorum.http2.calls import (
     UnaryCall,
     UnaryHandler,
 )
-from kvorum.http2.server_calls import read_timeout
+from kvorum.net.http2.server_calls import read_timeout
 from kvorum.node.service import KvService
 
 WAIT_S: Final = 7.0

@@ -12,12 +12,12 @@ from kvorum.etcd.api import Headers, Reply, async_unary, service, unary
 from kvorum.etcd.convert import lease_id, lease_number
 from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import Handlers, UnaryCall
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.types import Outcome
+from kvorum.net.http2.calls import Handlers, UnaryCall
+from kvorum.node.kv.writes import TTL_MS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.types import LeaseView, wait_until_caught_up
-from kvorum.node.writes import TTL_MS_MAX
 
 LEASES_PER_SLICE: Final = 1000
 CACHE_MAX: Final = 10_000

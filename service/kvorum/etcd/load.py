@@ -1,4 +1,4 @@
-"""Describes calls of etcd's API for load accounting (:mod:`kvorum.node.load`)."""
+"""Describes calls of etcd's API for load accounting (:mod:`kvorum.node.status.load`)."""
 
 from collections.abc import Callable, Iterator
 from time import perf_counter
@@ -9,11 +9,11 @@ from google.protobuf.message import DecodeError
 from kvorum.etcd.api import METHODS, caller_of
 from kvorum.etcd.convert import KVS, key_range
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import Call, Status, UnaryCall
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.load.types import Operation, Served
-from kvorum.node.timeline import Path
+from kvorum.net.http2.calls import Call, Status, UnaryCall
+from kvorum.node.auth.authenticator import Authenticator
+from kvorum.node.status.load.types import Operation, Served
+from kvorum.node.status.timeline import Path
 
 _ENDLESS: Final = frozenset(
     METHODS[name].path for name in ("Watch", "LeaseKeepAlive", "Observe", "Snapshot")

@@ -10,7 +10,6 @@ from hashlib import sha256
 from typing import Final, NamedTuple
 from zlib import crc32
 
-from kvorum.asgi import TEXT_TYPE, EncodedResponse, encode_json
 from kvorum.errors import (
     Conflict,
     FutureRevision,
@@ -33,11 +32,12 @@ from kvorum.etcd.api import (
 )
 from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.types import KeyRange, Record
+from kvorum.net.asgi import TEXT_TYPE, EncodedResponse, encode_json
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, UnaryCall
+from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.service import KvService
-from kvorum.node.snapshots import Backup
 from kvorum.node.types import Action, is_present
 from kvorum.raft.types import NodeId
 

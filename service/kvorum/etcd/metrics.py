@@ -23,7 +23,7 @@ from kvorum.etcd.api import DUPLEX, METHODS, STREAMS, CallWrapper
 from kvorum.etcd.errors import go_status_name
 from kvorum.etcd.load import CallLoad, StreamLoad
 from kvorum.etcd.maintenance import STORAGE_VERSION, VERSION
-from kvorum.http2.calls import (
+from kvorum.net.http2.calls import (
     CallFailed,
     Handlers,
     ResponseMemory,

@@ -17,11 +17,11 @@ from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.lease import LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.slicing import Building, Reservation, finish
-from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import KeyRange, Record
+from kvorum.net.http2.calls import CallFailed, Handlers, Status
+from kvorum.node.kv.reads import RANGE_BYTES_MAX
 from kvorum.node.options import RANGE_SLICE_KEYS
-from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 from kvorum.node.types import is_present, wait_until_caught_up
 

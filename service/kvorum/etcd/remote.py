@@ -15,9 +15,9 @@ from google.protobuf.message import Message
 
 from kvorum.etcd.convert import lease_id, lease_number
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Metadata, Status
-from kvorum.http2.client import Client, connect
 from kvorum.mvcc.types import prefix_range
+from kvorum.net.http2.calls import CallFailed, Metadata, Status
+from kvorum.net.http2.client import Client, connect
 
 # --- The interface --------------------------------------------------------------------------------
 

@@ -7,7 +7,7 @@ from google.protobuf.message import Message
 
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.remote import ALL, FailoverClient, StoreFailed
-from kvorum.http2.calls import CallFailed
+from kvorum.net.http2.calls import CallFailed
 
 M = TypeVar("M", bound=Message)
 

@@ -18,8 +18,8 @@ from contextvars import copy_context
 from typing import Final, TypeAlias, TypeVar, cast
 
 from kvorum.etcd.api import CallWaiter, failure
-from kvorum.http2.calls import ResponseMemory, Status, UnaryCall
-from kvorum.http2.server_calls import TOO_MUCH_UNREAD
+from kvorum.net.http2.calls import ResponseMemory, Status, UnaryCall
+from kvorum.net.http2.server_calls import TOO_MUCH_UNREAD
 
 _Result = TypeVar("_Result")
 

@@ -1,7 +1,7 @@
 """Server spans for the calls of etcd's API, by OpenTelemetry's conventions for gRPC.
 
 The JSON gateway calls the same handlers, so its requests get the same spans. A span is current
-while its handler runs, which makes it the parent of the spans in :mod:`kvorum.node.tracing`.
+while its handler runs, which makes it the parent of the spans in :mod:`kvorum.node.status.tracing`.
 """
 
 import asyncio
@@ -9,7 +9,7 @@ from math import inf
 from typing import Final
 
 from kvorum.etcd.api import METHODS, CallWrapper
-from kvorum.http2.calls import (
+from kvorum.net.http2.calls import (
     Call,
     CallFailed,
     Handlers,
@@ -20,7 +20,7 @@ from kvorum.http2.calls import (
     UnaryCall,
     UnaryHandler,
 )
-from kvorum.http2.server_calls import read_timeout
+from kvorum.net.http2.server_calls import read_timeout
 from kvorum.telemetry.spans import Admission, RequestSpans
 
 _PATHS: Final = frozenset(method.path for method in METHODS.values())

@@ -36,7 +36,6 @@ from kvorum.etcd.ranges import (
     is_simple_get,
 )
 from kvorum.etcd.slicing import Building, Reservation, Steps
-from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import (
     Access,
     Compare,
@@ -53,10 +52,11 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.etcd_txn import holds
 from kvorum.mvcc.results import branches_of
 from kvorum.mvcc.types import KeyRange, Outcome, Record, single_key
+from kvorum.net.http2.calls import CallFailed
+from kvorum.node.kv.reads import RANGE_BYTES_MAX
+from kvorum.node.kv.txn_results import RESULTS_BYTES_MAX, revision_before
 from kvorum.node.options import RANGE_SLICE_KEYS
-from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import RESULTS_BYTES_MAX, revision_before
 
 _log = logging.getLogger("kvorum.etcd")
 

@@ -29,13 +29,13 @@ from kvorum.etcd.errors import EtcdError, failure_of, go_error_string, raise_una
 from kvorum.etcd.leader import LeaderGate
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.slicing import TIME_SLICE_S
-from kvorum.http2.calls import CallFailed, Handlers, Status, host_of
 from kvorum.mvcc.types import Event, KeyRange
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, host_of
+from kvorum.net.shared_limits import PEER
+from kvorum.node.kv.watches.feed import Change, Changes, FrameCache, ProgressNotifier, is_cacheable
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.service import KvService
 from kvorum.node.types import ADDRESS, is_present, wait_until_caught_up
-from kvorum.node.watches.feed import Change, Changes, FrameCache, ProgressNotifier, is_cacheable
-from kvorum.node.watches.watch import Watch
-from kvorum.shared_limits import PEER
 
 _BATCH_MAX: Final = 1000
 _BATCH_BYTES_MAX: Final = 1 << 20

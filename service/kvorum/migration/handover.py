@@ -16,7 +16,7 @@ from kvorum.client.model import Permission, Role, User
 from kvorum.etcd.remote import ALL, StoreFailed, Unreachable
 from kvorum.etcd.remote_auth import EtcdAuth, Grant
 from kvorum.mvcc.types import prefix_range
-from kvorum.text import counted
+from kvorum.util.text import counted
 
 ROOT: Final = "root"
 NAMES_SHOWN: Final = 20

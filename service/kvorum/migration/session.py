@@ -16,7 +16,7 @@ from kvorum.etcd.remote_auth import EtcdAuth
 from kvorum.migration.handover import Handover, revision_advice, users_left_in
 from kvorum.migration.kvorum_store import KvorumStore
 from kvorum.migration.migrator import MARKER_PREFIX, Callbacks, Migrator
-from kvorum.text import counted
+from kvorum.util.text import counted
 
 REPORT_EVERY_S: Final = 5.0
 FINAL_CHECK_S: Final = 2.0

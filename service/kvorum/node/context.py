@@ -4,11 +4,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.leader import Fence, KnownLeader
+from kvorum.node.consensus.leader import Fence, KnownLeader
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, LogStore, Peers, SnapshotStore
-from kvorum.node.timeline import Timeline
-from kvorum.node.tracing import NodeTracing
+from kvorum.node.status.timeline import Timeline
+from kvorum.node.status.tracing import NodeTracing
 from kvorum.raft.core import Core
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 

@@ -15,48 +15,51 @@ from msgspec import Struct
 
 from kvorum.errors import Conflict, Rejected, Stopped
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.applier import Applier, LogMemory
-from kvorum.node.audit import Audit
 from kvorum.node.auth.admin import AdminContext, Revocations
+from kvorum.node.auth.audit import Audit
+from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Passwords, TokenUsage
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.cluster_uid import ClusterUid
-from kvorum.node.context import NodeContext
-from kvorum.node.driver import BatchDelay, Driver, Scheduler
-from kvorum.node.health import (
-    Availability,
-    Drain,
-    FirstUsers,
-    FullStore,
-    Readiness,
-    StateComparison,
-)
-from kvorum.node.housekeeping import (
-    FirstRevision,
-    FormatLevel,
-    InternalWrites,
-    PeriodicWork,
-    SelfIntroduction,
-)
-from kvorum.node.latency import LatencyMonitor, StallDetector
-from kvorum.node.leader import Eligibility, Fence, KnownLeader
-from kvorum.node.limit_monitor import LimitMonitor
-from kvorum.node.linearizable import LinearizableReads, ReadBatchDelay
-from kvorum.node.load.accounts import Accounts
-from kvorum.node.load.exchange import LoadExchange
-from kvorum.node.locks import WaitQueues
-from kvorum.node.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
-from kvorum.node.membership import LeadershipTransfer, MembershipChanges
-from kvorum.node.memory import MemoryGuard
-from kvorum.node.monitoring import (
+from kvorum.node.bootstrap.cluster_uid import ClusterUid
+from kvorum.node.bootstrap.first_revision import FirstRevision
+from kvorum.node.bootstrap.first_users import FirstUsers
+from kvorum.node.bootstrap.format_level import FormatLevel
+from kvorum.node.bootstrap.introduction import SelfIntroduction
+from kvorum.node.consensus.applier import Applier, LogMemory
+from kvorum.node.consensus.driver import BatchDelay, Driver, Scheduler
+from kvorum.node.consensus.internal_writes import InternalWrites
+from kvorum.node.consensus.latency import LatencyMonitor, StallDetector
+from kvorum.node.consensus.leader import Eligibility, Fence, KnownLeader
+from kvorum.node.consensus.linearizable import LinearizableReads, ReadBatchDelay
+from kvorum.node.consensus.log_time import EmptyBatches, LeaseGrace, LogTime, Stamps
+from kvorum.node.consensus.membership import LeadershipTransfer, MembershipChanges
+from kvorum.node.consensus.monitoring import (
     NodeObserver,
     WaitTimes,
     active_voters,
     quorum_margin,
     replication_sample,
 )
+from kvorum.node.consensus.proposals import Proposals
+from kvorum.node.consensus.snapshots import (
+    Backups,
+    SnapshotReceiver,
+    SnapshotSender,
+    SnapshotTaker,
+    StateLock,
+)
+from kvorum.node.context import NodeContext
+from kvorum.node.housekeeping import PeriodicWork
+from kvorum.node.integrity.progress import ProgressTracker
+from kvorum.node.integrity.quarantine import Quarantine, SuspectPeers
+from kvorum.node.integrity.scrub import Scrubber
+from kvorum.node.integrity.state_check import StateComparison
+from kvorum.node.kv.locks import WaitQueues
+from kvorum.node.kv.reads import RecentReads
+from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
+from kvorum.node.limits.limit_monitor import LimitMonitor
+from kvorum.node.limits.memory import MemoryGuard
+from kvorum.node.limits.quota import FullStore
 from kvorum.node.options import NodeOptions
-from kvorum.node.overview import OwnReport, Reports, RoleHistory
 from kvorum.node.ports import (
     Clock,
     DataFiles,
@@ -69,21 +72,12 @@ from kvorum.node.ports import (
     SnapshotStore,
     StateMark,
 )
-from kvorum.node.progress import ProgressTracker
-from kvorum.node.proposals import Proposals
-from kvorum.node.quarantine import Quarantine, SuspectPeers
-from kvorum.node.reads import RecentReads
-from kvorum.node.scrub import Scrubber
 from kvorum.node.service import Components
-from kvorum.node.snapshots import (
-    Backups,
-    SnapshotReceiver,
-    SnapshotSender,
-    SnapshotTaker,
-    StateLock,
-)
-from kvorum.node.tracing import NodeTracing
-from kvorum.node.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
+from kvorum.node.status.load.accounts import Accounts
+from kvorum.node.status.load.exchange import LoadExchange
+from kvorum.node.status.overview import OwnReport, Reports, RoleHistory
+from kvorum.node.status.readiness import Availability, Drain, Readiness
+from kvorum.node.status.tracing import NodeTracing
 from kvorum.raft import early_commit
 from kvorum.raft.core import Core
 from kvorum.raft.messages import Message, Snapshot

@@ -5,32 +5,34 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
 
-from kvorum.compiling import mypyc_attr
 from kvorum.errors import Conflict, KvorumError, NoLeader
-from kvorum.load_report import ClusterLoad
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.format_level import ALARMS_LEVEL, INCREMENT_LEVEL, INCREMENT_TTL_LEVEL, MOVES_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
-from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
-from kvorum.node.audit import Audit, Auditor
+from kvorum.node.auth.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.auth.admin import AdminContext, AuthAdmin
-from kvorum.node.cluster_uid import ClusterUid
+from kvorum.node.auth.audit import Audit, Auditor
+from kvorum.node.bootstrap.cluster_uid import ClusterUid
+from kvorum.node.bootstrap.first_revision import FirstRevision
+from kvorum.node.bootstrap.first_users import FirstUsers
+from kvorum.node.bootstrap.format_wait import FormatWait
+from kvorum.node.consensus.linearizable import LinearizableReads
+from kvorum.node.consensus.log_time import LogTime
+from kvorum.node.consensus.membership import LeadershipTransfer, MembershipChanges
+from kvorum.node.consensus.proposals import Proposals
+from kvorum.node.consensus.snapshots import Backup, Backups
 from kvorum.node.context import NodeContext
-from kvorum.node.format_wait import FormatWait
-from kvorum.node.health import Drain, FirstUsers, Readiness
-from kvorum.node.housekeeping import FirstRevision
-from kvorum.node.limit_monitor import LimitMonitor
-from kvorum.node.linearizable import LinearizableReads
-from kvorum.node.load.accounts import Accounts
-from kvorum.node.locks import LockService, WaitQueues
-from kvorum.node.log_time import LogTime
-from kvorum.node.membership import LeadershipTransfer, MembershipChanges
-from kvorum.node.overview import Overviews, Reports
-from kvorum.node.proposals import Proposals
-from kvorum.node.reads import ReadService, RecentReads
-from kvorum.node.snapshots import Backup, Backups
-from kvorum.node.status import (
+from kvorum.node.kv.locks import LockService, WaitQueues
+from kvorum.node.kv.reads import ReadService, RecentReads
+from kvorum.node.kv.watches.hub import WatchHub
+from kvorum.node.kv.watches.watch import Watch
+from kvorum.node.kv.writes import WriteService
+from kvorum.node.limits.limit_monitor import LimitMonitor
+from kvorum.node.status.load.accounts import Accounts
+from kvorum.node.status.overview import Overviews, Reports
+from kvorum.node.status.readiness import Drain, Readiness
+from kvorum.node.status.views import (
     ClusterInfo,
     Leadership,
     LogPage,
@@ -42,11 +44,10 @@ from kvorum.node.status import (
     store_info,
 )
 from kvorum.node.types import ADDRESS, Action, member_change
-from kvorum.node.watches.hub import WatchHub
-from kvorum.node.watches.watch import Watch
-from kvorum.node.writes import WriteService
 from kvorum.raft.membership import Change, Move
 from kvorum.raft.types import NodeId
+from kvorum.schemas.load_report import ClusterLoad
+from kvorum.util.compiling import mypyc_attr
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -83,7 +84,7 @@ class KvService:
     Front ends get a service for each caller from the authenticator. An operation raises
     ``PermissionDenied`` if the caller may not perform it, and ``Unauthenticated`` once the
     credential has expired or been revoked. The write and read methods are those of
-    :class:`~kvorum.node.writes.WriteService` and :class:`~kvorum.node.reads.ReadService`.
+    :class:`~kvorum.node.kv.writes.WriteService` and :class:`~kvorum.node.kv.reads.ReadService`.
     """
 
     def __init__(

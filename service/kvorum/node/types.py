@@ -13,8 +13,8 @@ from msgspec import Struct
 from kvorum.errors import NoLeader
 from kvorum.mvcc.commands import Change as UserChange
 from kvorum.mvcc.types import Change, KeyRange, Level, RangePage, Record
+from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.raft import membership
-from kvorum.tls.peer_certificate import PeerCertificate
 
 # --- Callers and actions --------------------------------------------------------------
 
@@ -27,7 +27,7 @@ It is None for the node's own work, such as rechecking pending requests.
 ATTEMPT: Final[ContextVar[tuple[str, int] | None]] = ContextVar("kvorum.attempt", default=None)
 """The current request's id, and a log index that its client knew before it first used that id.
 
-It is None unless the client sent both. See :mod:`kvorum.node.writes`.
+It is None unless the client sent both. See :mod:`kvorum.node.kv.writes`.
 """
 
 

@@ -21,8 +21,8 @@ The caller, known as the driver, passes ticks, messages and requests to a ``Core
         for entry in ready.committed:
             machine.apply(entry)
 
-The real driver, ``kvorum.node.driver``, does not block on the disk: it keeps running this loop
-while a save is in progress.
+The real driver, ``kvorum.node.consensus.driver``, does not block on the disk: it keeps running this
+loop while a save is in progress.
 
 Start reading at ``core``. The rules of the algorithm are functions over one ``State``:
 

@@ -16,8 +16,8 @@ from litestar.plugins import PluginProtocol
 from litestar.routes import HTTPRoute
 from msgspec.structs import replace
 
-from kvorum.asgi import CLOSE, EncodedResponse
 from kvorum.errors import InvalidRequest
+from kvorum.net.asgi import CLOSE, EncodedResponse
 from kvorum.rest.controllers import (
     auth,
     cluster,

@@ -12,10 +12,10 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.addresses import is_loopback
-from kvorum.asgi import HTTPScope
 from kvorum.errors import InvalidRequest
+from kvorum.net.asgi import HTTPScope
 from kvorum.rest.errors import ForeignPage, UnknownHost
+from kvorum.util.addresses import is_loopback
 
 ANY: Final = "*"
 

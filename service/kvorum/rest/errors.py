@@ -13,12 +13,12 @@ from urllib.parse import quote
 from msgspec import Struct
 
 from kvorum import errors
-from kvorum.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown
 from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Repeated, Status
-from kvorum.node.health import ALARM_RAISED, LEADERS_IS_SMALLER, is_leader_quota_smaller
-from kvorum.node.status import Leadership, StoreInfo
+from kvorum.net.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
+from kvorum.node.limits.quota import ALARM_RAISED, LEADERS_IS_SMALLER, is_leader_quota_smaller
+from kvorum.node.status.views import Leadership, StoreInfo
 from kvorum.rest.schemas import Position, Problem
 
 _log = logging.getLogger("kvorum.rest")

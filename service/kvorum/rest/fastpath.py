@@ -24,7 +24,10 @@ from typing import Any, Final, Protocol
 
 from msgspec.structs import replace
 
-from kvorum.asgi import (
+from kvorum.errors import OutcomeUnknown
+from kvorum.mvcc.commands import CompareAndSet, Delete, Put
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status, single_key
+from kvorum.net.asgi import (
     CLIENT_CLOSED_REQUEST,
     CLOSE,
     JSON_TYPE,
@@ -34,18 +37,14 @@ from kvorum.asgi import (
     UnreadResponses,
     encode_json,
 )
-from kvorum.compiling import mypyc_attr
-from kvorum.errors import OutcomeUnknown
-from kvorum.mvcc.commands import CompareAndSet, Delete, Put
-from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Status, single_key
+from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Caller
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.load.types import Operation, Served
+from kvorum.node.kv.txn_results import Transaction, is_cheap_branch
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.service import KvService
-from kvorum.node.status import Leadership
-from kvorum.node.timeline import Path
-from kvorum.node.txn_results import Transaction, is_cheap_branch
+from kvorum.node.status.load.types import Operation, Served
+from kvorum.node.status.timeline import Path
+from kvorum.node.status.views import Leadership
 from kvorum.node.types import ATTEMPT, KeyQuery, ReadResult, Staleness
 from kvorum.rest.errors import ErrorContext, problem_response
 from kvorum.rest.headers import (
@@ -94,6 +93,7 @@ from kvorum.rest.types import (
 )
 from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode, select
 from kvorum.telemetry.spans import RequestSpans, Span
+from kvorum.util.compiling import mypyc_attr
 
 HEADS_MAX: Final = 1024
 """The number of cached header blocks. Each Content-Length makes a different block."""

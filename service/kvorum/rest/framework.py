@@ -21,7 +21,9 @@ from litestar.response.base import ASGIResponse
 from litestar.typing import FieldDefinition
 from msgspec import Struct
 
-from kvorum.asgi import (
+from kvorum.errors import InvalidRequest
+from kvorum.mvcc.types import KeyRange
+from kvorum.net.asgi import (
     JSON_TYPE,
     LARGE_BYTES,
     UNREAD,
@@ -34,8 +36,6 @@ from kvorum.asgi import (
     cancel_on_disconnect,
     encode_json,
 )
-from kvorum.errors import InvalidRequest
-from kvorum.mvcc.types import KeyRange
 from kvorum.node.service import KvService
 from kvorum.node.types import ATTEMPT
 from kvorum.rest.headers import (

@@ -11,12 +11,12 @@ from kvorum.rest.errors import UNKNOWN_CODING, UNSUPPORTED_MEDIA_TYPE, RequestFa
 REVISION_MAX = (1 << 63) - 1
 
 CLUSTER: Final = b"kvorum-cluster"
-"""The response header with the cluster's tag (:mod:`kvorum.node.cluster_uid`)."""
+"""The response header with the cluster's tag (:mod:`kvorum.node.bootstrap.cluster_uid`)."""
 # These two start with x-, because earlier releases serve no other unknown header on the fast path.
 EXPECTED_CLUSTER: Final = b"x-kvorum-cluster"
 """The request header with the tag of the only cluster that may serve the request."""
 AFTER_INDEX: Final = b"x-kvorum-after-index"
-"""The request header with a log index that precedes all attempts (:mod:`kvorum.node.writes`)."""
+"""The request header with a log index that precedes all attempts (:mod:`kvorum.node.kv.writes`)."""
 
 _LIST_MARK = re.compile(rb'\\.|"|,', re.DOTALL)
 _SF_STRING = re.compile(rb'"((?:[\x20-\x21\x23-\x5b\x5d-\x7e]|\\["\\])*)"')

@@ -14,7 +14,6 @@ from typing import Required, TypedDict, cast
 import msgspec
 from msgspec import UNSET, Raw, UnsetType
 
-from kvorum.asgi import JSON_TYPE, EncodedResponse, encode_json
 from kvorum.errors import Compacted, InvalidRequest
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import (
@@ -27,6 +26,7 @@ from kvorum.mvcc.types import (
     missing_key_message,
     single_key,
 )
+from kvorum.net.asgi import JSON_TYPE, EncodedResponse, encode_json
 from kvorum.node.service import KvService
 from kvorum.node.types import ReadResult, Staleness
 from kvorum.rest.errors import (

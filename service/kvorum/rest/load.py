@@ -1,4 +1,4 @@
-"""Describes REST requests for load accounting (:mod:`kvorum.node.load`)."""
+"""Describes REST requests for load accounting (:mod:`kvorum.node.status.load`)."""
 
 from contextlib import suppress
 from typing import Final
@@ -7,9 +7,9 @@ from urllib.parse import unquote_to_bytes
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import DeleteOp
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from kvorum.node.load.types import Operation
-from kvorum.node.timeline import Path
-from kvorum.node.txn_results import Get
+from kvorum.node.kv.txn_results import Get
+from kvorum.node.status.load.types import Operation
+from kvorum.node.status.timeline import Path
 from kvorum.rest.types import TxnRequest
 from kvorum.rest.urls import Query, select
 

@@ -15,7 +15,9 @@ from urllib.parse import urlsplit
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.asgi import (
+from kvorum.errors import InvalidRequest, Rejected, Unauthenticated
+from kvorum.mvcc.types import KeyRange
+from kvorum.net.asgi import (
     CLIENT_CLOSED_REQUEST,
     BodyReader,
     EncodedResponse,
@@ -25,14 +27,12 @@ from kvorum.asgi import (
     Scope,
     Send,
 )
-from kvorum.errors import InvalidRequest, Rejected, Unauthenticated
-from kvorum.mvcc.types import KeyRange
+from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Caller
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.load.types import Operation, Served
+from kvorum.node.kv.watches.feed import FrameCache, ProgressNotifier
 from kvorum.node.service import KvService
-from kvorum.node.status import Leadership
-from kvorum.node.watches.feed import FrameCache, ProgressNotifier
+from kvorum.node.status.load.types import Operation, Served
+from kvorum.node.status.views import Leadership
 from kvorum.rest import load
 from kvorum.rest.browser import cookie_token
 from kvorum.rest.errors import WRONG_CLUSTER, ErrorContext, RequestFailed, problem_response

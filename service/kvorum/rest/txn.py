@@ -9,15 +9,15 @@ from typing import Final, TypeVar
 import msgspec
 from msgspec import UNSET, UnsetType
 
-from kvorum.asgi import EncodedResponse, encode_json
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutOp, Relation, WriteOp
 from kvorum.mvcc.json_compare import check_nesting
 from kvorum.mvcc.types import Outcome, Status
+from kvorum.net.asgi import EncodedResponse, encode_json
+from kvorum.node.kv.txn_results import Deleted, Get, TxnOp, TxnOpResult
+from kvorum.node.kv.writes import overlap
 from kvorum.node.options import RANGE_KEYS_MAX, TXN_OPS_MAX
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import Deleted, Get, TxnOp, TxnOpResult
-from kvorum.node.writes import overlap
 from kvorum.rest import schemas
 from kvorum.rest.errors import RequestFailed, command_error, quota_detail, replay_headers
 from kvorum.rest.headers import REVISION_MAX

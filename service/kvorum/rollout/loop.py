@@ -34,7 +34,7 @@ from kvorum.rollout.plan import (
     short_name,
     voters_of,
 )
-from kvorum.text import shortened
+from kvorum.util.text import shortened
 
 T = TypeVar("T")
 

@@ -7,9 +7,9 @@ from functools import partial
 
 from msgspec import Struct
 
-from kvorum.addresses import split_address
 from kvorum.rollout.loop import Leader, Limits, Plan, Reporter, Rollout
 from kvorum.rollout.plan import Ordinals, next_after, next_before, next_replica_step, pod_of
+from kvorum.util.addresses import split_address
 
 NO_HOOKS = (
     "To upgrade anyway, without this check or any membership change, run `helm upgrade "

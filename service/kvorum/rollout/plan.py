@@ -9,10 +9,10 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from kvorum.addresses import canonical_address, is_wildcard, split_address
 from kvorum.client.model import Member, Members
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from kvorum.text import counted_voters
+from kvorum.util.addresses import canonical_address, is_wildcard, split_address
+from kvorum.util.text import counted_voters
 
 # --- StatefulSet ordinals --------------------------------------------------------------------
 

@@ -4,8 +4,8 @@ The caller passes the environment in. All problems are reported together, each w
 variable and a hint.
 """
 
-from kvorum.addresses import split_address
 from kvorum.settings.load import load_settings
 from kvorum.settings.model import Settings, describe_variables
+from kvorum.util.addresses import split_address
 
 __all__ = ["Settings", "describe_variables", "load_settings", "split_address"]

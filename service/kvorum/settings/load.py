@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 from pydantic import ValidationError
 
-from kvorum.addresses import collide
 from kvorum.errors import ConfigurationError
-from kvorum.saved_text import assignments, decoded, expand_path
 from kvorum.settings.model import FIELDS, Settings
 from kvorum.settings.tracing import ENDPOINT, take_tracing
+from kvorum.util.addresses import collide
+from kvorum.util.saved_text import assignments, decoded, expand_path
 
 # --- Error reports ---------------------------------------------------------------------------
 

@@ -15,9 +15,9 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.errors import CorruptLog
-from kvorum.sizes import duration_text, size_text
 from kvorum.storage.fs import FileSystem, write_file
 from kvorum.storage.worker import Worker
+from kvorum.util.sizes import duration_text, size_text
 
 OUTDATED: Final = "outdated.json"
 REPAIRS: Final = "repairs.json"

@@ -1,7 +1,7 @@
 """Rereads the snapshots and the log of a running node from the disk, and verifies their checksums.
 
 The reads run in short jobs on the snapshot worker, so that they never delay an append. The node
-decides how often to take the next step (:mod:`kvorum.node.scrub`).
+decides how often to take the next step (:mod:`kvorum.node.integrity.scrub`).
 """
 
 import errno

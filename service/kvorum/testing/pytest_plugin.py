@@ -16,7 +16,7 @@ from weakref import WeakSet
 
 import pytest
 
-from kvorum import client_hooks
+from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
     from kvorum.client import AsyncClient, Client

@@ -8,11 +8,11 @@ from random import Random
 
 from msgspec import Struct
 
-from kvorum.app.restore_backup import load_backup
 from kvorum.errors import OutcomeUnknown, Rejected, SnapshotDamaged
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.service import KvService
+from kvorum.restore.load import load_backup
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.memory_fs import MemoryFileSystem
 from kvorum.testing.oracle import Oracle

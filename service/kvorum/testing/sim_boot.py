@@ -9,9 +9,9 @@ from msgspec import Struct
 from kvorum.app.options import bootstrap_cluster_id
 from kvorum.errors import CorruptLog
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.consensus.snapshots import load_state
 from kvorum.node.ports import Origin, origin_of
-from kvorum.node.snapshots import load_state
-from kvorum.node.status import Assignment
+from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import ORIGIN
 from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory, open_storage
 from kvorum.storage.layout import Identity

@@ -12,7 +12,7 @@ from typing import Final, TypeVar
 
 from kvorum.mvcc.commands import Compare, Field, PutOp, Relation
 from kvorum.mvcc.types import Status
-from kvorum.node.locks import LockService, QueueEntry
+from kvorum.node.kv.locks import LockService, QueueEntry
 from kvorum.node.service import KvService
 from kvorum.testing.linearizability import Answer, Kind, Operation
 from kvorum.testing.sim_clients import Actor, Line, Machine

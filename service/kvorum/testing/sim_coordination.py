@@ -14,8 +14,8 @@ from typing import Final, TypeVar
 from kvorum.errors import InvalidRequest, OutcomeUnknown, Rejected
 from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation, WriteOp
 from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status, prefix_range
-from kvorum.node.locks import LockService
-from kvorum.node.txn_results import Get, TxnOp, TxnResult
+from kvorum.node.kv.locks import LockService
+from kvorum.node.kv.txn_results import Get, TxnOp, TxnResult
 from kvorum.testing.linearizability import Answer, Kind, Operation
 from kvorum.testing.sim_clients import Actor, Ask, ClientOptions, Line, Machine
 from kvorum.testing.told import Claimed, Item, RangeRead, Told, Write

@@ -8,7 +8,7 @@ from random import Random
 from msgspec.structs import replace
 
 from kvorum.mvcc.types import prefix_range, single_key
-from kvorum.node.watches.feed import Selector
+from kvorum.node.kv.watches.feed import Selector
 from kvorum.testing.history import History
 from kvorum.testing.sim_backups import Saver
 from kvorum.testing.sim_clients import Client, ClientOptions, Line, Machine

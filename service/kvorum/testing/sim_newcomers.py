@@ -11,7 +11,7 @@ from contextlib import suppress
 from random import Random
 
 from kvorum.errors import KvorumError, OutcomeUnknown
-from kvorum.node.locks import QueueEntry, lease_id_for
+from kvorum.node.kv.locks import QueueEntry, lease_id_for
 from kvorum.node.service import KvService
 from kvorum.testing.sim_clients import Actor, Line, Machine
 from kvorum.testing.told import Absent, Claimed, Told

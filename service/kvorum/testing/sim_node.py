@@ -14,12 +14,12 @@ from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.authenticator import Authenticator
+from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.node.ports import LogStore, Origin
 from kvorum.node.service import KvService
-from kvorum.node.status import Assignment
+from kvorum.node.transport_view import Assignment
 from kvorum.raft.core import Core
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
 from kvorum.storage.layout import Identity

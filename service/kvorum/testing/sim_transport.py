@@ -10,7 +10,7 @@ from functools import partial
 
 from kvorum.node.member import Member
 from kvorum.node.ports import Clock
-from kvorum.node.status import Assignment, LocalNodeState
+from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId

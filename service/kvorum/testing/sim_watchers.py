@@ -11,9 +11,9 @@ from contextvars import copy_context
 from random import Random
 
 from kvorum.errors import Compacted, KvorumError, WatchEnded
+from kvorum.node.kv.watches.feed import Change, Selector
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.service import KvService
-from kvorum.node.watches.feed import Change, Selector
-from kvorum.node.watches.watch import Watch
 from kvorum.testing.sim_clients import Machine, Process
 from kvorum.testing.told import Seen
 from kvorum.testing.trace import Trace

@@ -11,7 +11,7 @@ from operator import attrgetter, itemgetter
 from msgspec import Struct
 
 from kvorum.mvcc.types import KeyRange, Status
-from kvorum.node.watches.feed import Selector
+from kvorum.node.kv.watches.feed import Selector
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.oracle import Oracle
 from kvorum.testing.plain_store import in_range

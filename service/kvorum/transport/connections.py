@@ -36,10 +36,10 @@ from ipaddress import ip_address
 from threading import Thread
 from typing import Final, NamedTuple, TypeVar, cast
 
-from kvorum.addresses import is_wildcard, split_address
-from kvorum.tls.certificates import Certificates
-from kvorum.tls.connection import Gate, dial
+from kvorum.net.tls.certificates import Certificates
+from kvorum.net.tls.connection import Gate, dial
 from kvorum.transport.hello import Hello
+from kvorum.util.addresses import is_wildcard, split_address
 
 SCHEME: Final = "http"
 _BACKLOG: Final = 2048

@@ -1,7 +1,7 @@
 """The bridge from the peer port to a grpcio server in the same process.
 
-``kvorum.http2`` serves connections that start with a peer stream, because it is much cheaper per
-message than grpcio. Every other connection (health checks, reflection, unary calls, watches) is
+``kvorum.net.http2`` serves connections that start with a peer stream, because it is much cheaper
+per message than grpcio. Every other connection (health checks, reflection, unary calls, watches) is
 relayed byte for byte to grpcio over a Unix socket. This module contains the relay, and an
 interceptor that records metrics for grpcio's calls.
 """
@@ -22,8 +22,8 @@ import grpc
 from grpc import aio
 
 from kvorum.errors import StartError
-from kvorum.http2.server import RejectingProtocol, format_peer
-from kvorum.tls.peer_certificate import PeerCertificate, certificate_of
+from kvorum.net.http2.server import RejectingProtocol, format_peer
+from kvorum.net.tls.peer_certificate import PeerCertificate, certificate_of
 from kvorum.transport.options import CallObserver
 
 # --- Relay ----------------------------------------------------------------------------------------

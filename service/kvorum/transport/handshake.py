@@ -39,8 +39,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from kvorum.addresses import split_address
-from kvorum.node.status import Assignment, LocalNodeState
+from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
@@ -57,6 +56,7 @@ from kvorum.transport.members import (
 )
 from kvorum.transport.options import PROTOCOL_VERSION, TransportOptions
 from kvorum.transport.processes import ProcessRules
+from kvorum.util.addresses import split_address
 
 _PERSISTENT = frozenset(
     {

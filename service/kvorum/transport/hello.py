@@ -12,13 +12,13 @@ from typing import Any, Final, TypeVar
 from msgspec import Struct, convert
 from msgspec.structs import astuple
 
-from kvorum.addresses import split_address
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position
+from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.raft.types import Index, NodeId
-from kvorum.tls.peer_certificate import PeerCertificate
 from kvorum.transport.codec import log_index, malformed, parse, shown
 from kvorum.transport.pb import raft_pb2 as pb
+from kvorum.util.addresses import split_address
 
 
 class Hello(Struct, frozen=True, kw_only=True, rename="camel"):

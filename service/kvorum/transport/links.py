@@ -24,10 +24,10 @@ from random import Random
 
 from msgspec.structs import replace
 
-from kvorum.http2.calls import CallFailed, Metadata
-from kvorum.http2.client import Client
-from kvorum.http2.client_calls import ClientCall
-from kvorum.node.membership import RecurrenceTracker
+from kvorum.net.http2.calls import CallFailed, Metadata
+from kvorum.net.http2.client import Client
+from kvorum.net.http2.client_calls import ClientCall
+from kvorum.node.consensus.membership import RecurrenceTracker
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId

@@ -15,13 +15,13 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from kvorum.addresses import peer_address
-from kvorum.node.status import LocalNodeState
+from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import SHOWN_CHARACTERS_MAX, MalformedMessage, member_id, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.options import TransportOptions
+from kvorum.util.addresses import peer_address
 
 
 def generation(member: NodeId) -> Index:

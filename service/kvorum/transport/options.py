@@ -5,8 +5,8 @@ from typing import Protocol
 
 from msgspec import Struct
 
-from kvorum.http2.calls import KeepaliveConfig, Limits
 from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.net.http2.calls import KeepaliveConfig, Limits
 from kvorum.node.options import COMMAND_BYTES_MAX
 from kvorum.raft.types import NodeId
 

@@ -4,8 +4,9 @@ Copies of a data directory share their ``uid``, so the rules in ``members`` cann
 Each process therefore also states its random *incarnation*, and three more rules apply:
 
 - Both sides present their records of the other's progress. A node that cannot account for them
-  quarantines itself (:mod:`kvorum.node.progress`).
-- A quarantined node is accepted by no peer, and accepts none (:mod:`kvorum.node.quarantine`).
+  quarantines itself (:mod:`kvorum.node.integrity.progress`).
+- A quarantined node is accepted by no peer, and accepts none
+  (:mod:`kvorum.node.integrity.quarantine`).
 - While a node's link reaches one process of a member, it rejects calls from any other. If the first
   has died, the link fails within the keepalive timeout. If it is alive, it acknowledges an entry
   that the rejection causes, and the second process then fails the first rule permanently.
@@ -16,7 +17,7 @@ Releases before format level 9 state no incarnation, and are exempt.
 from dataclasses import dataclass
 
 from kvorum.mvcc.member_progress import MemberProgress, find_lost_progress
-from kvorum.node.status import Assignment, LocalNodeState
+from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.types import NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind

@@ -21,15 +21,15 @@ from grpc_reflection.v1alpha import reflection
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler, host_of
-from kvorum.http2.server import RejectingProtocol, Server
-from kvorum.http2.server_calls import StreamServerCall
-from kvorum.listen import bind
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler, host_of
+from kvorum.net.http2.server import RejectingProtocol, Server
+from kvorum.net.http2.server_calls import StreamServerCall
+from kvorum.net.listen import bind
+from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message, RequestVote, VoteResponse
 from kvorum.raft.types import NodeId
 from kvorum.telemetry.spans import FrameTraces
-from kvorum.tls.peer_certificate import PeerCertificate
 from kvorum.transport.codec import (
     MalformedMessage,
     decode_append_request,
@@ -79,7 +79,7 @@ MEMBER_LIST_AGE_S_MAX: Final = 10.0
 
 
 class PeerCall(Protocol):
-    """An incoming peer stream, served by either ``kvorum.http2`` or grpcio."""
+    """An incoming peer stream, served by either ``kvorum.net.http2`` or grpcio."""
 
     @property
     def peer(self) -> str:

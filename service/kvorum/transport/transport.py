@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from itertools import islice
 from random import Random
 
-from kvorum.http2.calls import StreamHandler
-from kvorum.node.status import LocalNodeState
+from kvorum.net.http2.calls import StreamHandler
+from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId
 from kvorum.telemetry.spans import FrameTraces

@@ -20,11 +20,11 @@ from kvorum.errors import (
     UsersCountNow,
     WatchEnded,
 )
-from kvorum.http2.calls import CallFailed, Metadata, Status, StreamCall, host_of
 from kvorum.mvcc.types import Event, KeyRange, Record, prefix_range, single_key
+from kvorum.net.http2.calls import CallFailed, Metadata, Status, StreamCall, host_of
 from kvorum.node.auth.login import Caller
-from kvorum.node.watches.feed import Change, FrameCache, event_bytes
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.feed import Change, FrameCache, event_bytes
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.transport.codec import NUMBER_MAX, MalformedMessage, malformed, parse
 from kvorum.transport.grpcio_bridge import CODES, Context
 from kvorum.transport.pb import kvorum_pb2 as pb

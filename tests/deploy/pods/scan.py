@@ -21,8 +21,8 @@ from kvorum.etcd.api import METHODS as ETCD
 from kvorum.etcd.api import STREAMS
 from kvorum.etcd.gateway import ROUTES as GATEWAY
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
-from kvorum.http2.client import Client, connect
+from kvorum.net.http2.calls import CallFailed, Status
+from kvorum.net.http2.client import Client, connect
 from kvorum.transport.pb import kvorum_pb2, raft_pb2
 from tests.deploy.pods.sandbox import ROOT
 from tests.integration.etcd.test_permissions import ROWS, is_auth_error

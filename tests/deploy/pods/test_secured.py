@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from kvorum.http2.calls import Status
+from kvorum.net.http2.calls import Status
 from tests.chaos.waiting import eventually
 from tests.deploy.pods import closed, scan
 from tests.deploy.pods.asking import REST_PORT

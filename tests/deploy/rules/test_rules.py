@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from kvorum.health_issues import HealthIssue, Kind
+from kvorum.schemas.health_issues import HealthIssue, Kind
 from tests.deploy.chart.helm import one, render
 from tests.deploy.rules.rule_file import (
     MADE_BY_PROMETHEUS,

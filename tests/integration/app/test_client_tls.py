@@ -19,7 +19,7 @@ from kvorum.client import Client
 from kvorum.client.errors import Unavailable
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.health_issues import ANONYMOUS_ACCESS
+from kvorum.schemas.health_issues import ANONYMOUS_ACCESS
 from kvorum.transport.pb import kvorum_pb2, kvorum_pb2_grpc
 from tests.support.certificates import Authority, PairFiles
 from tests.support.command_line import CommandLine

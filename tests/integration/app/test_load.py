@@ -16,8 +16,8 @@ import pytest
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import Limits
-from kvorum.http2.client import Client
+from kvorum.net.http2.calls import Limits
+from kvorum.net.http2.client import Client
 from kvorum.settings import split_address
 from tests.support.command_line import CommandLine
 from tests.support.nodes import LocalCluster, NodeProcess

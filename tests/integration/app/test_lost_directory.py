@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.app.restore_backup import load_backup
+from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually

@@ -9,8 +9,8 @@ import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.remote import GROWTH, PAGE_BYTES, PAGE_KEYS, EtcdStore, FailoverClient
-from kvorum.http2.calls import CallFailed, Handlers, Status, UnaryCall
-from kvorum.http2.server import Server
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, UnaryCall
+from kvorum.net.http2.server import Server
 
 ANSWER_BYTES_MAX = 2 * PAGE_BYTES
 TIMEOUT_S = 0.3

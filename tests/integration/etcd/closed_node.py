@@ -18,8 +18,8 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.node.audit import Audit
-from kvorum.node.authenticator import Authenticator
+from kvorum.node.auth.audit import Audit
+from kvorum.node.auth.authenticator import Authenticator
 from tests.support.node_cluster import cluster_of
 from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
 from tests.unit.etcd.node_services import authenticated_services

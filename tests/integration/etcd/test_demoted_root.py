@@ -6,9 +6,9 @@ from google.protobuf.message import Message
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import Access, Permission, RevokeRole
 from kvorum.mvcc.types import single_key
+from kvorum.net.http2.calls import CallFailed
 from tests.integration.etcd.closed_node import closed_node
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.fake_calls import FakeUnaryCall

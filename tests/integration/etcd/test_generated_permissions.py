@@ -7,9 +7,9 @@ from typing import NamedTuple
 import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Access, Permission
 from kvorum.mvcc.types import KeyRange
+from kvorum.net.http2.calls import CallFailed, Status
 from tests.integration.etcd.closed_node import SecuredNode, closed_node
 from tests.support.virtual_time import in_virtual_time
 

@@ -9,7 +9,7 @@ import pytest
 from google.protobuf.message import Message
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
+from kvorum.net.http2.calls import CallFailed, Status
 from tests.integration.etcd.test_watchers import disturb
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time

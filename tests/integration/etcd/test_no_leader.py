@@ -13,7 +13,7 @@ from kvorum.etcd.api import METHODS
 from kvorum.etcd.gateway import Gateway
 from kvorum.etcd.leader import WAIT_S
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed
+from kvorum.net.http2.calls import CallFailed
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.asgi_client import Client

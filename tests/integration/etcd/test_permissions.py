@@ -8,12 +8,12 @@ from google.protobuf.message import Message
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import (
     Access,
     Permission,
 )
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.net.http2.calls import CallFailed, Status
 from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
 from tests.support.virtual_time import in_virtual_time
 

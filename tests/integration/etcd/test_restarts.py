@@ -12,7 +12,7 @@ import pytest
 from google.protobuf.message import Message
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Handlers
+from kvorum.net.http2.calls import CallFailed, Handlers
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.messages import Message as PeerMessage
 from kvorum.raft.types import NodeId

@@ -11,7 +11,6 @@ from prometheus_client import CollectorRegistry
 from kvorum.errors import KvorumError, NoLeader, PasswordsWait
 from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import (
     Access,
     GrantPermission,
@@ -22,11 +21,12 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
-from kvorum.node.audit import LOGGED_KEY_BYTES_MAX, Audit
+from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.auth.admin import NewToken
-from kvorum.node.authenticator import Authenticator
+from kvorum.node.auth.audit import LOGGED_KEY_BYTES_MAX, Audit
+from kvorum.node.auth.authenticator import Authenticator
+from kvorum.node.auth.security import NAME_CHARACTERS_MAX
 from kvorum.node.types import ADDRESS
-from kvorum.security import NAME_CHARACTERS_MAX
 from kvorum.telemetry.audit import Event
 from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
 from tests.support.virtual_time import in_virtual_time

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
+from kvorum.net.http2.calls import CallFailed, Status
 from tests.integration.etcd.closed_node import LEASE, closed_node
 from tests.support.virtual_time import in_virtual_time
 

@@ -9,8 +9,8 @@ from random import Random
 import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.types import KeyRange
+from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -9,7 +9,7 @@ from typing import NamedTuple
 import pytest
 import uvloop
 
-from kvorum.http2.calls import (
+from kvorum.net.http2.calls import (
     CallFailed,
     Handlers,
     KeepaliveConfig,
@@ -18,7 +18,7 @@ from kvorum.http2.calls import (
     StreamCall,
     UnaryCall,
 )
-from kvorum.http2.server import Server
+from kvorum.net.http2.server import Server
 
 
 class Running(NamedTuple):

@@ -8,8 +8,8 @@ from pathlib import Path
 import grpc
 import pytest
 
-from kvorum.http2.calls import CallFailed, Status
-from kvorum.http2.client import Client, connect
+from kvorum.net.http2.calls import CallFailed, Status
+from kvorum.net.http2.client import Client, connect
 from tests.integration.http2.conftest import Running, running
 from tests.support.tls_proxy import make_certificate
 from tests.support.wait import soon

@@ -7,8 +7,8 @@ from contextlib import suppress
 import grpc
 import pytest
 
-from kvorum.http2 import frames
-from kvorum.http2.client import connect
+from kvorum.net.http2 import frames
+from kvorum.net.http2.client import connect
 from kvorum.transport.grpcio_bridge import Relays
 from tests.integration.http2.conftest import running
 from tests.integration.http2.test_grpc_client import stream, unary

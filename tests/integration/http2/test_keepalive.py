@@ -5,9 +5,9 @@ from contextlib import suppress
 
 import pytest
 
-from kvorum.http2 import frames
-from kvorum.http2.calls import CallFailed, KeepaliveConfig, Limits, Status
-from kvorum.http2.client import Client
+from kvorum.net.http2 import frames
+from kvorum.net.http2.calls import CallFailed, KeepaliveConfig, Limits, Status
+from kvorum.net.http2.client import Client
 from tests.integration.http2.conftest import Running, running
 from tests.support.wait import soon
 

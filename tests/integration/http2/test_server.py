@@ -10,9 +10,9 @@ from typing import cast
 import grpc
 import pytest
 
-from kvorum.http2 import frames, server, server_calls
-from kvorum.http2.calls import Limits
-from kvorum.http2.frames import PREFACE, ErrorCode, Setting
+from kvorum.net.http2 import frames, server, server_calls
+from kvorum.net.http2.calls import Limits
+from kvorum.net.http2.frames import PREFACE, ErrorCode, Setting
 from tests.integration.http2.conftest import Running, running
 from tests.integration.http2.test_grpc_client import unary
 from tests.support.tls_proxy import make_certificate

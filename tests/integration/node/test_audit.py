@@ -9,8 +9,8 @@ import pytest
 from kvorum.errors import InvalidRequest, OutcomeUnknown, PermissionDenied, Rejected, WatchEnded
 from kvorum.mvcc.commands import Access, AddUser, DeleteUser, Mode, Put, RevokePermission
 from kvorum.mvcc.types import prefix_range, single_key
-from kvorum.node.audit import Audit
 from kvorum.node.auth.admin import NewUser
+from kvorum.node.auth.audit import Audit
 from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
 from kvorum.node.types import ADDRESS

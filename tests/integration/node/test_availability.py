@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kvorum.node.health import Serving
+from kvorum.node.status.readiness import Serving
 from kvorum.raft.membership import AddLearner, Remove
 from kvorum.raft.messages import AppendEntries, InstallSnapshot, Message
 from kvorum.raft.types import NodeId

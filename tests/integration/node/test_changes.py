@@ -6,8 +6,8 @@ import pytest
 
 from kvorum.errors import Compacted
 from kvorum.mvcc.changes import Events, frames_of
+from kvorum.node.consensus.snapshots import HOLD_S
 from kvorum.node.service import KvService
-from kvorum.node.snapshots import HOLD_S
 from tests.integration.node.clients import write
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -23,13 +23,13 @@ from kvorum.mvcc.commands import (
     PutOp,
 )
 from kvorum.mvcc.types import EVERYTHING, single_key
+from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.login import Caller
+from kvorum.node.kv.txn_results import Get, Transaction
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import Get, Transaction
 from kvorum.node.types import Action, KeyQuery, RangeQuery
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import NodeId
-from kvorum.tls.peer_certificate import PeerCertificate
 from tests.integration.node.users_bench import Bench, bench_of
 from tests.support.compiled import skip_if_compiled
 from tests.support.virtual_time import in_virtual_time

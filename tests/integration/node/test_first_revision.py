@@ -3,7 +3,7 @@
 import asyncio
 
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.node.housekeeping import LEVEL_WAIT_S
+from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
 from tests.integration.node.clients import assert_same_state, write
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -16,13 +16,13 @@ from kvorum.app.security import set_up_users
 from kvorum.errors import Conflict, Rejected
 from kvorum.etcd.gateway import EtcdHttp
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.format_level import FIRST_LEVEL, USERS_LEVEL
+from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.auth import admin
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Caller, Passwords
-from kvorum.node.housekeeping import LEVEL_WAIT_S
+from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.etcd.closed_node import SecuredNode

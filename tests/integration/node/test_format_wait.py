@@ -9,9 +9,9 @@ import pytest
 
 from kvorum.errors import Conflict, Rejected
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import FIRST_LEVEL
+from kvorum.net.http2.calls import CallFailed
 from kvorum.raft.membership import Move
 from tests.integration.etcd.closed_node import SecuredNode
 from tests.support.node_cluster import NodeCluster, RunningNode, cluster_of

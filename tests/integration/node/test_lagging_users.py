@@ -30,8 +30,8 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.types import Outcome, Status, prefix_range, single_key
 from kvorum.node.auth.login import Caller
+from kvorum.node.kv.txn_results import Get, Transaction
 from kvorum.node.service import KvService
-from kvorum.node.txn_results import Get, Transaction
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.messages import AppendEntries, InstallSnapshot, Message
 from kvorum.raft.types import NodeId

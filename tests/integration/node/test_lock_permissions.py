@@ -13,9 +13,9 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import Access, AddUser, GrantPermission, Permission, RevokeRole
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
+from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
-from kvorum.tls.peer_certificate import PeerCertificate
 from tests.integration.etcd.closed_node import closed_node
 from tests.integration.node.users_bench import ANN, ROOT, Bench, bench_of
 from tests.support.virtual_time import in_virtual_time

@@ -8,7 +8,7 @@ import asyncio
 import pytest
 
 from kvorum.errors import Conflict, InvalidRequest, LeaseNotFound
-from kvorum.node.locks import LockService
+from kvorum.node.kv.locks import LockService
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -9,7 +9,7 @@ from asyncio import Task
 import pytest
 
 from kvorum.errors import Conflict, OutcomeUnknown
-from kvorum.node.locks import QueueEntry
+from kvorum.node.kv.locks import QueueEntry
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -25,7 +25,7 @@ from kvorum.mvcc.results import incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Outcome, prefix_range
-from kvorum.node.writes import WriteRequest
+from kvorum.node.kv.writes import WriteRequest
 from kvorum.raft.types import NodeId
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time

@@ -8,7 +8,7 @@ import errno
 
 import pytest
 
-from kvorum.node.snapshots import QUIET_S
+from kvorum.node.consensus.snapshots import QUIET_S
 from kvorum.raft import progress
 from kvorum.raft.messages import InstallSnapshot
 from kvorum.raft.types import NodeId

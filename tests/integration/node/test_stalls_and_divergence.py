@@ -10,9 +10,9 @@ from itertools import count
 import pytest
 
 from kvorum.errors import Rejected, Stopped
-from kvorum.health_issues import Kind
 from kvorum.mvcc.types import single_key
 from kvorum.raft.types import NodeId
+from kvorum.schemas.health_issues import Kind
 from tests.integration.node.clients import value, write
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time

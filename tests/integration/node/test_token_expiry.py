@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.errors import Unauthenticated
 from kvorum.node.auth.login import Caller
-from kvorum.node.log_time import TOKENS_CHECKPOINT_MS
+from kvorum.node.consensus.log_time import TOKENS_CHECKPOINT_MS
 from tests.integration.node.users_bench import ANN, bench_of
 from tests.support.virtual_time import in_virtual_time
 

@@ -13,8 +13,8 @@ from kvorum.mvcc.commands import Access, AddUser, DeleteUser, RevokeRole, Revoke
 from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.auth.login import Caller
 from kvorum.node.auth.permissions import UserPermissions
+from kvorum.node.auth.security import MergedRoles
 from kvorum.node.service import KvService
-from kvorum.security import MergedRoles
 from tests.integration.node.users_bench import ANN, ROOT, Bench, bench_of
 from tests.support.virtual_time import in_virtual_time
 

@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.errors import PermissionDenied
 from kvorum.mvcc.commands import RevokeRole
-from kvorum.node.usage import UsageReport, UsageScan, UsageScans
+from kvorum.node.kv.usage import UsageReport, UsageScan, UsageScans
 from tests.integration.node.users_bench import ANN, JOBS, bench_of
 from tests.support.virtual_time import in_virtual_time
 

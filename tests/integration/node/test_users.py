@@ -42,11 +42,11 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import OUTCOMES_BYTES_LEVEL, USERS_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, prefix_range, single_key
+from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.admin import NewUser, UsersStatus
 from kvorum.node.auth.login import UNTRUSTED_MAX, Caller
+from kvorum.node.auth.security import MergedRanges
 from kvorum.raft.membership import AddLearner
-from kvorum.security import MergedRanges
-from kvorum.tls.peer_certificate import PeerCertificate
 from tests.integration.node.users_bench import ANN, HOUR_MS, JOBS, ROOT, Bench, bench_of
 from tests.support.node_cluster import OPTIONS, cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -362,7 +362,7 @@ async def test_permissions_are_merged_once_for_all_users_who_have_the_same_roles
         await bench.change(*(AddUser(name, "", ("jobs",)) for name in names), AddUser("leaver"))
         services = [await bench.service(Caller(certificate=PeerCertificate(one))) for one in names]
         watches = [service.watch(JOBS.keys) for service in services]
-        monkeypatch.setattr("kvorum.security.MergedRanges", Noted)
+        monkeypatch.setattr("kvorum.node.auth.security.MergedRanges", Noted)
         await bench.change(DeleteUser("leaver"))
         assert not merged
         await bench.change(GrantPermission("jobs", Permission(Access.READ, single_key(b"k"))))

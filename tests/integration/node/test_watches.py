@@ -13,9 +13,9 @@ import pytest
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
+from kvorum.node.kv.watches.hub import ISOLATION_S
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.types import wait_until_caught_up
-from kvorum.node.watches.hub import ISOLATION_S
-from kvorum.node.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write

@@ -15,12 +15,12 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.types import Status, prefix_range
-from kvorum.node.audit import Audit
+from kvorum.net.tls.peer_certificate import PeerCertificate
+from kvorum.node.auth.audit import Audit
 from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
 from kvorum.raft.messages import Message, ProposeResponse, ReadIndexResponse
 from kvorum.raft.types import NodeId
-from kvorum.tls.peer_certificate import PeerCertificate
 from tests.integration.node.clients import assert_same_state
 from tests.support.node_cluster import NodeCluster, cluster_of
 

@@ -11,7 +11,7 @@ import httpx
 import pytest
 from httpx_sse import EventSource, ServerSentEvent, connect_sse
 
-from kvorum.app.restore_backup import load_backup
+from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
 from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually

@@ -139,7 +139,8 @@ def test_the_plugin_imports_nothing_until_a_fixture_is_used(tmp_path: Path) -> N
         def test_modules():
             loaded = {name for name in sys.modules if name.startswith("kvorum")}
             assert loaded == {
-                "kvorum", "kvorum.client_hooks", "kvorum.testing", "kvorum.testing.pytest_plugin"
+                "kvorum", "kvorum.util", "kvorum.util.client_hooks",
+                "kvorum.testing", "kvorum.testing.pytest_plugin"
             }
     """
     (tmp_path / "test_app.py").write_text(dedent(tests))

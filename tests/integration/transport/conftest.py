@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.tls.certificates import Certificates, Files
-from kvorum.tls.connection import Gate, Handshakes, Rules
+from kvorum.net.tls.certificates import Certificates, Files
+from kvorum.net.tls.connection import Gate, Handshakes, Rules
 from kvorum.transport.connections import PeerTls
 from tests.integration.transport.harness import MakeTls, PeerGroup
 from tests.support.certificates import Authority

@@ -11,7 +11,7 @@ import msgspec
 
 from kvorum.mvcc.types import KeyRange
 from kvorum.node.auth.login import Caller
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term
 from kvorum.transport.connections import PeerConnector, PeerTls

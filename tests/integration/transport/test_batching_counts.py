@@ -20,9 +20,9 @@ from prometheus_client import CollectorRegistry
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
 from kvorum.node.auth.login import Caller
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.member import Member, Ports
 from kvorum.node.ports import Origin
-from kvorum.node.watches.watch import Watch
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Message, TimeoutNow
 from kvorum.raft.types import Index, NodeId, Term

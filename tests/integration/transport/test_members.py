@@ -5,7 +5,7 @@ import asyncio
 import msgspec
 import pytest
 
-from kvorum.node.status import Assignment
+from kvorum.node.transport_view import Assignment
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot, InstallSnapshotResponse, Message, Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId, Term

@@ -109,7 +109,7 @@ async def test_a_caller_behind_a_proxy_is_dialled_by_its_name(
     cluster: PeerGroup, addresses: list[str], dns: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # The connection seems to come from another address than the one that the caller states.
-    monkeypatch.setattr("kvorum.http2.server.format_peer", lambda _: "127.0.0.6:40000")
+    monkeypatch.setattr("kvorum.net.http2.server.format_peer", lambda _: "127.0.0.6:40000")
     one, two = [await start(cluster, addresses, number) for number in (1, 2)]
     await two.linked_to(one)
     assert await is_never_linked(one, two)

@@ -11,8 +11,8 @@ from grpc import aio
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
 from kvorum.errors import PermissionDenied, Unauthenticated, UsersCountNow
-from kvorum.http2.calls import Handlers
-from kvorum.http2.server import Server
+from kvorum.net.http2.calls import Handlers
+from kvorum.net.http2.server import Server
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
 from kvorum.transport.watch import WATCH_SERVICE

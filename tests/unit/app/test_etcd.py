@@ -13,11 +13,11 @@ from kvorum.app.etcd import EtcdServer, ttl_s_min
 from kvorum.etcd import slicing
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import CallFailed
-from kvorum.http2.client import connect
-from kvorum.http2.frames import PREFACE
-from kvorum.node.health import Serving
+from kvorum.net.http2 import frames, hpack
+from kvorum.net.http2.calls import CallFailed
+from kvorum.net.http2.client import connect
+from kvorum.net.http2.frames import PREFACE
+from kvorum.node.status.readiness import Serving
 from kvorum.settings.load import load_settings
 from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.support.wait import soon
@@ -183,7 +183,7 @@ async def test_grpc_handshakes_wait_until_the_node_has_caught_up() -> None:
 async def test_a_node_that_does_not_serve_never_completes_a_grpc_handshake(
     state: Serving, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.http2.server.HOLD_S", 0.01)
+    monkeypatch.setattr("kvorum.net.http2.server.HOLD_S", 0.01)
     listening = socket.create_server(("127.0.0.1", 0))
     etcd = server(listening, 10)
     etcd.set_serving(state)

@@ -13,8 +13,8 @@ from prometheus_client import CollectorRegistry
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.app.web import WebServer
 from kvorum.errors import Rejected
-from kvorum.listen import bind
 from kvorum.mvcc.commands import Compact, Put
+from kvorum.net.listen import bind
 from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import Connection, FastPath
 from tests.support.wait import soon

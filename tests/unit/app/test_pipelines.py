@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from kvorum.app.http_protocol import HEAD_BYTES_MAX, PIECE_BYTES, HttpProtocol
-from kvorum.asgi import EncodedResponse
+from kvorum.net.asgi import EncodedResponse
 from tests.support.wait import soon
 from tests.unit.app.test_fast_path import GET, Counting, Requests, framework_app, put
 from tests.unit.app.wire import MemoryTransport, connected

@@ -13,12 +13,12 @@ import pytest
 
 from kvorum.app import process
 from kvorum.app.process import _stop, disk_sample
-from kvorum.app.restore_agent import RestoreAgent
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.snapshots import load_state
-from kvorum.node.status import Assignment
+from kvorum.node.consensus.snapshots import load_state
+from kvorum.node.transport_view import Assignment
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId, Term
+from kvorum.restore.agent import RestoreAgent
 from kvorum.settings import Settings, load_settings
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem

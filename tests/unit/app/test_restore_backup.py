@@ -10,7 +10,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.app.restore_backup import (
+from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.mvcc.commands import Introduce, Mode, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.members import CLUSTER
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.consensus.snapshots import load_state
+from kvorum.raft.membership import Membership
+from kvorum.raft.types import NodeId
+from kvorum.restore.load import (
     REVISION_MAX,
     Restored,
     RestoreId,
@@ -19,13 +26,6 @@ from kvorum.app.restore_backup import (
     parse_restore_id,
     restore_backup,
 )
-from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.mvcc.commands import Introduce, Mode, Put, Stamp, encode_batch, encode_command
-from kvorum.mvcc.members import CLUSTER
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.snapshots import load_state
-from kvorum.raft.membership import Membership
-from kvorum.raft.types import NodeId
 from kvorum.storage.datadir import DataDirectory, open_storage
 from kvorum.storage.snapshot_file import Head, SnapshotWriter
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault

@@ -7,9 +7,9 @@ import pytest
 
 from kvorum.app.http_limits import ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
-from kvorum.asgi import LARGE_BYTES, STALLED_S, UnreadResponses
 from kvorum.errors import Overloaded
 from kvorum.mvcc.commands import Put
+from kvorum.net.asgi import LARGE_BYTES, STALLED_S, UnreadResponses
 from kvorum.rest.fastpath import FastPath
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon

@@ -12,7 +12,7 @@ from litestar.types import ASGIApp, Receive, Scope, Send
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.errors import StartError
-from kvorum.listen import bind
+from kvorum.net.listen import bind
 
 INFINITE = resource.RLIM_INFINITY
 

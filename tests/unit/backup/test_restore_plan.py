@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.app.restore_agent import NodeState, RestoreRequest
-from kvorum.backup.restore_plan import (
+from kvorum.restore.agent import NodeState, RestoreRequest
+from kvorum.restore.plan import (
     Abort,
     Finished,
     Load,

@@ -1,6 +1,5 @@
 """How the command line reports the errors of :mod:`kvorum.bulk`, and its released module names."""
 
-from importlib import import_module
 from pathlib import Path
 
 import httpx
@@ -36,10 +35,3 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
         "kvorum: app/ was partly replaced, in 1 write, then: the store is full\n"
         "  Run the same command again to finish.\n"
     )
-
-
-@pytest.mark.parametrize(
-    ("module", "name"), [("file_formats", "read_entries"), ("migrator", "Migrator")]
-)
-def test_moved_modules_keep_their_released_names(module: str, name: str) -> None:
-    assert hasattr(import_module(f"kvorum.cli.{module}"), name)

@@ -17,10 +17,8 @@ ALONE = """
 import sys
 from importlib.abc import MetaPathFinder
 
-OURS = ("kvorum.version",
-    "kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.saved_text", "kvorum.addresses",
-    "kvorum.health_issues", "kvorum.load_report", "kvorum.member_status", "kvorum.sizes",
-    "kvorum.bulk", "kvorum.role_names", "kvorum.rollout", "kvorum.text")
+OURS = ("kvorum.version", "kvorum.client", "kvorum.cli", "kvorum.errors", "kvorum.util",
+    "kvorum.schemas", "kvorum.bulk", "kvorum.rollout")
 LIBRARIES = {"httptools", "httpx", "httpx_sse", "msgspec", "httpcore", "h11", "anyio", "idna",
     "certifi", "typing_extensions", "sniffio"}
 

@@ -7,12 +7,12 @@ from pathlib import Path
 import httpx
 import pytest
 
-from kvorum.addresses import ADMIN_SOCKET
 from kvorum.cli import auth, credentials
 from kvorum.cli.arguments import parse
 from kvorum.cli.credentials import Credentials, Logins, credentials_of
 from kvorum.cli.session import access_of
 from kvorum.client import Client
+from kvorum.util.addresses import ADMIN_SOCKET
 from tests.support.command_line import CommandLine
 
 # --- Users and tokens ------------------------------------------------------------------------

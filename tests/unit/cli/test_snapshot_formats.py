@@ -13,8 +13,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.app.restore_backup import Download, load_backup
 from kvorum.errors import SnapshotDamaged
+from kvorum.restore.load import Download, load_backup
 from kvorum.storage.fs import OsFileSystem
 from tests.support.bolt import database, hashed, meta_page, put
 from tests.unit.app.test_restore_backup import a_machine, ignore

@@ -7,8 +7,8 @@ from typing import TypeVar
 from google.protobuf.message import Message
 
 from kvorum.etcd.gateway import GatewayMemory
-from kvorum.http2.calls import CallFailed, Handlers, Status
-from kvorum.tls.peer_certificate import PeerCertificate
+from kvorum.net.http2.calls import CallFailed, Handlers, Status
+from kvorum.net.tls.peer_certificate import PeerCertificate
 
 _Response = TypeVar("_Response", bound=Message)
 

@@ -3,8 +3,8 @@
 from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.server import services
 from kvorum.etcd.txn import RequestLimits
-from kvorum.http2.calls import Handlers
-from kvorum.node.authenticator import Authenticator
+from kvorum.net.http2.calls import Handlers
+from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.service import KvService
 from tests.unit.rest.fake_auth import auth_disabled
 

@@ -12,8 +12,8 @@ from kvorum.etcd.api import Messages, Reply, async_unary, service, stream, unary
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status, UnaryCall
 from kvorum.mvcc.commands import LeaseGrant, Put
+from kvorum.net.http2.calls import CallFailed, Status, UnaryCall
 from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall, ask
 from tests.unit.etcd.test_kv import Client
 from tests.unit.rest.fake_service import FakeService

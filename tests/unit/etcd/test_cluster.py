@@ -6,8 +6,8 @@ from msgspec.structs import replace
 
 from kvorum.etcd.api import member_number
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed
-from kvorum.node.status import MembersView
+from kvorum.net.http2.calls import CallFailed
+from kvorum.node.status.views import MembersView
 from kvorum.raft.membership import AddLearner
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import ETCD_ADDRESS, node_services

@@ -11,8 +11,8 @@ from google.protobuf.message import Message
 from kvorum.errors import NoLeader
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Delete, LeaseGrant, LeaseRevoke, Put
+from kvorum.net.http2.calls import CallFailed, Status
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import node_services

@@ -5,9 +5,9 @@ import pytest
 from kvorum import errors
 from kvorum.errors import KvorumError
 from kvorum.etcd.errors import check, failure_of
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.types import Outcome
 from kvorum.mvcc.types import Status as Ending
+from kvorum.net.http2.calls import CallFailed, Status
 
 
 @pytest.mark.parametrize(

@@ -14,9 +14,9 @@ from kvorum.etcd.api import METHODS
 from kvorum.etcd.gateway import ROUTES, EtcdHttp, stream_error, to_json
 from kvorum.etcd.metrics import NAMES, EtcdAliasRegistry
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall
 from kvorum.mvcc.commands import Put
-from kvorum.node.health import _reason as divergence_reason
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall
+from kvorum.node.integrity.state_check import _reason as divergence_reason
 from kvorum.raft.types import Index
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.support.virtual_time import in_virtual_time

@@ -12,10 +12,10 @@ from kvorum.etcd.convert import lease_id
 from kvorum.etcd.kv import ATTEMPTS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.txn import RequestLimits
-from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.mvcc.commands import Begin, Command, Compact, Delete, LeaseGrant, LeaseRevoke, Put
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.types import KeyRange
+from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from kvorum.node.options import RANGE_SLICE_KEYS
 from tests.unit.etcd.fake_calls import FakeUnaryCall, ask
 from tests.unit.etcd.node_services import node_services

@@ -9,9 +9,9 @@ from kvorum.etcd import lease as known_leases
 from kvorum.etcd.convert import lease_number
 from kvorum.etcd.lease import LEASES_PER_SLICE, LeaseIndex
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import LeaseGrant, LeaseRevoke, Put
 from kvorum.mvcc.leases import NEWEST_MAX
+from kvorum.net.http2.calls import CallFailed
 from kvorum.node.types import LeaseView
 from tests.support.wait import soon
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask

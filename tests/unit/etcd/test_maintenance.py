@@ -10,8 +10,8 @@ from kvorum.errors import FutureRevision, NoLeader, Rejected
 from kvorum.etcd.api import member_number
 from kvorum.etcd.maintenance import CHUNK_BYTES, PAGE_KEYS, Health, hash_keys
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Put
+from kvorum.net.http2.calls import CallFailed, Status
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import node_services
 from tests.unit.rest.fake_service import FakeService

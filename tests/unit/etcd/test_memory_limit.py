@@ -3,8 +3,8 @@
 import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import Put
+from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.ports import MemoryUse
 from tests.unit.etcd.fake_calls import ask
 from tests.unit.etcd.node_services import node_services

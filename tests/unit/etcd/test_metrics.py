@@ -7,7 +7,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.etcd.load import CallLoad
 from kvorum.etcd.metrics import CallCounts
-from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall, UnaryCall
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall, UnaryCall
 from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
 from tests.unit.rest.fake_auth import auth_disabled

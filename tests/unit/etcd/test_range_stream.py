@@ -8,8 +8,8 @@ import pytest
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.ranges import CHUNK_BYTES
-from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import Compact, Delete, Put
+from kvorum.net.http2.calls import CallFailed
 from kvorum.node.options import RANGE_SLICE_KEYS
 from tests.unit.etcd.fake_calls import FakeStreamCall, ask
 from tests.unit.etcd.node_services import node_services

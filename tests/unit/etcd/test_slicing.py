@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.slicing import BUDGET_BYTES, SMALL_BYTES, STALLED_S, Scheduler, Steps, Then
-from kvorum.http2.calls import CallFailed
+from kvorum.net.http2.calls import CallFailed
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.fake_calls import FakeUnaryCall
 

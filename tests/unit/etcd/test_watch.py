@@ -11,9 +11,9 @@ from kvorum.errors import Rejected
 from kvorum.etcd.convert import add_pair
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.etcd.watch import NO_WATCH
-from kvorum.http2.calls import CallFailed, Handlers, Status
 from kvorum.mvcc.commands import Compact, DeleteOp, Put, Txn
 from kvorum.mvcc.types import Record
+from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.fake_calls import FakeStreamCall
 from tests.unit.etcd.node_services import PROGRESS_S, node_services

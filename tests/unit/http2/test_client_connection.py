@@ -2,12 +2,12 @@
 
 import pytest
 
-from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import CallFailed, Limits, Status
-from kvorum.http2.client_calls import ClientCall, ClientConnection
-from kvorum.http2.frames import PREFACE, ErrorCode, frame
-from kvorum.http2.server_calls import write_timeout
-from kvorum.http2.stream import Outgoing, framed
+from kvorum.net.http2 import frames, hpack
+from kvorum.net.http2.calls import CallFailed, Limits, Status
+from kvorum.net.http2.client_calls import ClientCall, ClientConnection
+from kvorum.net.http2.frames import PREFACE, ErrorCode, frame
+from kvorum.net.http2.server_calls import write_timeout
+from kvorum.net.http2.stream import Outgoing, framed
 from tests.unit.http2.wire import Frame, data, fields, settings, split, taken
 
 ALL = frames.END_HEADERS | frames.END_STREAM

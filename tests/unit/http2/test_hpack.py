@@ -3,10 +3,10 @@
 import hpack as other
 import pytest
 
-from kvorum.http2 import hpack, server_calls
-from kvorum.http2.calls import Status
-from kvorum.http2.client_calls import _request_headers
-from kvorum.http2.frames import ConnectionFailed, ErrorCode
+from kvorum.net.http2 import hpack, server_calls
+from kvorum.net.http2.calls import Status
+from kvorum.net.http2.client_calls import _request_headers
+from kvorum.net.http2.frames import ConnectionFailed, ErrorCode
 
 BROKEN = {
     "field 0": (b"\x80", ErrorCode.COMPRESSION_ERROR),

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
-from kvorum.http2 import frames, hpack
-from kvorum.http2.frames import ErrorCode
-from kvorum.http2.server_calls import BODY_S
+from kvorum.net.http2 import frames, hpack
+from kvorum.net.http2.frames import ErrorCode
+from kvorum.net.http2.server_calls import BODY_S
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.http2.wire import Frame, Wire, data, headers, message, resets, trailers
 

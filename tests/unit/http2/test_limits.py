@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import (
+from kvorum.net.http2 import frames, hpack
+from kvorum.net.http2.calls import (
     HEADER_BLOCK_BYTES,
     HEADER_BLOCK_FRAMES,
     HEADER_LIST_BYTES,
@@ -16,8 +16,8 @@ from kvorum.http2.calls import (
     StreamCall,
     UnaryCall,
 )
-from kvorum.http2.frames import ConnectionFailed, ErrorCode, frame
-from kvorum.http2.stream import framed
+from kvorum.net.http2.frames import ConnectionFailed, ErrorCode, frame
+from kvorum.net.http2.stream import framed
 from tests.unit.http2.wire import (
     Wire,
     data,

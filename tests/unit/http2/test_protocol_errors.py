@@ -2,8 +2,8 @@
 
 import pytest
 
-from kvorum.http2 import frames, hpack
-from kvorum.http2.frames import ConnectionFailed, ErrorCode, frame
+from kvorum.net.http2 import frames, hpack
+from kvorum.net.http2.frames import ConnectionFailed, ErrorCode, frame
 from tests.unit.http2.wire import HEADERS, Wire, data, headers, message, resets, settings, trailers
 
 OPEN = headers(path="/test/wait")

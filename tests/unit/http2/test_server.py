@@ -8,13 +8,13 @@ import tracemalloc
 
 import pytest
 
-from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import CallFailed, Handlers, KeepaliveConfig, Limits, Status, UnaryCall
-from kvorum.http2.client import Client
-from kvorum.http2.connection import Connection
-from kvorum.http2.frames import PREFACE, ConnectionFailed, ErrorCode, frame
-from kvorum.http2.server import KEPT_BYTES_MAX, FirstCall, Server
-from kvorum.http2.stream import framed, gunzip
+from kvorum.net.http2 import frames, hpack
+from kvorum.net.http2.calls import CallFailed, Handlers, KeepaliveConfig, Limits, Status, UnaryCall
+from kvorum.net.http2.client import Client
+from kvorum.net.http2.connection import Connection
+from kvorum.net.http2.frames import PREFACE, ConnectionFailed, ErrorCode, frame
+from kvorum.net.http2.server import KEPT_BYTES_MAX, FirstCall, Server
+from kvorum.net.http2.stream import framed, gunzip
 from tests.unit.http2.wire import (
     HEADERS,
     Frame,

@@ -5,11 +5,11 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from kvorum.http2 import frames
-from kvorum.http2.calls import CallFailed, Handlers, Status, StreamCall
-from kvorum.http2.frames import ErrorCode
-from kvorum.http2.server_calls import StreamServerCall
-from kvorum.http2.stream import framed
+from kvorum.net.http2 import frames
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall
+from kvorum.net.http2.frames import ErrorCode
+from kvorum.net.http2.server_calls import StreamServerCall
+from kvorum.net.http2.stream import framed
 from tests.support.wait import soon
 from tests.unit.http2.wire import (
     Frame,

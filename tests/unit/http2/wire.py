@@ -3,11 +3,11 @@
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from kvorum.http2 import frames, hpack
-from kvorum.http2.calls import Handlers, HttpApp, Limits, StreamCall, UnaryCall
-from kvorum.http2.frames import ErrorCode
-from kvorum.http2.server import ServerConnection
-from kvorum.http2.stream import Outgoing, framed
+from kvorum.net.http2 import frames, hpack
+from kvorum.net.http2.calls import Handlers, HttpApp, Limits, StreamCall, UnaryCall
+from kvorum.net.http2.frames import ErrorCode
+from kvorum.net.http2.server import ServerConnection
+from kvorum.net.http2.stream import Outgoing, framed
 
 HEADERS = (
     (":method", "POST"),

@@ -11,7 +11,7 @@ from kvorum.mvcc.types import Outcome
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Origin
-from kvorum.node.tracing import NodeTracing
+from kvorum.node.status.tracing import NodeTracing
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,

@@ -21,12 +21,12 @@ from kvorum.mvcc.members import Introduction
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Outcome, Status
+from kvorum.node.consensus.leader import Fence, KnownLeader
+from kvorum.node.consensus.linearizable import LinearizableReads, ReadBatchDelay
+from kvorum.node.consensus.proposals import Proposals
 from kvorum.node.context import NodeContext
-from kvorum.node.leader import Fence, KnownLeader
-from kvorum.node.linearizable import LinearizableReads, ReadBatchDelay
 from kvorum.node.member import core_options
 from kvorum.node.options import NodeOptions
-from kvorum.node.proposals import Proposals
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Message

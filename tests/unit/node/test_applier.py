@@ -4,8 +4,8 @@ import pytest
 
 from kvorum.mvcc.commands import DeleteOp, EtcdTxn, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.applier import Applier
-from kvorum.node.log_time import LogTime
+from kvorum.node.consensus.applier import Applier
+from kvorum.node.consensus.log_time import LogTime
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from tests.unit.node.fakes import (

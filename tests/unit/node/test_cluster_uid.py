@@ -1,7 +1,7 @@
 """A cluster gets one random UID at format level 9, and is not ready before that."""
 
 from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
-from kvorum.node.cluster_uid import NO_TAG
+from kvorum.node.bootstrap.cluster_uid import NO_TAG
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 

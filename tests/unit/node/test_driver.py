@@ -21,8 +21,15 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.applier import APPLY_SLICE_S
-from kvorum.node.driver import QUIET_ITERATIONS, WAIT_S_MAX, BatchDelay, Callback, Scheduler, Ticker
+from kvorum.node.consensus.applier import APPLY_SLICE_S
+from kvorum.node.consensus.driver import (
+    QUIET_ITERATIONS,
+    WAIT_S_MAX,
+    BatchDelay,
+    Callback,
+    Scheduler,
+    Ticker,
+)
 from kvorum.node.options import NodeOptions
 from kvorum.raft.core import COMMITTED_MAX
 from kvorum.raft.messages import (

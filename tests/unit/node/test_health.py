@@ -6,15 +6,15 @@ from asyncio import Future
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.health_issues import LAG_MAX
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.health import CHECKS_KEPT_MAX, StateComparison
-from kvorum.node.leader import Fence
+from kvorum.node.consensus.leader import Fence
+from kvorum.node.integrity.state_check import CHECKS_KEPT_MAX, StateComparison
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot, Snapshot, StateHash
 from kvorum.raft.types import CoreOptions, EntryId, HardState, Index, NodeId, Term
+from kvorum.schemas.health_issues import LAG_MAX
 from tests.support.node_cluster import MemoryMark
 from tests.unit.node.fakes import (
     OTHER,

@@ -3,7 +3,7 @@
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from kvorum.node.latency import HUNG_S, Latency, LatencyMonitor, StallDetector
+from kvorum.node.consensus.latency import HUNG_S, Latency, LatencyMonitor, StallDetector
 from kvorum.node.member import core_options
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership

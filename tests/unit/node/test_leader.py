@@ -1,6 +1,6 @@
 """The known leader, the staleness bound, and eligibility for leadership."""
 
-from kvorum.node.leader import Eligibility, Fence, Freshness, KnownLeader
+from kvorum.node.consensus.leader import Eligibility, Fence, Freshness, KnownLeader
 from kvorum.raft.core import Core
 from kvorum.raft.log import RaftLog
 from kvorum.raft.messages import ReadState

@@ -10,7 +10,6 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import OutcomeUnknown, Overloaded
-from kvorum.health_issues import Kind
 from kvorum.mvcc.commands import (
     Command,
     Compact,
@@ -30,16 +29,17 @@ from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
-from kvorum.node.admission import LockWaiters
-from kvorum.node.limit_monitor import CHECK_S, LINGER_S
-from kvorum.node.linearizable import LONG_COUNTS_MAX, LongCounts
+from kvorum.net.shared_limits import PEER, Holder
+from kvorum.node.consensus.linearizable import LONG_COUNTS_MAX, LongCounts
+from kvorum.node.kv.writes import WriteRequest
+from kvorum.node.limits.admission import LockWaiters
+from kvorum.node.limits.limit_monitor import CHECK_S, LINGER_S
+from kvorum.node.limits.memory import LARGE_READ_BYTES
 from kvorum.node.member import Member, Ports
-from kvorum.node.memory import LARGE_READ_BYTES
-from kvorum.node.overview import Overviews
 from kvorum.node.ports import MemoryUse, Origin
-from kvorum.node.writes import WriteRequest
+from kvorum.node.status.overview import Overviews
 from kvorum.raft.membership import Membership
-from kvorum.shared_limits import PEER, Holder
+from kvorum.schemas.health_issues import Kind
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots
 from tests.unit.node.fakes import OTHER, SELF, FakeClock, ManualLog, RecordingPeers, options

@@ -5,7 +5,7 @@ from asyncio import Future, get_running_loop
 import pytest
 
 from kvorum.errors import NoLeader, Overloaded, Rejected
-from kvorum.node.linearizable import (
+from kvorum.node.consensus.linearizable import (
     ENOUGH,
     PENDING_WEIGHT_FACTOR,
     SERVED_WEIGHT_MAX,

@@ -21,7 +21,6 @@ from kvorum.errors import (
 )
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
 from kvorum.mvcc.commands import (
     Begin,
     Command,
@@ -39,10 +38,11 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome, prefix_range
-from kvorum.node import locks
-from kvorum.node.locks import PAGE_KEYS, LeaderWatch, LockService, QueueEntry, WaitQueues, revoke
+from kvorum.net.http2.calls import CallFailed, Status
+from kvorum.node.kv import locks
+from kvorum.node.kv.locks import PAGE_KEYS, LeaderWatch, LockService, QueueEntry, WaitQueues, revoke
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.types import KeyCount, KeyRead
-from kvorum.node.watches.watch import Watch
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.etcd.fake_calls import ask
 from tests.unit.etcd.node_services import node_services

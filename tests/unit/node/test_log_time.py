@@ -7,7 +7,13 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.log_time import EVICTIONS_MAX, OUTCOMES_FACTOR, RETRY_WINDOW_MS, LogTime, Stamps
+from kvorum.node.consensus.log_time import (
+    EVICTIONS_MAX,
+    OUTCOMES_FACTOR,
+    RETRY_WINDOW_MS,
+    LogTime,
+    Stamps,
+)
 from kvorum.raft.types import Index
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.log_clock import Stamped, check_log_clock

@@ -5,7 +5,7 @@ import logging
 import pytest
 from prometheus_client import CollectorRegistry
 
-from kvorum.node.monitoring import (
+from kvorum.node.consensus.monitoring import (
     CommitTimes,
     NodeObserver,
     RoundTrips,

@@ -7,9 +7,7 @@ from collections.abc import Sequence
 import msgspec
 import pytest
 
-from kvorum.health_issues import Kind
-from kvorum.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
-from kvorum.node.overview import (
+from kvorum.node.status.overview import (
     CHANGES_KEPT,
     ROUND_S,
     FollowerReport,
@@ -20,6 +18,8 @@ from kvorum.node.overview import (
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.state import State
 from kvorum.raft.types import NodeId, Role, Term
+from kvorum.schemas.health_issues import Kind
+from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 from tests.unit.node.driver_bench import DriverBench
 from tests.unit.node.fakes import OTHER, SELF, THIRD, FakeClock, settle
 from tests.unit.node.service_bench import ServiceBench

@@ -9,14 +9,14 @@ import pytest
 from kvorum.errors import NoLeader, OutcomeUnknown, Overloaded, Rejected, Unauthenticated
 from kvorum.mvcc.commands import Command, decode_batch
 from kvorum.mvcc.types import Outcome
-from kvorum.node import proposals
-from kvorum.node.access import Permissions
-from kvorum.node.options import BATCH_WEIGHT_MAX
-from kvorum.node.proposals import (
+from kvorum.node.auth.access import Permissions
+from kvorum.node.consensus import proposals
+from kvorum.node.consensus.proposals import (
     BATCH_BYTES_MAX,
     HANDED_OVER_BYTES_MAX,
     SMALL_BATCH_BYTES,
 )
+from kvorum.node.options import BATCH_WEIGHT_MAX
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Index, Ticket
 from tests.unit.node.fakes import (

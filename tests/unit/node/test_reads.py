@@ -10,8 +10,8 @@ from kvorum.errors import Compacted, FutureRevision, Overloaded
 from kvorum.mvcc import store
 from kvorum.mvcc.commands import Command, Compact, Delete, Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.types import EVERYTHING, Record
-from kvorum.node import linearizable
-from kvorum.node.reads import RecentReads
+from kvorum.node.consensus import linearizable
+from kvorum.node.kv.reads import RecentReads
 from kvorum.node.types import KeyCount, ReadResult
 from tests.unit.node.fakes import entry
 from tests.unit.node.service_bench import ServiceBench

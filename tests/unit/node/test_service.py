@@ -7,10 +7,10 @@ import pytest
 from kvorum.errors import Forbidden, Rejected, TooLarge
 from kvorum.mvcc.commands import UNSTAMPED, CompareAndSet, Delete, LeaseKeepAlive, Put, encode_batch
 from kvorum.mvcc.types import Outcome, Record, Status
+from kvorum.node.kv.writes import WriteChecks
 from kvorum.node.options import COMMAND_BYTES_MAX
-from kvorum.node.status import Leadership
+from kvorum.node.status.views import Leadership
 from kvorum.node.types import ReadResult, Staleness
-from kvorum.node.writes import WriteChecks
 from kvorum.raft.messages import AppendEntries, ReadState
 from kvorum.raft.types import Index, Term
 from kvorum.transport.codec import message_bytes

@@ -17,9 +17,7 @@ from kvorum.errors import Rejected
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.member import core_options
-from kvorum.node.options import SNAPSHOT_CHUNK_BYTES
-from kvorum.node.snapshots import (
+from kvorum.node.consensus.snapshots import (
     IDLE_S,
     RETRY_S,
     SHARE,
@@ -30,6 +28,8 @@ from kvorum.node.snapshots import (
     load_state,
     write_paced,
 )
+from kvorum.node.member import core_options
+from kvorum.node.options import SNAPSHOT_CHUNK_BYTES
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (

@@ -7,11 +7,11 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import encode_batch
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node import status
 from kvorum.node.member import Member, Ports
 from kvorum.node.ports import Origin
 from kvorum.node.service import KvService
-from kvorum.node.status import LogEntry, LogPage, log_page
+from kvorum.node.status import views as status
+from kvorum.node.status.views import LogEntry, LogPage, log_page
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.messages import AppendEntries, VoteResponse
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term

@@ -7,9 +7,9 @@ from unittest.mock import Mock
 import pytest
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.applier import Applier
-from kvorum.node.log_time import LogTime
-from kvorum.node.tracing import (
+from kvorum.node.consensus.applier import Applier
+from kvorum.node.consensus.log_time import LogTime
+from kvorum.node.status.tracing import (
     AGE_NS_MAX,
     NOTES_MAX,
     OPEN_MAX,

@@ -21,8 +21,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import PASSED_OVER_MAX as LOOKED_AT_MAX
 from kvorum.mvcc.types import KeyRange, Outcome, RangePage, Status, prefix_range, single_key
-from kvorum.node.options import TXN_OPS_MAX
-from kvorum.node.txn_results import (
+from kvorum.node.kv.txn_results import (
     ITEMS_PER_SLICE,
     LIGHT_MAX,
     PASSED_OVER_MAX,
@@ -34,6 +33,7 @@ from kvorum.node.txn_results import (
     TxnResult,
     is_cheap_branch,
 )
+from kvorum.node.options import TXN_OPS_MAX
 from tests.unit.node.fakes import entry
 from tests.unit.node.service_bench import ServiceBench
 

@@ -12,8 +12,8 @@ from kvorum.mvcc.commands import Command, Compact, Delete, Put
 from kvorum.mvcc.history import EVENT_BYTES
 from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.types import prefix_range
-from kvorum.node import usage
-from kvorum.node.usage import Usage, UsageReport
+from kvorum.node.kv import usage
+from kvorum.node.kv.usage import Usage, UsageReport
 from tests.unit.node.service_bench import ServiceBench
 from tests.unit.node.test_reads import apply
 

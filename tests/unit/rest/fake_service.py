@@ -15,18 +15,17 @@ import msgspec
 from prometheus_client import CollectorRegistry
 
 from kvorum.errors import Conflict
-from kvorum.health_issues import HealthIssue
-from kvorum.member_status import MemberStatusItem, RoleChangeItem
 from kvorum.mvcc.commands import Command, encode_batch, encode_command
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome
-from kvorum.node.linearizable import Read
+from kvorum.node.consensus.linearizable import Read
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.member import Member, Ports
-from kvorum.node.overview import MemberReport, Overview, Overviews, with_report
 from kvorum.node.ports import Origin
 from kvorum.node.service import KvService
-from kvorum.node.status import (
+from kvorum.node.status.overview import MemberReport, Overview, Overviews, with_report
+from kvorum.node.status.views import (
     ClusterInfo,
     Leadership,
     LogEntry,
@@ -36,7 +35,6 @@ from kvorum.node.status import (
     PeerProgress,
 )
 from kvorum.node.types import Staleness, Waiter
-from kvorum.node.watches.watch import Watch
 from kvorum.raft.membership import (
     Change,
     ChangeRejected,
@@ -45,6 +43,8 @@ from kvorum.raft.membership import (
     leave_joint,
 )
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Ticket
+from kvorum.schemas.health_issues import HealthIssue
+from kvorum.schemas.member_status import MemberStatusItem, RoleChangeItem
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots
 from tests.unit.node.fakes import FakeClock, RecordingPeers, options

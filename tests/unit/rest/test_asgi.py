@@ -10,10 +10,10 @@ from httpx_sse import EventSource
 from litestar.types import Message, ReceiveMessage
 from msgspec import Raw
 
-from kvorum.asgi import BodyReader, cancel_on_disconnect
 from kvorum.errors import InvalidRequest, Overloaded, TooLarge
 from kvorum.mvcc.types import Event, Record
-from kvorum.node.watches.feed import Change, FrameCache
+from kvorum.net.asgi import BodyReader, cancel_on_disconnect
+from kvorum.node.kv.watches.feed import Change, FrameCache
 from kvorum.rest.controllers.watch import RETRY, EventFormat, sse_event, sse_heartbeat
 from kvorum.rest.framework import Stream
 from tests.unit.rest.asgi import scope_with_context

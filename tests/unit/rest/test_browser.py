@@ -10,10 +10,10 @@ from litestar.types import HTTPScope
 from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
-from kvorum.addresses import canonical_origin
 from kvorum.errors import InvalidRequest
 from kvorum.rest.app import create_app
 from kvorum.rest.browser import ANY, BrowserRules, build_rules, login_cookie
+from kvorum.util.addresses import canonical_origin
 from tests.unit.rest.asgi import http_scope
 from tests.unit.rest.conftest import OPTIONS
 from tests.unit.rest.fake_auth import auth_disabled

@@ -5,13 +5,13 @@ from litestar.types import ASGIApp
 from msgspec.structs import replace
 
 from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected
-from kvorum.health_issues import HealthIssue, Kind
-from kvorum.node.status import Leadership, MembersView, MemberView
+from kvorum.node.status.views import Leadership, MembersView, MemberView
 from kvorum.raft.membership import Change, Membership
 from kvorum.raft.types import NodeId
 from kvorum.rest.api import openapi_document
 from kvorum.rest.controllers.cluster import find_member
 from kvorum.rest.errors import RequestFailed
+from kvorum.schemas.health_issues import HealthIssue, Kind
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.routes import resolved

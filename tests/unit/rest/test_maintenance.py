@@ -21,7 +21,7 @@ from kvorum.mvcc.commands import (
     Txn,
 )
 from kvorum.mvcc.store import KEY_BYTES
-from kvorum.node.snapshots import Backup
+from kvorum.node.consensus.snapshots import Backup
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.stream_client import StreamClient

@@ -695,7 +695,7 @@ async def test_preview_truncates_values(app: ASGIApp) -> None:
 async def test_large_values_do_not_shorten_a_page_of_previews(
     app: ASGIApp, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.node.reads.RANGE_BYTES_MAX", 600)
+    monkeypatch.setattr("kvorum.node.kv.reads.RANGE_BYTES_MAX", 600)
     for key in (b"a", b"b", b"c"):
         body = b'{"value":"' + b"x" * 500 + b'"}'
         await call(app, "PUT", b"/key/" + key, headers=[JSON], body=body)

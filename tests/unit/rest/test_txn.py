@@ -231,7 +231,7 @@ async def test_a_repeated_transaction_gets_its_first_outcome(app: ASGIApp) -> No
 async def test_a_transaction_that_read_too_much_is_carried_out_without_results(
     app: ASGIApp, service: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.node.txn_results.RESULTS_BYTES_MAX", 20)
+    monkeypatch.setattr("kvorum.node.kv.txn_results.RESULTS_BYTES_MAX", 20)
     await fill(app, a="x" * 20)
     reply = await run_txn(app, {"then": [put("b", 1), {"get": {"prefix": "a"}}]})
     assert (reply.status, reply.json["succeeded"], reply.json["revision"]) == (200, True, 2)

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from kvorum.mvcc.commands import Compact, LeaseGrant
 from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Status
-from kvorum.node.status import StoreInfo
+from kvorum.node.status.views import StoreInfo
 from kvorum.rest.errors import quota_detail
 from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.fake_service import FakeService

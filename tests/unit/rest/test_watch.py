@@ -11,8 +11,8 @@ from prometheus_client import CollectorRegistry
 from kvorum.errors import NoLeader, WatchEnded
 from kvorum.mvcc.commands import Compact, Delete, DeleteOp, LeaseGrant, Put, PutOp, Txn
 from kvorum.mvcc.types import Event, Record
-from kvorum.node.watches.feed import Change, Changes, FrameCache, ProgressNotifier
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.feed import Change, Changes, FrameCache, ProgressNotifier
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.rest.app import create_app
 from kvorum.rest.controllers.watch import EventFormat, WatchStream
 from tests.support.quiet_watch import QuietWatch, Value

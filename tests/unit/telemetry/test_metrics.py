@@ -12,7 +12,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
-from kvorum.node.watches.watch import EndReason
+from kvorum.node.kv.watches.watch import EndReason
 from kvorum.raft.messages import Event, EventKind
 from kvorum.raft.types import NodeId, Term
 from kvorum.rest.middleware import OTHER, RestObserver, method_label

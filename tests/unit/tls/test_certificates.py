@@ -10,7 +10,7 @@ from cryptography import x509
 from cryptography.x509.oid import ExtensionOID
 
 from kvorum.errors import StartError
-from kvorum.tls.certificates import Certificates, Files
+from kvorum.net.tls.certificates import Certificates, Files
 from tests.support.certificates import Authority, PairFiles, check_strictly
 
 DAY_S = 86_400
@@ -141,7 +141,7 @@ async def test_any_error_during_a_reload_keeps_the_old_certificate(
     def fail(*_: object) -> None:
         raise error
 
-    monkeypatch.setattr("kvorum.tls.certificates._read_certificates", fail)
+    monkeypatch.setattr("kvorum.net.tls.certificates._read_certificates", fail)
     shutil.copy(other.certificate, pair.certificate)
     await found.reload()
     assert found.context(0) is context

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from kvorum.tls.certificates import Certificates, Files
-from kvorum.tls.connection import EVERY_S, SHARE_S, Gate, Handshakes, Rules, dial
-from kvorum.tls.peer_certificate import certificate_of
+from kvorum.net.tls.certificates import Certificates, Files
+from kvorum.net.tls.connection import EVERY_S, SHARE_S, Gate, Handshakes, Rules, dial
+from kvorum.net.tls.peer_certificate import certificate_of
 from tests.support.certificates import Authority
 
 # --- TLS and plain text on one port -----------------------------------------------------

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.tls.peer_certificate import PeerCertificate
+from kvorum.net.tls.peer_certificate import PeerCertificate
 
 
 @pytest.mark.parametrize(

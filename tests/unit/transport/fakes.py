@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.status import Assignment, LocalNodeState
+from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.members import generation

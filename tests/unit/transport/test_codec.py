@@ -7,11 +7,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.http2.calls import Handlers, StreamCall
-from kvorum.http2.client_calls import ClientConnection
-from kvorum.http2.frames import PREFACE
-from kvorum.http2.server import ServerConnection
-from kvorum.http2.stream import Outgoing
+from kvorum.net.http2.calls import Handlers, StreamCall
+from kvorum.net.http2.client_calls import ClientConnection
+from kvorum.net.http2.frames import PREFACE
+from kvorum.net.http2.server import ServerConnection
+from kvorum.net.http2.stream import Outgoing
 from kvorum.raft.membership import (
     AddLearner,
     Membership,

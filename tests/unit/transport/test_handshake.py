@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
-from kvorum.node.status import Assignment
+from kvorum.node.transport_view import Assignment
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import shown

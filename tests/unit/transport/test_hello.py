@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.tls.peer_certificate import PeerCertificate
+from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.transport.hello import SECRET_METADATA, PeerAuthenticator, RejectionKind
 
 OURS, OLD = "a secret of this cluster", "the secret of last year"

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from kvorum.node.status import Assignment
+from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.hello import RejectionKind
 from kvorum.transport.members import generation

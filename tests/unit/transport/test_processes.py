@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.status import Assignment
+from kvorum.node.transport_view import Assignment
 from kvorum.transport.connections import fallback_address, listens_at
 from kvorum.transport.hello import (
     RejectionKind,

@@ -7,8 +7,8 @@ import pytest
 
 from kvorum.mvcc.types import Event, Record
 from kvorum.node.auth.login import Caller
-from kvorum.node.watches.feed import Change
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.feed import Change
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.watch import PART_BYTES, ChangeEncoder, WatchService, encode_change
 from tests.support.quiet_watch import QuietWatch, Value

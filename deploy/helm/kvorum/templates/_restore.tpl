@@ -1,4 +1,4 @@
-{{/* Restores. service/kvorum/backup/restore_plan.py explains how the Job and the nodes work together. */}}
+{{/* Restores. service/kvorum/restore/plan.py explains how the Job and the nodes work together. */}}
 
 {{/* The restore values with their defaults, which `helm upgrade --reuse-values` leaves out. */}}
 {{- define "kvorum.restoreValues" -}}

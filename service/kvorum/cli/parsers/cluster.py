@@ -6,7 +6,7 @@ from pathlib import Path
 
 from kvorum.cli.parsers.common import Arguments, Commands, duration_s, non_empty
 from kvorum.cli.parsers.node import add_point_options, backup_source
-from kvorum.sizes import parse_size
+from kvorum.util.sizes import parse_size
 
 
 def add_commands(commands: Commands) -> None:

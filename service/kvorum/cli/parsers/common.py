@@ -28,8 +28,8 @@ from kvorum.cli.errors import report_failure, usage_error
 from kvorum.cli.suggestions import suggestion
 from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
-from kvorum.saved_text import with_home
-from kvorum.sizes import parse_duration_ms
+from kvorum.util.saved_text import with_home
+from kvorum.util.sizes import parse_duration_ms
 
 
 class Arguments(NamedTuple):

@@ -4,7 +4,6 @@ from argparse import ArgumentTypeError
 from collections.abc import Callable
 from typing import NamedTuple
 
-from kvorum.addresses import split_address
 from kvorum.cli.parsers.common import (
     Arguments,
     Commands,
@@ -14,6 +13,7 @@ from kvorum.cli.parsers.common import (
     number,
 )
 from kvorum.cli.parsers.node import add_point_options, backup_source
+from kvorum.util.addresses import split_address
 
 
 def add_commands(commands: Commands) -> None:

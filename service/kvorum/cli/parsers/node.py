@@ -17,7 +17,7 @@ from kvorum.cli.parsers.common import (
 )
 
 if TYPE_CHECKING:
-    from kvorum.app.restore_backup import RestoreId
+    from kvorum.restore.load import RestoreId
 
 
 def add_commands(commands: Commands) -> None:
@@ -299,7 +299,7 @@ def _bump(text: str) -> int:
 
 
 def _restore_id(text: str) -> "RestoreId":
-    from kvorum.app.restore_backup import parse_restore_id  # noqa: PLC0415  # not in kvorum-client
+    from kvorum.restore.load import parse_restore_id  # noqa: PLC0415  # not in kvorum-client
 
     try:
         return parse_restore_id(text)

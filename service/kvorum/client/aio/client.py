@@ -8,7 +8,6 @@ from pathlib import Path
 from types import UnionType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
-from kvorum import client_hooks
 from kvorum.client import calls
 from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.aio.cluster import Cluster
@@ -41,6 +40,7 @@ from kvorum.client.retry import Limits, parse_endpoints
 from kvorum.client.state import Config
 from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
+from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
     from typing import _SpecialForm

@@ -5,7 +5,6 @@ import logging
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
-from kvorum import client_hooks
 from kvorum.client.aio.connections import Connections
 from kvorum.client.aio.runtime import started
 from kvorum.client.errors import (
@@ -23,6 +22,7 @@ from kvorum.client.model import Duration
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import NoResponse, Pause, Reply, Router, Send, Steps
 from kvorum.client.state import Config
+from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
     import httpx

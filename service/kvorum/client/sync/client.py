@@ -9,7 +9,6 @@ from pathlib import Path
 from types import UnionType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
-from kvorum import client_hooks
 from kvorum.client import calls
 from kvorum.client.calls import Range
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
@@ -42,6 +41,7 @@ from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
+from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
     from typing import _SpecialForm

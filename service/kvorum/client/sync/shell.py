@@ -6,7 +6,6 @@ import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
-from kvorum import client_hooks
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -24,6 +23,7 @@ from kvorum.client.retry import NoResponse, Pause, Reply, Router, Send, Steps
 from kvorum.client.state import Config
 from kvorum.client.sync.connections import Connections
 from kvorum.client.sync.runtime import started
+from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
     import httpx

@@ -39,18 +39,9 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import BCRYPT_LEVEL, USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, single_key
-from kvorum.node.access import Permissions
+from kvorum.node.auth.access import Permissions
 from kvorum.node.auth.login import Passwords
-from kvorum.node.context import NodeContext
-from kvorum.node.format_wait import FormatWait
-from kvorum.node.health import is_new
-from kvorum.node.log_time import TOKENS_CHECKPOINT_MS
-from kvorum.node.proposals import Proposals
-from kvorum.node.types import ADDRESS
-from kvorum.node.watches.hub import WatchHub
-from kvorum.node.writes import WriteService
-from kvorum.raft.types import Index
-from kvorum.security import (
+from kvorum.node.auth.security import (
     ID_BYTES,
     SECRET_BYTES,
     check_name,
@@ -59,6 +50,15 @@ from kvorum.security import (
     digest_of,
     token_text,
 )
+from kvorum.node.bootstrap.first_users import is_new
+from kvorum.node.bootstrap.format_wait import FormatWait
+from kvorum.node.consensus.log_time import TOKENS_CHECKPOINT_MS
+from kvorum.node.consensus.proposals import Proposals
+from kvorum.node.context import NodeContext
+from kvorum.node.kv.watches.hub import WatchHub
+from kvorum.node.kv.writes import WriteService
+from kvorum.node.types import ADDRESS
+from kvorum.raft.types import Index
 
 # --- Listings ---------------------------------------------------------------------------------
 

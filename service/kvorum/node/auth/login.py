@@ -39,14 +39,9 @@ from kvorum.mvcc.auth import BCRYPT_PREFIX, User
 from kvorum.mvcc.commands import ChangeUsers, RehashPassword, UseTokens, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome
+from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions
-from kvorum.node.context import NodeContext
-from kvorum.node.ports import Clock
-from kvorum.node.proposals import Proposals
-from kvorum.node.types import Identity, OidcToken
-from kvorum.node.watches.hub import WatchHub
-from kvorum.role_names import OIDC
-from kvorum.security import (
+from kvorum.node.auth.security import (
     NAME_CHARACTERS_MAX,
     PASSWORD_BYTES_MAX,
     PresentedJwt,
@@ -54,7 +49,12 @@ from kvorum.security import (
     PresentedToken,
     parse_authorization,
 )
-from kvorum.tls.peer_certificate import PeerCertificate
+from kvorum.node.consensus.proposals import Proposals
+from kvorum.node.context import NodeContext
+from kvorum.node.kv.watches.hub import WatchHub
+from kvorum.node.ports import Clock
+from kvorum.node.types import Identity, OidcToken
+from kvorum.schemas.role_names import OIDC
 
 _log = logging.getLogger("kvorum.node")
 

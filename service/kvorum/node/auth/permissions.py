@@ -42,10 +42,10 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
-from kvorum.node.access import Need, Permissions, needs_of
+from kvorum.node.auth.access import Need, Permissions, needs_of
+from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
-from kvorum.role_names import APPLIED, OIDC
-from kvorum.security import Grants, MergedRanges, MergedRoles
+from kvorum.schemas.role_names import APPLIED, OIDC
 
 _READ: Final = Access.READ  # a global is faster than an enum lookup
 _WRITE: Final = Access.WRITE

@@ -11,12 +11,9 @@ from litestar import Controller, delete, get, post
 from litestar.params import JSONBody
 from msgspec import UNSET, UnsetType, convert
 
-from kvorum import member_status
-from kvorum.addresses import canonical_address, peer_address
 from kvorum.errors import Conflict, InvalidRequest, OutcomeUnknown
-from kvorum.load_report import ROWS_MAX, ClusterLoad
 from kvorum.node.service import KvService
-from kvorum.node.status import MembersView, MemberView
+from kvorum.node.status.views import MembersView, MemberView
 from kvorum.raft.membership import AddLearner, Promote, Remove
 from kvorum.raft.types import NodeId
 from kvorum.rest.errors import (
@@ -30,6 +27,9 @@ from kvorum.rest.errors import (
 from kvorum.rest.framework import Kv, in_path, in_query
 from kvorum.rest.openapi import BODY_ERRORS, Json, errors
 from kvorum.rest.schemas import Model, NodeResponse, RequestBody, Revision, doc, leader_fields
+from kvorum.schemas import member_status
+from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad
+from kvorum.util.addresses import canonical_address, peer_address
 
 DRAIN_S_MAX = 3600
 _T = TypeVar("_T")

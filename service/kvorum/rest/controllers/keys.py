@@ -25,8 +25,8 @@ from kvorum.mvcc.types import (
     Status,
     single_key,
 )
+from kvorum.node.kv.reads import RANGE_BYTES_MAX
 from kvorum.node.options import RANGE_KEYS_MAX
-from kvorum.node.reads import RANGE_BYTES_MAX
 from kvorum.node.service import KvService
 from kvorum.node.types import KeyRead, ReadResult
 from kvorum.rest import ranges, schemas

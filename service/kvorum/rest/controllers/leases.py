@@ -8,7 +8,7 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import asdict
 
 from kvorum.mvcc.types import Status
-from kvorum.node.locks import lease_id_for
+from kvorum.node.kv.locks import lease_id_for
 from kvorum.node.service import KvService
 from kvorum.node.types import LeaseView
 from kvorum.rest import schemas

@@ -12,11 +12,11 @@ from litestar.params import JSONBody
 from msgspec import UNSET, Raw, UnsetType
 from msgspec.structs import asdict
 
-from kvorum.asgi import cancel_on_disconnect
 from kvorum.errors import Conflict, Full, InvalidRequest, WatchEnded
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import prefix_range
-from kvorum.node.locks import LeaderWatch, LockService, QueueEntry
+from kvorum.net.asgi import cancel_on_disconnect
+from kvorum.node.kv.locks import LeaderWatch, LockService, QueueEntry
 from kvorum.node.service import KvService
 from kvorum.rest import schemas
 from kvorum.rest.controllers import watch

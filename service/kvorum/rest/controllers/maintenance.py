@@ -9,13 +9,13 @@ from litestar.connection import ASGIConnection
 from litestar.params import JSONBody
 from msgspec import UNSET, Raw, UnsetType, convert
 
-from kvorum.asgi import NO_STORE, Headers, encode_json
 from kvorum.errors import Compacted, InvalidRequest
 from kvorum.mvcc import commands
 from kvorum.mvcc.auth import OPERATOR, described
 from kvorum.mvcc.types import Status
-from kvorum.node.snapshots import Backup
-from kvorum.node.status import LogEntry
+from kvorum.net.asgi import NO_STORE, Headers, encode_json
+from kvorum.node.consensus.snapshots import Backup
+from kvorum.node.status.views import LogEntry
 from kvorum.node.types import Action
 from kvorum.rest import schemas
 from kvorum.rest.errors import COMPACTED, CONFLICT, command_error, replay_headers

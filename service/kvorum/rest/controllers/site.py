@@ -15,7 +15,7 @@ from litestar import Controller, Litestar, MediaType, get
 from litestar.params import FromPath
 from msgspec import Struct
 
-from kvorum.asgi import JSON_TYPE, NO_CACHE, TEXT_TYPE, EncodedResponse, Headers, encode_json
+from kvorum.net.asgi import JSON_TYPE, NO_CACHE, TEXT_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.rest.errors import NOT_READY, UNKNOWN_ROUTE, RequestFailed
 from kvorum.rest.framework import ANY_QUERY, Kv, Request, Response, in_query
 from kvorum.rest.openapi import build_document, errors

@@ -16,12 +16,18 @@ from typing import Annotated, Any, Literal, cast
 from litestar import Controller, get
 from msgspec import UNSET, Struct, UnsetType
 
-from kvorum.asgi import CLOSE, LARGE_BYTES, NO_STORE, UNREAD, Headers, UnreadResponses, encode_json
 from kvorum.errors import FutureRevision, InvalidRequest, WatchEnded
 from kvorum.mvcc.types import Event
-from kvorum.node.service import KvService
-from kvorum.node.types import wait_until_caught_up
-from kvorum.node.watches.feed import (
+from kvorum.net.asgi import (
+    CLOSE,
+    LARGE_BYTES,
+    NO_STORE,
+    UNREAD,
+    Headers,
+    UnreadResponses,
+    encode_json,
+)
+from kvorum.node.kv.watches.feed import (
     Change,
     Changes,
     FrameCache,
@@ -29,7 +35,9 @@ from kvorum.node.watches.feed import (
     is_cacheable,
     joined,
 )
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.watch import Watch
+from kvorum.node.service import KvService
+from kvorum.node.types import wait_until_caught_up
 from kvorum.rest import schemas
 from kvorum.rest.errors import COMPACTED, TOO_LARGE
 from kvorum.rest.framework import (

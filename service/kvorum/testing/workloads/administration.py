@@ -10,7 +10,6 @@ from contextlib import suppress
 
 from kvorum.errors import Conflict
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -36,6 +35,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import BCRYPT_LEVEL
 from kvorum.mvcc.types import Outcome, prefix_range
+from kvorum.net.http2.calls import CallFailed
 from kvorum.node.service import KvService
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.oracle import Oracle

@@ -10,12 +10,12 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from kvorum.app.restore_backup import load_backup
 from kvorum.errors import Compacted, OutcomeUnknown, Rejected, SnapshotDamaged
 from kvorum.mvcc.changes import BatchHead, Received, Replay, decode_frame, encode_frame
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.service import KvService
+from kvorum.restore.load import load_backup
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.log_clock import CLOCK_FAULTS
 from kvorum.testing.memory_fs import MemoryFileSystem

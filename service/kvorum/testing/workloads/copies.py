@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from msgspec import Struct
 
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.status import Assignment
+from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import NodeId
 from kvorum.testing.checks import Invariants, require
 from kvorum.testing.memory_fs import MemoryFileSystem

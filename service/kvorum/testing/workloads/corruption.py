@@ -18,7 +18,7 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.types import Status
-from kvorum.node.scrub import SHARE
+from kvorum.node.integrity.scrub import SHARE
 from kvorum.raft.types import Index
 from kvorum.storage.inspection import Damage, read_log, read_snapshots
 from kvorum.storage.segment import RECORDS_OFFSET

@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed
+from kvorum.net.http2.calls import CallFailed
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.workloads.base import Workload
 from kvorum.testing.workloads.etcd_model import (

@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed
+from kvorum.net.http2.calls import CallFailed
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.plain_store import PlainStore
 from kvorum.testing.workloads.base import Workload

@@ -18,7 +18,7 @@ from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.server import services
 from kvorum.etcd.txn import RequestLimits
-from kvorum.http2.calls import CallFailed, Handlers, Status
+from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.sim_clients import Line
 from kvorum.testing.sim_cluster import SimulatedCluster

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from contextlib import closing
 
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.calls import CallFailed, Status
+from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.workloads.base import Workload
 from kvorum.testing.workloads.etcd_model import Past

@@ -1,8 +1,8 @@
 """Abandoned attempts that arrive after the outcome of their retry was evicted.
 
-The client dates its attempts as the Python client does (:mod:`kvorum.node.writes`), and the oracle
-fails if a request is executed twice. A run must last longer than the retry window to show anything,
-so this workload is not in the catalogue.
+The client dates its attempts as the Python client does (:mod:`kvorum.node.kv.writes`), and the
+oracle fails if a request is executed twice. A run must last longer than the retry window to show
+anything, so this workload is not in the catalogue.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import AttemptTooOld, InvalidRequest, OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Outcome
-from kvorum.node.log_time import RETRY_WINDOW_MS
+from kvorum.node.consensus.log_time import RETRY_WINDOW_MS
 from kvorum.node.service import KvService
 from kvorum.node.types import ATTEMPT
 from kvorum.testing.sim_clients import ClientOptions, Line

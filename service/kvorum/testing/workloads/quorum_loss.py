@@ -10,7 +10,7 @@ from contextlib import suppress
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.node.status import Assignment
+from kvorum.node.transport_view import Assignment
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import Index, NodeId
 from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster

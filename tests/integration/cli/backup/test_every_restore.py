@@ -18,13 +18,13 @@ from secrets import token_hex
 import httpx
 import pytest
 
-from kvorum.addresses import split_address
-from kvorum.app.restore_backup import load_backup
 from kvorum.client import Client
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.http2.client import connect
+from kvorum.net.http2.client import connect
+from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import SNAPSHOTS
+from kvorum.util.addresses import split_address
 from tests.etcd.write_snapshot import LONG_PASSWORD, PASSWORDS
 from tests.support.command_line import CommandLine
 from tests.support.nodes import LocalCluster, NodeProcess

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.addresses import rest_url
 from kvorum.cli.dev import find_env_files, generated_files, plan_nodes
 from kvorum.errors import ConfigurationError
+from kvorum.util.addresses import rest_url
 from tests.support.command_line import CommandLine
 from tests.unit.cli.dev.conftest import Directory
 

@@ -11,8 +11,8 @@ from kvorum.cli.members import ClusterStatus, status_call
 from kvorum.cli.status import Overview, plain
 from kvorum.client.request import Response
 from kvorum.client.retry import error_for
-from kvorum.health_issues import Health, Kind
 from kvorum.rest.controllers.cluster import ClusterStatusResponse
+from kvorum.schemas.health_issues import Health, Kind
 from tests.unit.cli.health.samples import dead
 
 

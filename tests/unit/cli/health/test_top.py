@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.cli.output import width_of
 from kvorum.cli.top import render
-from kvorum.load_report import ClusterLoad, LoadItem, LoadMemberItem
+from kvorum.schemas.load_report import ClusterLoad, LoadItem, LoadMemberItem
 
 
 def load_of(prefix: str | None, rows: int = 1) -> ClusterLoad:

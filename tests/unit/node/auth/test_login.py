@@ -24,6 +24,7 @@ from kvorum.mvcc.commands import (
     decode_batch,
 )
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth import login
 from kvorum.node.auth.login import (
     FAILURE_RETENTION_S,
@@ -43,9 +44,8 @@ from kvorum.node.auth.login import (
     network_of,
 )
 from kvorum.node.auth.permissions import UserPermissions
+from kvorum.node.auth.security import digest_of, token_text
 from kvorum.node.types import Identity
-from kvorum.security import digest_of, token_text
-from kvorum.tls.peer_certificate import PeerCertificate
 from tests.support.fake_history import HubKit
 from tests.unit.mvcc.users_bench import UsersBench
 from tests.unit.node.fakes import STAMP, Bench, FakeClock, node_context

@@ -8,11 +8,11 @@ import pytest
 
 from kvorum.errors import Overloaded, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
-from kvorum.node.watches import fanout
-from kvorum.node.watches import hub as watch_hub
-from kvorum.node.watches.fanout import FeedIndex
-from kvorum.node.watches.feed import Change, Selector
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches import fanout
+from kvorum.node.kv.watches import hub as watch_hub
+from kvorum.node.kv.watches.fanout import FeedIndex
+from kvorum.node.kv.watches.feed import Change, Selector
+from kvorum.node.kv.watches.watch import Watch
 from tests.support.fake_history import HubKit
 
 LONG_S = 30

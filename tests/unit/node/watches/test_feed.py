@@ -6,14 +6,14 @@ import pytest
 
 from kvorum.errors import Compacted
 from kvorum.mvcc.types import Event, Record, prefix_range, single_key
-from kvorum.node.options import WATCH_SLICE_EVENTS
-from kvorum.node.watches.feed import (
+from kvorum.node.kv.watches.feed import (
     SLICES_MAX,
     Change,
     HistoryReader,
     Selector,
     is_cacheable,
 )
+from kvorum.node.options import WATCH_SLICE_EVENTS
 from tests.support.fake_history import FakeHistory
 
 ALL = Selector(prefix_range(b""))

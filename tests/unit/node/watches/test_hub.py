@@ -6,9 +6,9 @@ import pytest
 
 from kvorum.errors import Compacted, InvalidRequest, Overloaded, Rejected, WatchEnded
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from kvorum.node.watches.feed import TAKE_CHANGES_MAX
-from kvorum.node.watches.hub import WAKES_PER_STEP
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.feed import TAKE_CHANGES_MAX
+from kvorum.node.kv.watches.hub import WAKES_PER_STEP
+from kvorum.node.kv.watches.watch import Watch
 from tests.support.fake_history import HubKit
 from tests.support.wait import soon
 from tests.unit.node.watches.watch_readers import ALL, LONG_S, ended, revisions, take
@@ -137,7 +137,7 @@ class TestEnds:
     async def test_a_reader_that_was_woken_has_a_little_time(
         self, monkeypatch: pytest.MonkeyPatch, *, has_taken: bool
     ) -> None:
-        monkeypatch.setattr("kvorum.node.watches.fanout.GRACE_S", LONG_S)
+        monkeypatch.setattr("kvorum.node.kv.watches.fanout.GRACE_S", LONG_S)
         kit = HubKit(buffer_bytes_max=100_000)
         watch, other = kit.hub.open(prefix_range(b"a")), kit.hub.open(prefix_range(b"b"))
         woken = watch.ready()
@@ -157,7 +157,7 @@ class TestEnds:
     async def test_a_reader_that_was_woken_long_ago_is_slow(
         self, monkeypatch: pytest.MonkeyPatch
     ) -> None:
-        monkeypatch.setattr("kvorum.node.watches.fanout.GRACE_S", 0)
+        monkeypatch.setattr("kvorum.node.kv.watches.fanout.GRACE_S", 0)
         kit = HubKit(buffer_bytes_max=100_000)
         watch = kit.hub.open(ALL)
         woken = watch.ready()

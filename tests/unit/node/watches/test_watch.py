@@ -7,8 +7,8 @@ import pytest
 
 from kvorum.errors import WatchEnded
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from kvorum.node.watches.feed import TAKE_CHANGES_MAX
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.feed import TAKE_CHANGES_MAX
+from kvorum.node.kv.watches.watch import Watch
 from tests.support.fake_history import HubKit
 from tests.support.virtual_time import in_virtual_time
 from tests.unit.node.watches.watch_readers import ALL, LONG_S, SOON_S, revisions, take

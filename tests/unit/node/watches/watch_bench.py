@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.watch import Watch
 from tests.support.fake_history import HubKit
 
 WATCHES = 10_000

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 
 from kvorum.errors import WatchEnded
 from kvorum.mvcc.types import prefix_range
-from kvorum.node.watches.feed import Change
-from kvorum.node.watches.watch import Watch
+from kvorum.node.kv.watches.feed import Change
+from kvorum.node.kv.watches.watch import Watch
 
 ALL = prefix_range(b"")
 SOON_S = 0.01

@@ -1,3 +1,0 @@
-"""The released name of :mod:`kvorum.rollout.plan`."""
-
-from kvorum.rollout.plan import *  # noqa: F403

@@ -1,0 +1,51 @@
+"""Blocks clients of a new cluster until its initial users exist."""
+
+from kvorum.mvcc.format_level import USERS_LEVEL
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.bootstrap.peer_levels import levels_of_peers
+from kvorum.node.context import NodeContext
+from kvorum.raft.types import NodeId
+
+
+class FirstUsers:
+    """Blocks clients of a new cluster until its initial users (AUTH_SETUP_DIR) are created."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self._begins_with_users = context.options.begins_with_users
+        self._core = context.core
+        self._machine = context.machine
+        self._peers = context.peers
+        self._name_of = context.name_of
+
+    @property
+    def are_awaited(self) -> bool:
+        """Whether clients must be rejected because the initial users do not exist yet.
+
+        This is false for a store that is already in use, whose clients must not be locked out. It
+        is also false while a member runs a release without authentication. That member serves all
+        clients anyway, and a rolling upgrade only reaches it once this node is ready.
+        """
+        return (
+            self._begins_with_users
+            and self._machine.users.is_untouched
+            and is_new(self._machine)
+            and not any(0 < level < USERS_LEVEL for level in self._levels().values())
+        )
+
+    def reason(self) -> str:
+        """Return the error message for clients while the initial users are missing, or ""."""
+        if not self.are_awaited:
+            return ""
+        text = "the cluster is creating its initial users (AUTH_SETUP_DIR)"
+        absent = [self._name_of(member) for member, level in self._levels().items() if not level]
+        if self._machine.level >= USERS_LEVEL or not absent:
+            return text
+        return f"{text} and needs all its members for that: start {', '.join(sorted(absent))}"
+
+    def _levels(self) -> dict[NodeId, int]:
+        return levels_of_peers(self._core, self._peers)
+
+
+def is_new(machine: StateMachine) -> bool:
+    """Return whether no key was ever written to the store. Revision 1 can exist without a write."""
+    return machine.revision <= 1 and not len(machine.store)

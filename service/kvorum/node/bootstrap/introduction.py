@@ -1,0 +1,64 @@
+"""Records a member's id, data directory and name in the log."""
+
+from kvorum.mvcc.commands import Advertise, Introduce
+from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL
+from kvorum.node.consensus.internal_writes import InternalWrites
+from kvorum.node.consensus.proposals import Proposals
+from kvorum.node.context import NodeContext
+
+
+class SelfIntroduction:
+    """Records this member's id, data directory and name in the log, retrying until it succeeds.
+
+    This binds the member id to the data directory. If the directory is lost, its replacement is not
+    mistaken for this member, whose votes and acknowledgements it does not have (§3.8).
+
+    From format version 7 on, the member also records its client address, so that every node can
+    list that address while the member is down.
+    """
+
+    def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
+        self._options = context.options
+        self._core = context.core
+        self._machine = context.machine
+        self._writes = InternalWrites("introduce", context.options, proposals)
+        self._leadership = context.leadership
+        self._fence = context.fence
+        self._clock = context.clock
+        self._next_attempt_s = 0.0
+        self._was_introduced = False
+
+    def tick(self) -> None:
+        """Propose this member's name, data directory id and address if the log lacks them.
+
+        Fence the node if its id belongs to another data directory.
+        """
+        options = self._options
+        known = self._machine.members.get(options.member)
+        if known is not None and known.uid != options.uid:
+            self._fence.raise_for(
+                f"its id {options.member} belongs to another data directory. Restore its original "
+                "directory, or start it with an empty one to have it replaced"
+            )
+        is_introduced = known is not None and known.name == options.node_id
+        if is_introduced != self._was_introduced:
+            self._was_introduced = is_introduced
+            self._next_attempt_s = 0.0  # The next step is due now.
+        if is_introduced and not self._must_advertise():
+            return
+        now_s = self._clock.monotonic_s()
+        is_member = self._core.state.node in self._core.membership.members
+        if not is_member or self._leadership.leader is None or now_s < self._next_attempt_s:
+            return
+        self._next_attempt_s = now_s + options.request_timeout_s
+        if is_introduced:
+            self._writes.write(Advertise, options.member, options.etcd_address)
+        else:
+            self._writes.write(Introduce, options.member, options.uid, options.node_id)
+
+    def _must_advertise(self) -> bool:
+        return (
+            self._machine.level >= CLIENT_ADDRESSES_LEVEL
+            and self._machine.etcd_address_of(self._options.member) != self._options.etcd_address
+            and self._fence.reason is None
+        )

@@ -1,0 +1,1 @@
+"""Running the Raft core: the driver, proposals, read indexes, membership and snapshots."""

@@ -1,0 +1,661 @@
+"""The driver, which feeds the Raft core and carries out its ``Ready`` output.
+
+The core does no I/O. The driver plays the role of the ``Ready`` loop in etcd's ``raftNode``. It is
+not a coroutine: the ``Scheduler`` calls the synchronous ``Driver._step`` when a component has work,
+when a log write completes, or when a tick is due. A step does only the work that is pending:
+
+1. Finish the log write that completed. This releases the votes and acknowledgements that depend on
+   it (thesis §3.8).
+2. Install or register snapshots, and pass received messages to the core.
+3. Tick, and run all periodic work. Messages come first, so that a stalled event loop does not look
+   like a silent leader.
+4. Propose the queued writes, and request a read index for the queued reads.
+5. Process ``Ready``: send messages, apply committed entries and serve reads.
+6. Start the next log write. It overlaps with replication (§10.2.1).
+
+At most one log write is in flight. Steps continue meanwhile, and new writes accumulate for the next
+batch. This is group commit without a timer, so a write to an idle node starts at once. Any
+exception stops the node, which recovers from its disk on restart.
+"""
+
+import asyncio
+import logging
+from asyncio import Future, Handle, TimerHandle
+from collections.abc import Callable, Sequence
+from contextvars import copy_context
+from math import inf
+from typing import Final
+
+import msgspec
+
+from kvorum.mvcc.commands import decode_batch, encode_batch, stamped
+from kvorum.mvcc.format_level import decode_level
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.consensus.applier import Applier
+from kvorum.node.consensus.latency import LatencyMonitor, StallDetector
+from kvorum.node.consensus.linearizable import LinearizableReads
+from kvorum.node.consensus.log_time import INTERNAL_TICKET, EmptyBatches, Stamps
+from kvorum.node.consensus.monitoring import NodeObserver, WaitTimes
+from kvorum.node.consensus.proposals import SMALL_BATCH_BYTES, Proposals
+from kvorum.node.consensus.snapshots import SnapshotReceiver
+from kvorum.node.context import NodeContext
+from kvorum.node.housekeeping import PeriodicWork
+from kvorum.node.integrity.state_check import StateComparison
+from kvorum.node.ports import Clock
+from kvorum.node.status.overview import Reports
+from kvorum.raft.core import quiet_ticks
+from kvorum.raft.membership import Membership
+from kvorum.raft.messages import (
+    AppendEntries,
+    AppendResponse,
+    EventKind,
+    InstallSnapshot,
+    Message,
+    Propose,
+    ProposeResponse,
+    Ready,
+    RequestVote,
+    Save,
+    Snapshot,
+    StateHash,
+    StatusNote,
+    VoteResponse,
+)
+from kvorum.raft.types import EntryKind, Index, NodeId, Role, Term
+
+Callback = Callable[[], None]
+
+
+class Scheduler:
+    """Runs the Raft driver's step on the event loop, once for any number of wake-ups.
+
+    Work that is blocked does not wake the driver; the event that unblocks it does.
+
+    The driver sets two attributes. ``is_batch_in_flight`` means that new writes must wait for a log
+    write or for the leader's receipt. ``idle_ticks`` is the number of ticks until the next step if
+    nothing wakes the driver. Create the scheduler inside the running event loop.
+    """
+
+    def __init__(self) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._step: Callback | None = None
+        self._ended: Future[None] = self._loop.create_future()
+        self._context = copy_context()
+        self._scheduled: Handle | None = None
+        self._timer: TimerHandle | None = None
+        self._tick_s = 0.0
+        self._was_woken = False  # before run() was called
+        self.is_batch_in_flight = False
+        self.idle_ticks = 1
+        self._timer_ticks = 1  # the value of idle_ticks when the timer was armed
+        self._last_step_s = 0.0  # in event loop time
+
+    async def run(self, step: Callback, tick_s: float) -> None:
+        """Run ``step`` on wake-ups and on the timer until cancelled, or until it raises.
+
+        Steps run in the caller's ``contextvars`` context, not in that of the request that caused
+        them.
+        """
+        self._step, self._context, self._tick_s = step, copy_context(), tick_s
+        self._last_step_s = self._loop.time()
+        self._start_timer()
+        if self._was_woken:
+            self.wake()
+        try:
+            await self._ended
+        finally:
+            self._end()
+
+    def wake(self) -> None:
+        """Schedule a Raft driver step for the next loop iteration, unless one is scheduled."""
+        if self._scheduled is not None:
+            return
+        if self._step is None:
+            self._was_woken = True
+        else:
+            self._scheduled = self._loop.call_soon(self.step_now, context=self._context)
+
+    def wake_for_writes(self) -> None:
+        """Wake the Raft driver to propose queued writes, unless a batch is still in flight."""
+        if not self.is_batch_in_flight:
+            self.wake()
+
+    def now_s(self) -> float:
+        """Return the event loop's time, whose resolution may be one millisecond."""
+        return self._loop.time()
+
+    def call_soon(self, callback: Callback) -> None:
+        """Run ``callback`` in the next loop iteration, in the driver's context."""
+        self._loop.call_soon(callback, context=self._context)
+
+    def call_later(self, delay_s: float, callback: Callback) -> TimerHandle:
+        return self._loop.call_later(delay_s, callback)
+
+    def step_now(self, _cause: object = None) -> None:
+        """Run a step immediately, in place of any scheduled one. It can be a future's callback."""
+        if self._scheduled is not None:
+            self._scheduled.cancel()
+            self._scheduled = None
+        if self._step is None or self._ended.done():
+            return
+        try:
+            self._step()
+        except Exception as error:  # noqa: BLE001 - ``run`` raises it
+            self._ended.set_exception(error)
+        self._last_step_s = self._loop.time()
+        if self.idle_ticks < self._timer_ticks and self._timer is not None:
+            self._timer.cancel()
+            self._start_timer()
+
+    def _start_timer(self) -> None:
+        """Set the timer that runs the next driver step, ``idle_ticks`` after the last one."""
+        self._timer_ticks = self.idle_ticks
+        self._timer = self._loop.call_later(self._remaining_s(), self._on_timer)
+
+    def _remaining_s(self) -> float:
+        return self._last_step_s + self.idle_ticks * self._tick_s - self._loop.time()
+
+    def _on_timer(self) -> None:
+        if self._remaining_s() >= self._tick_s:  # A wake-up has caused a step since.
+            self._start_timer()
+            return
+        self._timer_ticks = 0
+        self.step_now()
+        if self._step is not None:
+            self._start_timer()
+
+    def _end(self) -> None:
+        self._step = None
+        for waiting in (self._scheduled, self._timer):
+            if waiting is not None:
+                waiting.cancel()
+        self._scheduled = self._timer = None
+
+
+QUIET_ITERATIONS: Final = 16
+"""The delay ends after this many loop iterations without a new write, about 50 µs in total."""
+WAIT_S_MAX: Final = 0.001
+"""The longest delay of a write. It matters on a busy loop, whose iterations take longer."""
+
+
+class BatchDelay:
+    """Delays proposing a batch of writes briefly while more writes are expected.
+
+    A batch costs the cluster about as much as 30 writes. Clients that just got a response often
+    write again, so they get a moment to join the same batch. The driver proposes nothing while
+    ``is_active`` is set.
+    """
+
+    def __init__(self, scheduler: Scheduler) -> None:
+        self._scheduler = scheduler
+        self._expected = 0  # clients that got a response and have not written again
+        self._iterations_left = 0
+        self._deadline_s = 0.0
+        self._is_polling = False
+        self.is_active = False
+
+    def on_responses(self, clients: int) -> None:
+        """Record how many clients just got a response, so the next batch waits for their writes."""
+        self._expected += clients
+
+    def on_write(self) -> None:
+        """Record a queued write, and wake the driver unless more writes are expected."""
+        if self._expected:
+            self._expected -= 1
+        if self._scheduler.is_batch_in_flight:
+            return
+        if not self._expected:
+            self._end()
+            return
+        if not self.is_active:
+            self.is_active = True
+            self._deadline_s = self._scheduler.now_s() + WAIT_S_MAX
+        self._iterations_left = QUIET_ITERATIONS
+        if not self._is_polling:
+            self._is_polling = True
+            self._scheduler.call_soon(self._poll)
+
+    def _poll(self) -> None:
+        """End the wait for more writes if none has arrived lately or its deadline has passed.
+
+        Otherwise, check again in the next loop iteration.
+        """
+        self._iterations_left -= 1
+        if self.is_active and self._iterations_left and self._scheduler.now_s() <= self._deadline_s:
+            self._scheduler.call_soon(self._poll)
+            return
+        self._is_polling = False
+        if self.is_active:
+            self._expected = 0
+            self._end()
+
+    def _end(self) -> None:
+        self.is_active = False
+        self._scheduler.wake_for_writes()
+
+
+class Ticker:
+    """Converts elapsed time into Raft ticks, at most ``catch_up_max`` at once.
+
+    The cap keeps a stalled event loop from starting an election before it has read the messages
+    that arrived during the stall.
+    """
+
+    def __init__(self, clock: Clock, tick_s: float, catch_up_max: int) -> None:
+        self._clock = clock
+        self._tick_s = tick_s
+        self._catch_up_max = catch_up_max
+        self.next_s = clock.monotonic_s() + tick_s
+        self.late_s = 0.0  # how much later than planned the last ticks were taken
+
+    def take_due(self, idle_ticks: int = 1) -> int:
+        """Return how many Raft ticks have elapsed since the last call, up to ``catch_up_max``.
+
+        ``idle_ticks`` is how long the caller meant to sleep, which does not count as lateness.
+        """
+        late_s = self._clock.monotonic_s() - self.next_s
+        if late_s < 0:
+            return 0
+        self.late_s = max(0.0, late_s - (idle_ticks - 1) * self._tick_s)
+        due = int(late_s / self._tick_s) + 1
+        self.next_s += due * self._tick_s
+        return min(due, self._catch_up_max)
+
+
+_SLOW_BATCH_TICKS = 4
+"""How long writes wait for others while commits are slow, when a missed batch costs a sync."""
+
+_NOTICE_DELAY_TICKS = 0.1
+"""How long the leader waits for an append to carry a new commit index, before it sends a notice.
+
+A client that writes again at once thus causes no additional messages.
+"""
+_TIMER_RESOLUTION_S = 0.001
+
+_log = logging.getLogger("kvorum.node")
+
+
+class Driver:
+    """Connects the Raft core to the log, the network, the state machine and pending requests."""
+
+    def __init__(
+        self,
+        context: NodeContext,
+        *,
+        applier: Applier,
+        proposals: Proposals,
+        reads: LinearizableReads,
+        receiver: SnapshotReceiver,
+        state_check: StateComparison,
+        reports: Reports,
+        periodic: PeriodicWork,
+        empty_batches: EmptyBatches,
+        monitor: LatencyMonitor,
+        stall: StallDetector,
+        observer: NodeObserver,
+        timing: WaitTimes,
+        stamps: Stamps,
+        scheduler: Scheduler,
+        batch_delay: BatchDelay,
+    ) -> None:
+        self._options = context.options
+        self._core = context.core
+        self._state = context.core.state
+        self._clock = context.clock
+        self._log = context.log
+        self._peers = context.peers
+        self._applier = applier
+        self._proposals = proposals
+        self._reads = reads
+        self._leadership = context.leadership
+        self._receiver = receiver
+        self._state_check = state_check
+        self._reports = reports
+        self._periodic = periodic
+        self._empty_batches = empty_batches
+        self._monitor = monitor
+        self._stall = stall
+        self._fence = context.fence
+        self._observer = observer
+        self._metrics = context.metrics.raft
+        self._timing = timing
+        self._stamps = stamps
+        self._tracing = context.tracing
+        self._scheduler = scheduler
+        self._batch_delay = batch_delay
+        self._ticker = Ticker(context.clock, self._options.tick_s, self._options.heartbeat_ticks)
+        self._loop = asyncio.get_running_loop()
+        self._inbox: list[Message] = []
+        self._is_isolated = False
+        self._saving: Save | None = None
+        self._written: Future[None] | None = None  # completes when _saving is durable
+        self._ticks_since_batch = 0  # or since the last log write started
+        self._queued_ticks = 0  # how long writes have been waiting for a batch
+        self._is_slow = False  # whether recent commits were slow
+        self._notice_s = inf  # when to report the commit index to followers that lack it
+        self._notice_timer: TimerHandle | None = None
+        self._membership: Membership | None = None  # as last passed to the transport
+        self._is_removed = False  # The fence goes up once the removal has been applied.
+        self._loaded: tuple[Snapshot, StateMachine, Future[None]] | None = None
+        self._offered: tuple[Snapshot, Index] | None = None
+        self._term_and_leader: tuple[Term, NodeId | None] = (Term(0), None)
+
+    def deliver(self, messages: Sequence[Message]) -> None:
+        """Queue messages for the next step. Any beyond the limit are dropped; Raft resends them."""
+        if self._is_isolated:
+            return
+        if self._tracing is not None:
+            self._tracing.delivered(messages)
+        room = self._options.inbox_max - len(self._inbox)
+        self._inbox += messages[:room]
+        self._scheduler.wake()
+        if len(messages) > room:
+            self._metrics.inbox_dropped(len(messages) - room)
+
+    def discard_messages(self, sender: NodeId) -> None:
+        """Drop the queued messages from ``sender``."""
+        self._inbox = [message for message in self._inbox if message.sender != sender]
+
+    def isolate(self) -> None:
+        """Ignore all messages from now on, so that this node neither votes nor acknowledges."""
+        self._is_isolated = True
+        self._inbox = []
+
+    async def run(self) -> None:
+        """Run the Raft loop until cancelled or until a step fails, then fail pending requests."""
+        try:
+            await self._scheduler.run(self._step, self._options.tick_s)
+        finally:
+            self._proposals.close()
+            self._reads.close()
+            self._periodic.close()
+
+    def install(self, snapshot: Snapshot, machine: StateMachine) -> "Future[None]":
+        """Install a snapshot from the leader, already loaded into ``machine``, at the next step.
+
+        The future completes when the snapshot is installed or found to be outdated. ``machine``
+        then holds the state that is no longer needed.
+        """
+        done: Future[None] = self._loop.create_future()
+        self._loaded = (snapshot, machine, done)
+        self._scheduler.wake()
+        return done
+
+    def offer(self, snapshot: Snapshot, keep_from: Index) -> None:
+        """Register a durable local snapshot, and let the core drop entries before ``keep_from``.
+
+        See thesis §5.1.
+        """
+        self._offered = (snapshot, keep_from)
+        self._scheduler.wake()
+
+    # --- One step ----------------------------------------------------------------------
+
+    def _step(self) -> None:
+        state, scheduler = self._state, self._scheduler
+        scheduler.is_batch_in_flight = False  # Recomputed at the end of the step.
+        has_ticked = self._feed_core()
+        self._process(self._core.ready(committed_max=0))
+        if state.log.applied < state.log.commit:
+            self._apply()
+        if self._reads.pending:
+            self._reads.serve(self._applier.applied)
+        self._periodic.settle()
+        if state.membership is not self._membership or self._is_removed:
+            self._note_membership()
+        if self._saving is not None and self._written is None:
+            self._start_save(self._saving)
+        scheduler.is_batch_in_flight = self._is_batch_in_flight()
+        if self._proposals.writes.by_id or self._reads.pending:
+            scheduler.idle_ticks = 1  # Requests time out on ticks.
+        elif has_ticked or (scheduler.idle_ticks > 1 and state.leader in (None, state.node)):
+            # Sleeping saves CPU when idle. One heartbeat is what the ticker can catch up on, and
+            # bounds how late a lease can expire. Only a tick brings a follower's timeout closer.
+            scheduler.idle_ticks = min(quiet_ticks(state), self._options.heartbeat_ticks)
+
+    def _feed_core(self) -> bool:
+        """Pass all pending input to the core, and return whether that included a tick."""
+        if self._written is not None and self._written.done():
+            self._finish_save(self._written)
+        if self._loaded is not None or self._offered is not None:
+            self._process_snapshots()
+        if self._inbox:
+            self._step_messages()
+        now_s = self._clock.monotonic_s()
+        if now_s >= self._notice_s:
+            self._notice_s = inf
+            self._core.announce_commit()
+        is_tick_due = now_s >= self._ticker.next_s
+        if is_tick_due:
+            self._tick()
+        if (self._state.term, self._state.leader) != self._term_and_leader:
+            self._note_leadership()
+        leadership = self._leadership
+        if leadership.leader is not None and (
+            self._proposals.queue
+            or self._reads.pending
+            or self._empty_batches.is_due
+            or leadership.freshness.needs_confirmation
+        ):
+            self._propose()
+        return is_tick_due
+
+    def _is_batch_in_flight(self) -> bool:
+        """Return whether new writes must wait for the previous batch to be synced or accepted.
+
+        A leader waits for its own disk, and a follower for the leader's receipt. During a slow
+        write a leader still proposes once per heartbeat interval. Followers can then store and
+        commit those entries without waiting for the leader's disk. A distant follower forwards
+        small writes at the same rate.
+        """
+        is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
+        if self._leadership.is_leader:
+            return self._saving is not None and not (is_overdue and self._state.voting_peers)
+        return bool(self._proposals.sent) and not (
+            is_overdue and self._is_slow and self._proposals.writes.size_bytes < SMALL_BATCH_BYTES
+        )
+
+    def _step_messages(self) -> None:
+        messages, self._inbox = self._inbox, []
+        state, step = self._state, self._core.step
+        for message in messages:
+            match message:
+                case AppendResponse():
+                    step(message)
+                    self._timing.on_append_response(message)
+                case AppendEntries() | InstallSnapshot() if message.term >= state.term:
+                    self._leadership.on_leader_message(message.term)
+                    step(message)
+                    if type(message) is AppendEntries:
+                        highest = max(message.commit, message.durable)
+                        freshness = self._leadership.freshness
+                        freshness.on_leader_commit(state.log, highest, message.term)
+                case Propose(kind=EntryKind.COMMANDS):
+                    self._step_proposal(message)
+                case StateHash():
+                    self._state_check.on_state_hash(message)
+                case StatusNote():
+                    self._reports.on_status_note(message)
+                case RequestVote() | VoteResponse():
+                    self._monitor.received(message)
+                    step(message)
+                case _:
+                    step(message)
+
+    def _step_proposal(self, proposal: Propose) -> None:
+        """Validate a follower's forwarded writes, set the leader's time on them and propose them.
+
+        The time and retention limits in the log are always the leader's. A batch that this release
+        cannot decode is rejected, because in the log it would stop every node that applies it.
+        """
+        try:
+            decode_batch(proposal.data)
+        except ValueError as error:
+            _log.error(
+                "rejected a forwarded batch that this release cannot decode",
+                extra={"peer": proposal.sender, "why": str(error)},
+            )
+            to, sender, term = proposal.sender, proposal.to, self._state.term
+            reply = ProposeResponse(
+                to=to, sender=sender, term=term, ticket=proposal.ticket, entry=None
+            )
+            self._peers.send((reply,))
+            return
+        data = stamped(proposal.data, self._stamps.now())
+        self._core.step(msgspec.structs.replace(proposal, data=data))
+
+    def _tick(self) -> None:
+        state, due = self._state, self._ticker.take_due(self._scheduler.idle_ticks)
+        self._ticks_since_batch += due
+        for _ in range(due):
+            self._core.tick()
+        if state.role is Role.LEADER and state.heartbeat_elapsed < due:
+            self._probe_freshness()  # Shares the round trip of the heartbeat that is due.
+        self._queued_ticks = self._queued_ticks + 1 if self._proposals.queue else 0
+        self._proposals.expire()
+        self._reads.expire()
+        self._periodic.tick(self._ticker.late_s)
+        self._is_slow = self._monitor.is_slow()
+
+    def _probe_freshness(self) -> None:
+        """Request a read index to measure how stale this node is (:mod:`.leader`)."""
+        ticket = self._leadership.freshness.request_confirmation()
+        if ticket is not None:
+            self._core.read_index(ticket)
+
+    def _propose(self) -> None:
+        """Propose the queued writes unless they must wait, and request a read index if needed."""
+        if self._leadership.freshness.needs_confirmation:
+            self._probe_freshness()
+        has_work = self._proposals.queue or self._empty_batches.is_due
+        if has_work and not (self._batch_delay.is_active or self._is_batch_in_flight()):
+            self._propose_batches()
+        if self._reads.pending and (ticket := self._reads.take_ticket()) is not None:
+            self._core.read_index(ticket)
+
+    def _propose_batches(self) -> None:
+        if self._is_slow and self._queued_ticks < _SLOW_BATCH_TICKS and self._proposals.queue:
+            return
+        self._ticks_since_batch = 0
+        stamp = self._stamps.now()
+        batches = self._proposals.take_batches(stamp)
+        for ticket, data in batches:
+            self._core.propose(ticket, data)
+        if self._empty_batches.is_due:
+            if not batches:  # Any batch advances log time, so an empty one is a fallback.
+                self._core.propose(INTERNAL_TICKET, encode_batch((), stamp))
+            self._empty_batches.proposed(self._state.log.last_index)
+
+    def _process(self, ready: Ready) -> None:
+        """Send the core's messages, and pass its other output to the components."""
+        state = self._state
+        if self._tracing is not None:
+            self._tracing.ready(ready, state)
+        if ready.messages:
+            self._peers.send(ready.messages)  # Overlaps with the sync (§10.2.1).
+            if state.leader is None:
+                self._monitor.sent(ready.messages)
+        if state.role is Role.LEADER:
+            self._timing.update(ready.messages)
+            self._schedule_notice()
+        self._saving = ready.save or self._saving
+        for event in ready.events:
+            self._observer.event(event)
+            self._is_removed = self._is_removed or event.kind is EventKind.REMOVED
+        for receipt in ready.receipts:
+            self._proposals.on_receipt(receipt, self._applier.applied)
+        if ready.chunks:
+            self._receiver.collect(ready.chunks[-1])
+        self._periodic.on_ready(ready)
+        for read in ready.read_states:
+            self._reads.on_read_state(read)
+            self._leadership.freshness.on_read_state(state.log, read, state.term)
+
+    def _schedule_notice(self) -> None:
+        """Keep a timer running for as long as a follower has not been sent the commit index."""
+        if not self._core.has_unannounced_commit():
+            if self._notice_timer is not None:
+                self._notice_timer.cancel()
+                self._notice_timer, self._notice_s = None, inf
+        elif self._notice_s == inf:
+            delay_s = _NOTICE_DELAY_TICKS * self._options.tick_s
+            self._notice_s = self._clock.monotonic_s() + delay_s
+            wake_s = delay_s + _TIMER_RESOLUTION_S  # A timer can fire early.
+            self._notice_timer = self._scheduler.call_later(wake_s, self._scheduler.wake)
+
+    def _apply(self) -> None:
+        """Apply committed entries for one time slice.
+
+        A single entry is left until after the log write that is about to start, unless local
+        requests are waiting. A follower thus acknowledges an entry before it applies the previous
+        one, which its watches see one sync later.
+        """
+        log, applier = self._state.log, self._applier
+        is_awaited = applier.paused or self._proposals.writes.by_id or self._reads.pending
+        starts_save = self._saving is not None and self._written is None
+        if starts_save and log.applied + 1 == log.commit and not is_awaited:
+            return
+        applier.apply_committed()
+        if log.applied < log.commit:
+            self._scheduler.wake()
+
+    # --- Log and snapshots -------------------------------------------------------------
+
+    def _process_snapshots(self) -> None:
+        """Install a received snapshot in the core and the state machine; register a local one."""
+        if self._loaded is not None:
+            (snapshot, machine, done), self._loaded = self._loaded, None
+            if self._core.install(snapshot):
+                self._applier.replace_state(machine)
+            done.set_result(None)
+        if self._offered is not None:
+            (snapshot, keep_from), self._offered = self._offered, None
+            self._core.offer(snapshot, keep_from)
+
+    def _start_save(self, save: Save) -> None:
+        """Start writing the entries and hard state in ``save`` to the write-ahead log.
+
+        This comes last in a step, after the messages have been sent. Otherwise the log's thread
+        would compete for the GIL and delay the messages, whose round trip takes longer than the
+        sync.
+        """
+        for entry in save.entries:
+            if entry.kind is EntryKind.LEVEL:
+                # If this fails, the append below fails too and reports it.
+                used = self._log.use_level(decode_level(entry.data))
+                used.add_done_callback(lambda done: done.cancelled() or done.exception())
+        self._written = self._log.append(save.hard_state, save.entries, save.base)
+        if self._tracing is not None:
+            self._tracing.saving(save.entries, self._written)
+        self._ticks_since_batch = 0
+        self._stall.write_started()
+        self._written.add_done_callback(self._scheduler.step_now)
+
+    def _finish_save(self, written: "Future[None]") -> None:
+        """Report a completed log write to the core. A failed write raises and is never retried."""
+        save, self._saving, self._written = self._saving, None, None
+        assert save is not None, "only a save is written"
+        self._stall.write_ended()
+        written.result()
+        self._core.advance(save)  # Releases votes and acknowledgements (§3.8).
+
+    # --- Leadership and membership -----------------------------------------------------
+
+    def _note_leadership(self) -> None:
+        state = self._state
+        if state.leader != self._term_and_leader[1]:
+            self._observer.leader_changed(state.term, state.leader)
+        self._term_and_leader = (state.term, state.leader)
+        self._leadership.report(state.leader)
+        if state.leader is not None:
+            self._proposals.on_new_leader()
+
+    def _note_membership(self) -> None:
+        """Pass a new membership to the transport, and stop serving once a removal is applied."""
+        state = self._state
+        if state.membership is not self._membership:
+            self._membership = state.membership
+            self._peers.set_members(state.memberships.latest_index, state.membership.members)
+            self._periodic.on_membership(state.membership)
+        if self._is_removed and not self._core.has_more():
+            self._fence.raise_for("it was removed from the cluster")

@@ -1,0 +1,1 @@
+"""Detecting damaged, diverged or outdated data, and keeping such a node out of service."""

@@ -1,0 +1,227 @@
+"""Records the progress of members, and checks this node against the records about itself.
+
+:mod:`kvorum.mvcc.member_progress` explains what a record proves. The leader observes what each
+member's process acknowledges, and writes that to the log about once a second, so that later leaders
+know it too. Nodes present their records about each other in every handshake. A node that cannot
+account for a record is quarantined before it exchanges a Raft message on that connection.
+
+A node only ever judges itself, by its present state. A peer could not: what it has heard about the
+node may be older than its records.
+"""
+
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from functools import partial
+from math import inf
+
+from msgspec import Struct
+
+from kvorum.mvcc.commands import Command, RecordProgress, decode_batch
+from kvorum.mvcc.format_level import PROGRESS_LEVEL
+from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress, merge_progress
+from kvorum.node.context import NodeContext
+from kvorum.node.integrity.quarantine import Quarantine
+from kvorum.raft.types import EntryKind, Index, NodeId, Role
+
+Records = tuple[MemberProgress, ...]
+
+
+class _Process(Struct, frozen=True):
+    """The process whose messages this node accepts from a member.
+
+    ``inherited`` is the term and match index that this leader held for the member when the process
+    connected. Another process acknowledged those, so they must not be recorded for this one.
+    """
+
+    uid: str
+    incarnation: int
+    inherited: tuple[int, int]
+
+
+class ProgressTracker:
+    """One node's knowledge of how far the members have come. Call ``tick`` on every tick.
+
+    ``write`` proposes the command that its argument builds from a request id. ``discard_messages``
+    must drop the messages from a member that the core has not processed yet.
+    """
+
+    def __init__(
+        self,
+        context: NodeContext,
+        *,
+        write: Callable[[Callable[[str], Command]], None],
+        quarantine: Quarantine,
+        discard_messages: Callable[[NodeId], None],
+    ) -> None:
+        self._options = context.options
+        self._state = context.core.state
+        self._machine = context.machine
+        self._peers = context.peers
+        self._clock = context.clock
+        self._leadership = context.leadership
+        self._fence = context.fence
+        self._write = write
+        self._quarantine = quarantine
+        self._discard_messages = discard_messages
+        self.started_at = self._position()
+        self._processes: dict[NodeId, _Process] = {}
+        self._observed: dict[NodeId, Records] = {}  # while this node was the leader
+        self._checked: Records = ()  # the applied records about this node, at the last check
+        self._sampled: tuple[int, ...] = ()  # the inputs of the last observation
+        self._is_entry_wanted = False
+        self._written_s = -inf
+
+    def tick(self) -> None:
+        recorded = self._machine.progress_of(self._state.node)
+        if recorded is not self._checked:
+            self._checked = recorded
+            self.check_self(recorded)
+        self._observe()
+        if self._may_write():
+            self._write_if_due()
+
+    # --- Evidence ----------------------------------------------------------------------
+
+    def check_self(self, records: Iterable[MemberProgress]) -> None:
+        """Quarantine this node if it cannot account for one of these records about its member."""
+        options = self._options
+        current = MemberProgress(options.uid, options.incarnation, self._position())
+        lost = find_lost_progress(records, current, self.started_at)
+        if lost is None:
+            return
+        is_own = lost.incarnation == options.incarnation
+        held = current.position if is_own else self.started_at
+        self._quarantine.enter_as_outdated(
+            f"it runs on an old or cloned copy of its data: member {options.member} has "
+            f"acknowledged index {lost.position.last_index} in term {lost.position.term}, but the "
+            f"copy ends at index {held.last_index} in term {held.term}"
+        )
+
+    def known_progress(self, member: NodeId) -> Records:
+        """Return the records about a member that this node has applied or observed."""
+        self._observe()
+        return merge_progress((*self._machine.progress_of(member), *self._observed.get(member, ())))
+
+    def evidence(self, member: NodeId) -> Records:
+        """Return all that this node knows of a member's progress, for a handshake with it.
+
+        This includes entries that are not applied yet, as after a restart of the whole cluster. A
+        record is true whether or not its entry is committed.
+        """
+        return merge_progress((*self.known_progress(member), *self._newest_unapplied(member)))
+
+    def _newest_unapplied(self, member: NodeId) -> Records:
+        log, sought = self._state.log, member.encode()
+        for entry in reversed(log.page(Index(self._machine.applied_index + 1), log.last_index)):
+            if entry.kind is not EntryKind.COMMANDS or sought not in entry.data:
+                continue
+            with suppress(ValueError):  # The applier handles an unreadable entry that is committed.
+                for command in decode_batch(entry.data)[1]:
+                    if isinstance(command, RecordProgress) and member in command.progress:
+                        return command.progress[member]
+        return ()
+
+    def _position(self) -> Position:
+        return Position(self._state.term, self._state.log.last_index)
+
+    # --- Observing ---------------------------------------------------------------------
+
+    def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
+        """Attribute a member's messages to this process from now on. 0 is an older release."""
+        known = self._processes.get(member)
+        if known is not None and (known.uid, known.incarnation) == (uid, incarnation):
+            return
+        self._observe()
+        self._discard_messages(member)
+        state, progress = self._state, self._state.progress.get(member)
+        inherited = (state.term, 0 if progress is None else progress.match)
+        self._processes[member] = _Process(uid, incarnation, inherited)
+        if state.role is Role.LEADER:
+            self.request_entry()
+
+    def request_entry(self) -> None:
+        """Append an entry soon, even if there is nothing to record.
+
+        Whichever process of a member acknowledges it is then ahead of every copy of its data.
+        """
+        self._is_entry_wanted = True
+
+    def _observe(self) -> None:
+        """On the leader, note how much of the committed log each process has acknowledged."""
+        state, options = self._state, self._options
+        if state.role is not Role.LEADER or not state.progress:
+            return
+        term, commit = state.term, state.log.commit
+        sampled = (term, commit, state.log.stable, *[one.match for one in state.progress.values()])
+        if sampled == self._sampled:
+            return
+        self._sampled = sampled
+        own = Position(term, min(commit, state.log.stable))
+        self._note(state.node, MemberProgress(options.uid, options.incarnation, own))
+        for member, progress in state.progress.items():
+            process = self._processes.get(member)
+            if process is None or not process.incarnation or not progress.match:
+                continue
+            if (term, progress.match) > process.inherited:
+                position = Position(term, min(commit, progress.match))
+                self._note(member, MemberProgress(process.uid, process.incarnation, position))
+
+    def _note(self, member: NodeId, record: MemberProgress) -> None:
+        self._observed[member] = merge_progress((*self._observed.get(member, ()), record))
+
+    def forget_removed(self, members: Iterable[NodeId]) -> None:
+        """Forget the processes and observations of all members except these."""
+        kept = set(members)
+        self._processes = {
+            each: one
+            for each, one in self._processes.items()
+            if each in kept or self._peers.level_max_of(each)  # It may be about to be added.
+        }
+        self._observed = {each: one for each, one in self._observed.items() if each in kept}
+
+    # --- Recording ---------------------------------------------------------------------
+
+    def _may_write(self) -> bool:
+        since_s = self._clock.monotonic_s() - self._written_s
+        return (
+            bool(self._observed or self._is_entry_wanted)
+            and self._options.progress_interval_s > 0
+            and since_s >= self._options.election_timeout_s_min
+            and self._machine.level >= PROGRESS_LEVEL
+            and self._leadership.leader is not None
+            and self._fence.reason is None
+        )
+
+    def _write_if_due(self) -> None:
+        """Propose the observations once an interval, and at once for a member that is gone."""
+        now_s = self._clock.monotonic_s()
+        is_interval_over = now_s - self._written_s >= self._options.progress_interval_s
+        is_due = self._is_entry_wanted
+        for member in self._observed:
+            is_gone = member != self._state.node and not self._peers.level_max_of(member)
+            # One entry behind is up to date, or recording would itself be progress to record.
+            if is_gone or is_interval_over:
+                is_due = is_due or self._is_outdated(member, ignored_entries=0 if is_gone else 1)
+        if not is_due:
+            return
+        self._written_s, self._is_entry_wanted = now_s, False
+        news: dict[str, Records] = {
+            member: self.known_progress(member)
+            for member in tuple(self._observed)
+            if self._is_outdated(member, ignored_entries=0)
+        }
+        self._write(partial(RecordProgress, progress=news))
+
+    def _is_outdated(self, member: NodeId, *, ignored_entries: int) -> bool:
+        """Return whether the observations about a member would change its applied records."""
+        known, recorded = self._machine.members.get(member), self._machine.progress_of(member)
+        observed = [
+            MemberProgress(
+                each.uid,
+                each.incarnation,
+                Position(each.position.term, each.position.last_index - ignored_entries),
+            )
+            for each in self._observed[member]
+            if known is not None and each.uid == known.uid
+        ]
+        return merge_progress((*recorded, *observed)) != recorded

@@ -1,0 +1,267 @@
+"""Background verification of the data that this node already holds.
+
+Three tasks run beside the driver:
+
+* ``MemoryScrub`` recomputes the state hash from the data (:mod:`kvorum.mvcc.verification`).
+* ``DiskScrub`` rereads the snapshots and the log, and compares the log with its copy in memory.
+* ``Scrubber`` checks every second that the data directory is still the one that the node opened.
+
+Damaged memory puts the node in doubt
+(:meth:`~kvorum.node.integrity.state_check.StateComparison.damaged`). A damaged file is replaced by
+a new snapshot, which is verified as it is written. Only if that fails is the node in doubt.
+
+A scrub works in steps of about a millisecond and pauses in proportion after each, so its share of
+the CPU and the disk does not depend on the size of the store.
+"""
+
+import asyncio
+import logging
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import aclosing, closing, suppress
+from typing import Final
+
+from kvorum.errors import CorruptLog, DirectoryLost, SnapshotDamaged, StateDamaged
+from kvorum.node.bootstrap.peer_levels import is_sole_voter
+from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
+from kvorum.node.context import NodeContext
+from kvorum.node.integrity.state_check import StateComparison
+from kvorum.node.ports import DataFiles
+from kvorum.raft.types import Entry, Index
+
+_log = logging.getLogger("kvorum.node")
+
+SHARE: Final = 300
+"""Each of the two scrubs works for at most 1/``SHARE`` of the time."""
+PAUSE_S_MAX: Final = 30.0
+"""The longest pause. A step that would call for more has been waiting, not working."""
+DISK_INTERVALS: Final = 6
+"""The disk is scrubbed once in this many intervals, because a pass costs I/O."""
+COPIED_SHARE: Final = 8
+"""A pass is abandoned once 1/``COPIED_SHARE`` of the store has been rewritten during it."""
+DIRECTORY_INTERVAL_S: Final = 1.0
+APPLY_TIMEOUT_S: Final = 60.0
+"""How long the entries of a damaged segment may take to be applied, before healing fails."""
+_LOST: Final = "its data directory was deleted, replaced or unmounted"
+
+
+class _Scrub:
+    """The schedule and pacing of one scrub. ``target`` is its label in the metrics."""
+
+    target = ""
+
+    def __init__(
+        self, context: NodeContext, state_check: StateComparison, taker: SnapshotTaker
+    ) -> None:
+        self._context = context
+        self._clock = context.clock
+        self._metrics = context.metrics.scrub
+        self._state_check = state_check
+        self._taker = taker
+        self._step_started_s = 0.0
+
+    async def _repeat(self, one_pass: Callable[[], Awaitable[bool]], intervals: int = 1) -> None:
+        """Run passes until cancelled. ``one_pass`` returns whether it has verified everything."""
+        interval_s = self._context.options.scrub_interval_s
+        self._metrics.enable(self.target)
+        await asyncio.sleep(interval_s)
+        while True:
+            self._start_step()
+            is_complete = self._state_check.doubt is None and await one_pass()
+            if is_complete:
+                self._metrics.completed(self.target)
+            await asyncio.sleep(interval_s * (intervals if is_complete else 1))
+
+    def _start_step(self) -> None:
+        self._step_started_s = self._clock.monotonic_s()
+
+    def _end_step(self) -> float:
+        """Record the duration of a step, and return how long to pause after it."""
+        step_s = self._clock.monotonic_s() - self._step_started_s
+        self._metrics.worked(self.target, step_s)
+        return min(step_s * (SHARE - 1), PAUSE_S_MAX)
+
+    async def _pause(self) -> None:
+        await asyncio.sleep(self._end_step())
+        self._start_step()
+
+
+class MemoryScrub(_Scrub):
+    """Verifies the state machine: first its history and outcomes, then its current data.
+
+    The current data is read from a frozen view. There can be only one, and writes copy what they
+    change while it is open. The scrub therefore gives way to a snapshot or a backup, which verifies
+    the same data, and to heavy writes, which soon cause a snapshot.
+    """
+
+    target = "memory"
+
+    async def run(self, lock: StateLock) -> None:
+        await self._repeat(lambda: self._pass(lock))
+
+    async def _pass(self, lock: StateLock) -> bool:
+        machine = self._context.machine
+        try:
+            async with lock:
+                await between_entries(machine)
+                self._start_step()
+                with closing(machine.freeze()) as frozen:
+                    steps = frozen.verify_past()
+            for _ in steps:
+                await self._pause()
+            async with lock:
+                await between_entries(machine)
+                self._start_step()
+                verified = lock.verified
+                with closing(machine.freeze(with_past=False)) as frozen:
+                    if await self._run_unless_preempted(frozen.verify_current(), lock):
+                        return True
+        except StateDamaged as damage:
+            self._state_check.memory_damaged(damage)
+            return False
+        async with lock:  # Wait for the snapshot or backup that took over, if one did.
+            return lock.verified > verified
+
+    async def _run_unless_preempted(self, steps: Iterator[object], lock: StateLock) -> bool:
+        """Take all steps and return True, unless the frozen view must be closed before that."""
+        options, machine = self._context.options, self._context.machine
+        copied_bytes_max = max(options.snapshot_bytes, machine.size_bytes // COPIED_SHARE)
+        log_bytes_max = self._taker.log_bytes + copied_bytes_max
+        for _ in steps:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(self._end_step()):
+                    await lock.is_wanted.wait()
+            if lock.is_wanted.is_set() or self._taker.log_bytes > log_bytes_max:
+                return False
+            self._start_step()
+        return True
+
+
+class DiskScrub(_Scrub):
+    """Verifies the files in the data directory, and replaces damaged ones from memory."""
+
+    target = "disk"
+
+    async def run(self, files: DataFiles) -> None:
+        await self._repeat(lambda: self._pass(files), DISK_INTERVALS)
+
+    async def _pass(self, files: DataFiles) -> bool:
+        try:
+            async with aclosing(files.scrub()) as steps:
+                async for entries in steps:
+                    for entry in entries:
+                        self._compare(entry)
+                    await self._pause()
+        except StateDamaged as damage:
+            self._state_check.memory_damaged(damage)
+        except (SnapshotDamaged, CorruptLog) as damage:
+            if await files.is_in_place():
+                await self._heal(files, damage)
+        except OSError as error:
+            _log.warning("cannot scrub the data directory; retrying", extra={"why": str(error)})
+        else:
+            return True
+        return False
+
+    def _compare(self, stored: Entry) -> None:
+        """Require the entry in memory with this index and term to equal the stored one (§3.5).
+
+        Entries in memory have no checksum, and a leader sends them to followers that lag.
+        """
+        log = self._context.core.state.log
+        if stored.index < log.first_index or log.term_at(stored.index) != stored.term:
+            return
+        if log.page(stored.index, 1)[0] != stored:
+            raise StateDamaged("log entries")
+
+    async def _heal(self, files: DataFiles, damage: SnapshotDamaged | CorruptLog) -> None:
+        if isinstance(damage, CorruptLog):
+            location = "log"
+            why = f"{damage.file}: damaged at byte {damage.offset}: {damage.reason}"
+        else:
+            location, why = "snapshot", str(damage)
+        self._metrics.corruptions.inc(location)
+        _log.error(
+            "a file is damaged; replacing it from memory. Check the disk", extra={"why": why}
+        )
+        if isinstance(damage, CorruptLog):
+            is_healed = await self._replace_segment(files, damage)
+        else:
+            is_healed = await self._taker.take()
+        if is_healed:
+            _log.warning("replaced the damaged file; no data was lost")
+        else:
+            self._state_check.damaged(f"a damaged file cannot be replaced ({why})")
+
+    async def _replace_segment(self, files: DataFiles, damage: CorruptLog) -> bool:
+        """Cover a segment's entries with a snapshot and remove it. Return whether that worked."""
+        highest = await files.retire_segment(damage)
+        if highest is None or not await self._is_applied_soon(max(highest, Index(1))):
+            return False
+        if not await self._taker.take():
+            return False
+        await self._context.log.release(highest)
+        return True
+
+    async def _is_applied_soon(self, index: Index) -> bool:
+        deadline_s = self._clock.monotonic_s() + APPLY_TIMEOUT_S
+        while self._context.machine.applied_index < index:
+            if self._clock.monotonic_s() >= deadline_s:
+                return False
+            await asyncio.sleep(self._context.options.election_timeout_s_min)
+        return True
+
+
+class Scrubber:
+    """Runs the scrubs for as long as the data directory is in place."""
+
+    def __init__(
+        self,
+        context: NodeContext,
+        files: DataFiles | None,
+        *,
+        state_check: StateComparison,
+        taker: SnapshotTaker,
+        state_lock: StateLock,
+    ) -> None:
+        self._context = context
+        self._files = files
+        self._taker = taker
+        self._state_lock = state_lock
+        self._memory = MemoryScrub(context, state_check, taker)
+        self._disk = DiskScrub(context, state_check, taker)
+
+    async def run(self) -> None:
+        """Run until cancelled, or until the data directory is lost.
+
+        A member with other voters then raises ``DirectoryLost``, so that it restarts and rejoins
+        with an empty directory. A sole voter has the only copy of the data, and stays up.
+        """
+        files = self._files
+        async with asyncio.TaskGroup() as tasks:
+            scrubs = []
+            if self._context.options.scrub_interval_s:
+                scrubs.append(tasks.create_task(self._memory.run(self._state_lock)))
+                if files is not None:
+                    scrubs.append(tasks.create_task(self._disk.run(files)))
+            if files is None:
+                return
+            while await files.is_in_place():  # noqa: ASYNC110 - no event reports an unmount
+                await asyncio.sleep(DIRECTORY_INTERVAL_S)
+            for scrub in scrubs:
+                scrub.cancel()
+        self._on_directory_lost()
+
+    def _on_directory_lost(self) -> None:
+        context = self._context
+        context.metrics.scrub.corruptions.inc("directory")
+        self._taker.stop()  # The path may now lead to other data.
+        if not is_sole_voter(context.core):
+            raise DirectoryLost(
+                f"{_LOST}. Start the node again: with an empty directory, it rejoins as a new "
+                "member"
+            )
+        context.fence.raise_for(
+            f"{_LOST}, and the only copy of the data is in its memory. Do not stop it before you "
+            "have run `kvorum snapshot save`: see docs/runbooks/damaged-data.md",
+            allows_backup=True,
+        )

@@ -1,0 +1,1 @@
+"""Operations on keys for a caller: reads, writes, transactions, locks and watches."""

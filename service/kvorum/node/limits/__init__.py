@@ -1,0 +1,1 @@
+"""Rejecting requests before they exhaust memory, the quota or a shared limit."""

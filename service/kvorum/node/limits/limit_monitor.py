@@ -1,0 +1,171 @@
+"""Reports shared limits that are nearly used up, and who uses them: in the status and the log."""
+
+import logging
+from collections.abc import Iterator
+from itertools import islice
+from math import inf
+from typing import Final
+
+from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.store import StoreReads
+from kvorum.net.shared_limits import SharedLimit, top_prefix
+from kvorum.node.consensus.log_time import Stamps
+from kvorum.node.context import NodeContext
+from kvorum.node.kv.locks import QUEUE_LENGTH_MAX
+from kvorum.node.limits.admission import LockWaiters, WriteAdmission
+from kvorum.node.limits.memory import MemoryGuard
+from kvorum.schemas.health_issues import Kind, LimitIssue
+from kvorum.telemetry.metrics.limits import LimitSample
+from kvorum.util.sizes import size_text
+
+_log = logging.getLogger("kvorum.node")
+
+NEAR: Final = 0.8
+CHECK_S: Final = 1.0
+LINGER_S: Final = 10.0
+"""How long a rejection is reported, because a queue can fill and drain between two checks."""
+QUIET_S: Final = 60.0
+"""The minimum interval between two log lines about one limit."""
+_SAMPLES: Final = 32
+_EVENTS_PER_SAMPLE: Final = 16
+
+
+class LimitMonitor:
+    """The shared limits of one node. Components register theirs with :meth:`add`."""
+
+    def __init__(self, context: NodeContext, memory: MemoryGuard, stamps: Stamps) -> None:
+        self._context = context
+        self._stamps = stamps
+        self.memory = memory
+        self.writes = WriteAdmission(context, memory)
+        self.lock_waiters = LockWaiters(context, QUEUE_LENGTH_MAX)
+        self._limits = [self.writes.leases.limit, self.lock_waiters.ledger.limit]
+        self._rejections: dict[str, tuple[int, float]] = {}  # their number, and when it last rose
+        self._logged_s: dict[str, float] = {}
+        self._checked_s = -inf
+
+    def add(self, *limits: SharedLimit) -> None:
+        self._limits += limits
+
+    def tick(self) -> None:
+        self.memory.tick()
+        self.writes.tick()
+        self.lock_waiters.ledger.sweep()
+        self._stamps.keeps_recent_history = not self.memory.is_short
+        now_s = self._context.clock.monotonic_s()
+        if now_s - self._checked_s < CHECK_S:
+            return
+        self._checked_s = now_s
+        quiet = {name for name, at_s in self._logged_s.items() if now_s - at_s < QUIET_S}
+        for name, issue in self._issues(quiet):
+            self._logged_s[name] = now_s
+            text = issue.describe() if self._context.options.slow_request_keys else issue.text
+            _log.warning("near a limit: %s", text, extra={"limit": name})
+
+    def issues(self) -> tuple[LimitIssue, ...]:
+        return tuple(issue for _, issue in self._issues(set()))
+
+    def sample(self) -> LimitSample:
+        usage = {limit.name: limit.usage() for limit in self._limits}
+        usage["history"] = self._history_usage()
+        rejections = {limit.name: limit.rejections for limit in self._limits}
+        use = self.memory.use
+        return LimitSample(
+            shares={name: used / max(limit, 1) for name, (used, limit) in usage.items()},
+            rejections={**rejections, "memory": self.memory.rejections},
+            memory_used_bytes=None if use is None else use.used_bytes,
+            memory_limit_bytes=None if use is None else use.limit_bytes,
+        )
+
+    def _issues(self, skipped: set[str]) -> Iterator[tuple[str, LimitIssue]]:
+        for limit in self._limits:
+            has_rejected = self._has_rejected(limit.name, limit.rejections)
+            if limit.name not in skipped and (issue := _issue_of(limit, has_rejected=has_rejected)):
+                yield limit.name, issue
+        if "history" not in skipped and (issue := self._history_issue()):
+            yield "history", issue
+        memory = self.memory
+        is_rejecting = self._has_rejected("memory", memory.rejections) or memory.is_short
+        if "memory" in skipped or memory.use is None:
+            return
+        if is_rejecting:
+            text = f"{memory.describe()}; large reads and growing writes are rejected"
+            yield "memory", LimitIssue(Kind.MEMORY_FULL, text)
+        elif memory.use.share >= NEAR:
+            yield "memory", LimitIssue(Kind.MEMORY_NEARLY_FULL, memory.describe())
+
+    def _has_rejected(self, name: str, rejections: int) -> bool:
+        now_s = self._context.clock.monotonic_s()
+        seen, seen_s = self._rejections.get(name, (0, -inf))
+        if rejections > seen:
+            self._rejections[name] = rejections, now_s
+        return rejections > seen or now_s - seen_s < LINGER_S
+
+    def _history_usage(self) -> tuple[int, int]:
+        """Return the size of the history if all of it is recent, or else 0, and its hard limit."""
+        options, machine = self._context.options, self._context.machine
+        oldest_ms = machine.store.oldest_event_ms
+        is_recent = (
+            options.history_age_s_min > 0
+            and oldest_ms is not None
+            and machine.time_ms - oldest_ms <= options.history_age_s_min * 1000
+        )
+        limit = max(options.history_recent_bytes_max, options.history_bytes_max)
+        return machine.history_bytes if is_recent else 0, limit
+
+    def _history_issue(self) -> LimitIssue | None:
+        """Report recent history near its hard limit, or above the usual one because of one key."""
+        used, limit = self._history_usage()
+        is_near = used >= NEAR * limit
+        if not is_near and used <= self._context.options.history_bytes_max:
+            return None
+        key, prefix = largest_in_history(self._context.machine.store)
+        if not is_near and key is None:
+            return None
+        text = (
+            f"recent writes use {size_text(used)} of {size_text(limit)} of history "
+            "(HISTORY_RECENT_BYTES_MAX)"
+        )
+        return LimitIssue(Kind.NEAR_LIMIT, text, key, prefix if key is None else None)
+
+
+def _issue_of(limit: SharedLimit, *, has_rejected: bool) -> LimitIssue | None:
+    used, most = limit.usage()
+    if used >= NEAR * most:
+        text, found = f"{used} of {most} {limit.unit} are in use", limit.largest()
+    elif has_rejected:
+        text, found = f"the limit of {most} {limit.unit} was nearly reached", limit.last_rejected
+    else:
+        return None
+    if found is None:
+        return LimitIssue(Kind.NEAR_LIMIT, text)
+    holder, held = found
+    text += f"; the largest holder is {holder.describe()}, with at least {held}"
+    return LimitIssue(Kind.NEAR_LIMIT, text, prefix=holder.prefix or None)
+
+
+def largest_in_history(store: StoreReads) -> tuple[bytes | None, bytes | None]:
+    """Return the key and the prefix that use most of the history. Each is None if there is none.
+
+    This samples the revisions at evenly spaced sizes, so its cost does not depend on their number.
+    """
+    keys: dict[bytes, float] = {}
+    for number in range(_SAMPLES):
+        kept_bytes = store.history_bytes * (2 * number + 1) // (2 * _SAMPLES)
+        revision = store.surplus(store.revision, 0, kept_bytes)
+        sizes = [
+            (event.key, EVENT_BYTES + len(event.previous.value if event.previous else b""))
+            for event, _ in islice(store.timed_events(revision - 1), _EVENTS_PER_SAMPLE)
+            if event.revision == revision
+        ]
+        total = sum(size for _, size in sizes)
+        for key, size in sizes:
+            keys[key] = keys.get(key, 0) + size / total
+    prefixes: dict[bytes, float] = {}
+    for key, share in keys.items():
+        prefixes[top_prefix(key)] = prefixes.get(top_prefix(key), 0) + share
+    return _majority(keys), _majority(prefixes) or None
+
+
+def _majority(shares: dict[bytes, float]) -> bytes | None:
+    return next((name for name, share in shares.items() if 2 * share > _SAMPLES), None)

@@ -1,0 +1,1 @@
+"""What a node reports: readiness, the status of the cluster, load and traces."""

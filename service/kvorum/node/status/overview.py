@@ -1,0 +1,472 @@
+"""The cluster status that ``GET /cluster/status`` returns.
+
+When a client asks for the status, the node requests a ``MemberReport`` from each peer over the peer
+transport, and waits briefly for the responses. Nothing is exchanged at other times. For a member
+that does not respond, the leader's report supplies its lag and its last contact. The result is one
+``MemberStatusItem`` per member, and the health issues that follow from them.
+"""
+
+import asyncio
+import logging
+from asyncio import Future
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.node.consensus.latency import StallDetector
+from kvorum.node.context import NodeContext
+from kvorum.node.integrity.quarantine import Quarantine, SuspectPeers
+from kvorum.node.integrity.state_check import StateComparison
+from kvorum.node.ports import Clock, HostSample
+from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
+from kvorum.node.status.views import MembersView, MemberView
+from kvorum.node.types import complete
+from kvorum.raft.messages import StatusNote
+from kvorum.raft.state import State
+from kvorum.raft.types import NodeId, Role
+from kvorum.schemas import health_issues
+from kvorum.schemas.health_issues import (
+    LAG_MAX,
+    Health,
+    HealthIssue,
+    LimitIssue,
+    MemberHealth,
+    StoreUsage,
+    worst_first,
+)
+from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
+
+# --- This node's report ---------------------------------------------------------------
+
+CHANGES_KEPT = 32
+
+
+class RoleHistory:
+    """The latest changes of this node's Raft role. Call ``update`` after each driver step."""
+
+    def __init__(self, state: State, clock: Clock) -> None:
+        self._state = state
+        self._clock = clock
+        self._role = state.role
+        self._changes = deque([(state.role, state.term, clock.monotonic_s())], CHANGES_KEPT)
+
+    def update(self) -> None:
+        if self._state.role is not self._role:
+            self._role = self._state.role
+            self._changes.append((self._role, self._state.term, self._clock.monotonic_s()))
+
+    def recent(self) -> tuple[RoleChangeItem, ...]:
+        """Return the role changes, newest first. They carry ages, since clocks may differ."""
+        now_s = self._clock.monotonic_s()
+        return tuple(
+            RoleChangeItem(role, term, round((now_s - since_s) * 1000))
+            for role, term, since_s in reversed(self._changes)
+        )
+
+
+class FollowerReport(Struct, frozen=True, gc=False, rename="camel"):
+    """The leader's view of a follower: its last contact, whether it responds, and its lag."""
+
+    member: str
+    silent_ms: int
+    answers: bool
+    lag: int
+
+
+class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
+    """The status that a member reports to its peers.
+
+    It is sent as JSON, so field names must not change, and new fields need defaults.
+
+    * ``lag``: the number of entries that it knows to be committed but has not applied.
+    * ``followers``: empty unless it is the leader.
+    * ``refusal``: why it stopped serving, or "" if it is serving.
+    * ``mismatches``: the state hash mismatches that it found since all voters last agreed.
+    * ``sync_ms``, ``memory_bytes``, ``disk_free_bytes``: None if they cannot be measured.
+    * ``has_open_peers``: clients must authenticate, but the peer port is open to anyone.
+    * ``is_disk_stalled``: a log write is taking longer than an election timeout.
+    * ``allows_anonymous``: a client CA is set, but clients without a certificate have full access.
+    * ``duplicates``: the members of which two processes call it.
+    * ``limits``: the shared limits that it has nearly reached.
+    """
+
+    state: str
+    term: int
+    commit_index: int
+    last_applied: int
+    last_index: int
+    lag: int
+    up_ms: int
+    recent: tuple[RoleChangeItem, ...] = ()
+    followers: tuple[FollowerReport, ...] = ()
+    store: MemberStoreItem | None = None
+    refusal: str = ""
+    mismatches: int = 0
+    release: str = ""
+    url: str = ""
+    machine: str = ""
+    zone: str = ""
+    sync_ms: float | None = None
+    memory_bytes: int | None = None
+    disk_free_bytes: int | None = None
+    has_open_peers: bool = False
+    is_disk_stalled: bool = False
+    allows_anonymous: bool = False
+    duplicates: tuple[str, ...] = ()
+    limits: tuple[LimitIssue, ...] = ()
+
+
+@dataclass
+class OwnReport:
+    """Builds this node's ``MemberReport``."""
+
+    _context: NodeContext
+    _roles: RoleHistory
+    _stall: StallDetector
+    _state_check: StateComparison
+    _host: Callable[[], HostSample]
+    _quarantine: Quarantine
+    suspects: SuspectPeers
+    _limits: Callable[[], tuple[LimitIssue, ...]]
+
+    def __post_init__(self) -> None:
+        self._started_s = self._context.clock.monotonic_s()
+        self.name = self._context.options.node_id
+
+    def make(self) -> MemberReport:
+        """Build this node's status report, querying the host for memory use and free disk space."""
+        context, host = self._context, self._host()
+        state, machine, options = context.core.state, context.machine, context.options
+        applied, committed = machine.applied_index, state.log.commit
+        is_secured = options.requires_client_certificate or machine.users.mode is Mode.ON
+        usage = machine.key_count, machine.size_bytes, options.quota_bytes, machine.is_full
+        return MemberReport(
+            state=state.role,
+            term=state.term,
+            commit_index=committed,
+            last_applied=applied,
+            last_index=state.log.last_index,
+            lag=max(0, max(state.leader_commit, committed) - applied),
+            up_ms=round((context.clock.monotonic_s() - self._started_s) * 1000),
+            recent=self._roles.recent(),
+            followers=self._followers(),
+            store=MemberStoreItem(*usage),
+            refusal=self._quarantine.describe() or context.fence.reason or "",
+            mismatches=self._state_check.mismatches,
+            release=host.release,
+            url=host.url,
+            machine=host.machine,
+            zone=host.zone,
+            sync_ms=host.sync_ms,
+            memory_bytes=host.memory_bytes,
+            disk_free_bytes=host.disk_free_bytes,
+            has_open_peers=options.has_open_peers and is_secured,
+            allows_anonymous=options.has_client_ca and not is_secured,
+            is_disk_stalled=self._stall.is_disk_stalled,
+            duplicates=self.suspects.duplicates(),
+            limits=self._limits(),
+        )
+
+    def _followers(self) -> tuple[FollowerReport, ...]:
+        state, options = self._context.core.state, self._context.options
+        return tuple(
+            FollowerReport(
+                follower,
+                round(progress.silent_ticks * options.tick_s * 1000),
+                progress.is_active(options.election_ticks_max),
+                progress.lag,
+            )
+            for follower, progress in state.progress.items()
+        )
+
+
+# --- Collecting reports ---------------------------------------------------------------
+
+_log = logging.getLogger("kvorum.node")
+
+ROUND_S = 0.5
+"""The minimum interval between two rounds of requests, however many clients ask."""
+RESPONSE_TIMEOUT_S = 0.25
+"""How long a round waits for reports. A member that misses it does not delay the next round."""
+
+_encode = msgspec.json.Encoder().encode
+_decode = msgspec.json.Decoder(MemberReport).decode
+
+
+class Reports:
+    """Exchanges status reports with the peers, and keeps the latest from each."""
+
+    def __init__(self, context: NodeContext, own: OwnReport, load: LoadExchange) -> None:
+        self.own = own
+        self.load = load
+        self._core = context.core
+        self._peers = context.peers
+        self._clock = context.clock
+        self._latest: dict[NodeId, tuple[MemberReport, float]] = {}  # with its arrival time
+        self._awaited: set[NodeId] = set()  # have not responded in this round
+        self._late: set[NodeId] = set()  # did not respond in the previous round
+        self._committed = 0  # the highest commit index known at the start of the round
+        self._started_s = context.clock.monotonic_s() - ROUND_S
+        self._round: Future[None] | None = None
+
+    @property
+    def node(self) -> NodeId:
+        """The member id of this node."""
+        return self._core.state.node
+
+    def latest(self) -> dict[str, tuple[MemberReport, int]]:
+        """Return each peer's latest status report and its age in milliseconds."""
+        now_s = self._clock.monotonic_s()
+        return {
+            peer: (report, round((now_s - heard_s) * 1000))
+            for peer, (report, heard_s) in self._latest.items()
+        }
+
+    def on_status_note(self, note: StatusNote) -> None:
+        """Respond to a peer's request for this node's status, or store the report that it sent."""
+        if note.report.startswith(NOTE_START):
+            self.load.on_status_note(note)
+            return
+        if not note.report:
+            self._send(note.sender, _encode(self.own.make()))
+            return
+        try:
+            report = _decode(note.report)
+        except (msgspec.DecodeError, RecursionError) as error:
+            _log.debug("cannot read a peer's report", extra={"peer": note.sender, "why": error})
+            return
+        lag = max(report.lag, self._committed - report.last_applied)
+        self._latest[note.sender] = replace(report, lag=lag), self._clock.monotonic_s()
+        self._awaited.discard(note.sender)
+        self._settle()
+
+    async def refresh(self) -> None:
+        """Ask all peers for their status reports, unless just done, and wait for the responses."""
+        if self._clock.monotonic_s() - self._started_s >= ROUND_S:
+            self._ask()
+        if self._round is not None:
+            await asyncio.wait([self._round])
+
+    def _ask(self) -> None:
+        state = self._core.state
+        peers = self._core.membership.peers_of(state.node)
+        self._latest = {peer: report for peer, report in self._latest.items() if peer in peers}
+        known = [report.commit_index for report, _ in self._latest.values()]
+        self._committed = max(state.leader_commit, state.log.commit, *known)
+        self._started_s = self._clock.monotonic_s()
+        self._late = self._awaited
+        asked = [peer for peer in peers if self.is_connected(peer) and self._peers.release_of(peer)]
+        self._awaited = set(asked)
+        for peer in asked:
+            self._send(peer)
+        loop = asyncio.get_running_loop()
+        self._round = loop.create_future()
+        loop.call_later(RESPONSE_TIMEOUT_S, complete, self._round)
+        self._settle()
+
+    def is_connected(self, peer: NodeId) -> bool:
+        return self._peers.level_max_of(peer) > 0
+
+    def runs_old_release(self, peer: NodeId) -> bool:
+        """Return whether the peer is connected, but its release is too old to report its status."""
+        return self.is_connected(peer) and not self._peers.release_of(peer)
+
+    def _settle(self) -> None:
+        if self._round is not None and self._awaited <= self._late:
+            complete(self._round)
+
+    def _send(self, to: NodeId, report: bytes = b"") -> None:
+        state = self._core.state
+        self._peers.send((StatusNote(to=to, sender=state.node, term=state.term, report=report),))
+
+
+# --- Cluster status -------------------------------------------------------------------
+
+FRESH_MS = 2000
+"""A report older than this no longer describes the member's current state."""
+OLD_RELEASE = "0.2.0 or older"
+"""The release shown for a member that is too old to report its own."""
+
+
+class Overview(Struct, frozen=True):
+    """The status of all members, and the health issues (``findings``), most severe first."""
+
+    membership: MembersView
+    members: tuple[MemberStatusItem, ...]
+    findings: tuple[HealthIssue, ...]
+
+
+class Overviews:
+    """Builds the cluster status from the membership and the members' reports."""
+
+    def __init__(
+        self,
+        reports: Reports,
+        membership: Callable[[], MembersView],
+        may_read: Callable[[KeyRange], bool],
+    ) -> None:
+        self._may_read_keys = may_read
+        self._reports = reports
+        self._membership = membership
+
+    async def collect(self) -> Overview:
+        """Return the cluster status, after waiting up to ``RESPONSE_TIMEOUT_S`` for reports."""
+        await self._reports.refresh()
+        membership, own = self._membership(), self._reports.own.make()
+        latest = self._reports.latest()
+        leader = own  # The newest leader knows the replication status of the followers.
+        for report, age_ms in latest.values():
+            is_newer = report.term > leader.term or leader.state != Role.LEADER
+            if age_ms < FRESH_MS and report.state == Role.LEADER and is_newer:
+                leader = report
+        followers = {each.member: each for each in leader.followers}
+        found = [
+            self._status(view, own, followers.get(view.member), latest.get(view.member))
+            for view in membership.members
+        ]
+        members = tuple(status for status, _ in found)
+        reports = [(status, report) for status, report in found if report is not None]
+        issues = list(self._issues(membership, members, reports))
+        if own.refusal and not members:  # Its log is damaged.
+            name = self._reports.own.name
+            seen = MemberHealth(name=name, health=Health.NOT_SERVING, why=own.refusal)
+            issues += health_issues.check_members([seen])
+        return Overview(membership, members, tuple(worst_first(issues)))
+
+    def _status(
+        self,
+        view: MemberView,
+        own: MemberReport,
+        follower: FollowerReport | None,
+        last: tuple[MemberReport, int] | None,
+    ) -> tuple[MemberStatusItem, MemberReport | None]:
+        """Return a member's row of the cluster status, and its own report if that is recent."""
+        member = NodeId(view.member)
+        status = MemberStatusItem(
+            id=member, name=view.name, address=view.address, role=view.role, answers=False
+        )
+        if member == self._reports.node:
+            return with_report(status, own, age_ms=0), own
+        if follower is None:
+            status = replace(status, answers=self._reports.runs_old_release(member))
+        else:
+            answers, age_ms = follower.answers, follower.silent_ms
+            status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
+        if not status.answers:  # A quarantined member reports only in handshakes.
+            reason = self._reports.own.suspects.quarantine_of(member)
+            status = replace(status, refusal=reason or None)
+        if last is None:
+            return status, None
+        report, age_ms = last
+        if age_ms < FRESH_MS and self._reports.is_connected(member):
+            return with_report(status, report, age_ms=age_ms), report
+        contact_ms = age_ms if status.age_ms is None else min(age_ms, status.age_ms)
+        return replace(_with_last_known(status, report, age_ms), age_ms=contact_ms), None
+
+    def _issues(
+        self,
+        membership: MembersView,
+        members: Sequence[MemberStatusItem],
+        reports: Sequence[tuple[MemberStatusItem, MemberReport]],
+    ) -> Iterator[HealthIssue]:
+        health = [_member_health(each) for each in members]
+        has_leader = any(view.is_leader for view in membership.members) or any(
+            each.state == Role.LEADER for each in members
+        )
+        stores = [each.store for each in members if each.store is not None]
+        yield from health_issues.check_leadership(has_leader=has_leader)
+        yield from health_issues.check_stores(
+            [StoreUsage(each.size_bytes, each.quota_bytes, each.is_full) for each in stores]
+        )
+        yield from health_issues.check_members(health)
+        yield from health_issues.check_margin(health)
+        yield from health_issues.check_placement(health)
+        open_peers = [each.name or each.id for each, report in reports if report.has_open_peers]
+        anonymous = [each.name or each.id for each, report in reports if report.allows_anonymous]
+        duplicates = {member for _, report in reports for member in report.duplicates}
+        yield from health_issues.check_duplicates(
+            [each.name or each.id for each in members if each.id in duplicates]
+        )
+        yield from health_issues.check_peers(open_peers)
+        yield from health_issues.check_anonymous_access(anonymous)
+        for each, report in reports:
+            yield from health_issues.check_limits(
+                each.name or each.id, map(self._visible, report.limits)
+            )
+        releases = (self._release(each) for each in members if each.answers)
+        yield from health_issues.check_releases([each for each in releases if each])
+
+    def _visible(self, issue: LimitIssue) -> LimitIssue:
+        """Remove an issue's key or prefix unless the caller may read it."""
+        keys = prefix_range(issue.prefix or b"") if issue.key is None else single_key(issue.key)
+        return issue if self._may_read_keys(keys) else LimitIssue(issue.kind, issue.text)
+
+    def _release(self, status: MemberStatusItem) -> str | None:
+        member = NodeId(status.id)
+        is_old = member != self._reports.node and self._reports.runs_old_release(member)
+        return OLD_RELEASE if is_old else status.release
+
+
+def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) -> MemberStatusItem:
+    """Return a member's ``status`` filled in from the report that it sent ``age_ms`` ago."""
+    return replace(
+        _with_last_known(status, report, age_ms),
+        state=report.state,
+        answers=True,
+        age_ms=age_ms,
+        refusal=report.refusal or None,
+        mismatches=report.mismatches,
+        is_disk_stalled=report.is_disk_stalled,
+        term=report.term,
+        commit_index=report.commit_index,
+        last_applied=report.last_applied,
+        last_index=report.last_index,
+        lag=report.lag,
+        store=report.store,
+        sync_ms=report.sync_ms,
+        memory_bytes=report.memory_bytes,
+        disk_free_bytes=report.disk_free_bytes,
+        up_ms=report.up_ms,
+    )
+
+
+def _with_last_known(
+    status: MemberStatusItem, report: MemberReport, age_ms: int
+) -> MemberStatusItem:
+    """Return ``status`` with those parts of a member's report that stay useful when outdated."""
+    recent = tuple(replace(each, age_ms=each.age_ms + age_ms) for each in report.recent)
+    return replace(
+        status,
+        recent=recent,
+        release=report.release or None,
+        url=report.url or None,
+        machine=report.machine or None,
+        zone=report.zone or None,
+    )
+
+
+def _member_health(member: MemberStatusItem) -> MemberHealth:
+    if member.refusal:
+        health = Health.NOT_SERVING
+    elif not member.answers:
+        health = Health.SILENT
+    elif member.is_disk_stalled:
+        health = Health.DISK_STALLED
+    else:
+        health = Health.LAGGING if (member.lag or 0) > LAG_MAX else Health.OK
+    return MemberHealth(
+        name=member.name or member.id,
+        health=health,
+        is_voter=member.role == "voter",
+        lag=member.lag,
+        why=member.refusal or "",
+        mismatches=member.mismatches or 0,
+        machine=member.machine or "",
+        zone=member.zone or "",
+    )

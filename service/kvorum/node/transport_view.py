@@ -1,0 +1,212 @@
+"""The peer transport's interface to a node."""
+
+from collections.abc import Callable, Collection, Iterable
+from contextlib import suppress
+from typing import Protocol
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum.mvcc.commands import Command, Introduce, decode_batch
+from kvorum.mvcc.member_progress import MemberProgress, Position
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.consensus.leader import Eligibility, Fence, KnownLeader
+from kvorum.node.consensus.membership import MembershipChanges
+from kvorum.node.integrity.progress import ProgressTracker
+from kvorum.node.integrity.quarantine import Quarantine, SuspectPeers
+from kvorum.node.options import NodeOptions
+from kvorum.raft.core import Core
+from kvorum.raft.types import Entry, EntryKind, Index, NodeId
+
+
+def uids_in(entries: Iterable[Entry], member: NodeId) -> set[str]:
+    """Return the data directory ids that ``member`` registers for itself in these log entries."""
+    sought = member.encode()  # Only decode the few entries that contain the id.
+    commands: list[Command] = []
+    for entry in entries:
+        if entry.kind is EntryKind.COMMANDS and sought in entry.data:
+            with suppress(ValueError):  # The applier handles an unreadable entry that is committed.
+                commands += decode_batch(entry.data)[1]
+    return {each.uid for each in commands if isinstance(each, Introduce) and each.member == member}
+
+
+class Assignment(Struct, frozen=True):
+    """The member id that the cluster ``cluster_id`` has assigned to this node's address.
+
+    ``discards_data`` means that the node's data belongs to a removed member and must not be reused.
+    ``doubt`` says what is wrong with that data, if the assignment repairs this node.
+    """
+
+    member_id: NodeId
+    cluster_id: str
+    discards_data: bool = False
+    doubt: str = ""
+
+
+class Parts(Protocol):
+    """The components of a :class:`~kvorum.node.member.Member` that ``LocalNodeState`` uses."""
+
+    core: Core
+    machine: StateMachine
+    leadership: KnownLeader
+    fence: Fence
+    membership_changes: MembershipChanges
+    eligibility: Eligibility
+    options: NodeOptions
+    quarantine: Quarantine
+    progress: ProgressTracker
+    suspects: SuspectPeers
+
+
+class LocalNodeState:
+    """The peer transport's interface to the node, used during handshakes.
+
+    The methods run on the event loop, and must not raise or block. The ``on_*`` callbacks may be
+    repeated for as long as their condition holds.
+
+    The member depends on the transport, and the transport on this object. ``member`` must therefore
+    be set after construction, before the transport accepts connections.
+    """
+
+    member: Parts
+
+    def __init__(self, assigned: Callable[[Assignment], None]) -> None:
+        self._assigned = assigned  # restarts the node under another member id
+
+    def has_empty_log(self) -> bool:
+        """Return whether the log is empty, so that no commit can depend on this node's disk.
+
+        The node may still have voted. That is safe: a member that voted and then lost its disk is
+        recognized by its data directory id, and a node that takes a new member id keeps its term
+        and vote.
+        """
+        return not self.member.core.state.log.last_index
+
+    def has_heard_leader(self) -> bool:
+        """Return whether a leader has contacted this node since startup, which proves membership.
+
+        Being accepted by a follower proves less, because it may not know of a removal yet.
+        """
+        return self.member.leadership.last_contact_s() is not None
+
+    def leaderless_s(self) -> float:
+        """Return how long this node has had no leader, or 0 if it has one."""
+        return self.member.leadership.leaderless_s()
+
+    def level(self) -> int:
+        """Return the cluster's format version as of the last applied entry."""
+        return self.member.machine.level
+
+    def cluster_uid(self) -> str:
+        """Return the cluster's UID, or "" if no entry that records it has been applied."""
+        return self.member.machine.cluster_uid
+
+    def commit_index(self) -> Index:
+        return self.member.core.state.log.commit
+
+    def is_caught_up(self) -> bool:
+        """Return whether all known commits are applied. If not, ``uid_of`` may be outdated."""
+        return self.member.machine.applied_index >= self.commit_index()
+
+    def unapplied_uids(self, member: NodeId) -> Collection[str]:
+        """Return the data directory ids that entries not yet applied register for ``member``."""
+        log = self.member.core.state.log
+        first = Index(self.member.machine.applied_index + 1)
+        return uids_in(log.page(first, log.last_index), member)
+
+    def is_learner(self, member: NodeId) -> bool:
+        """Return whether ``member`` is a learner in the latest membership, committed or not."""
+        return member in self.member.core.membership.learners
+
+    def peer_address(self, member: NodeId) -> str:
+        """Return where the latest membership says to dial ``member``."""
+        return self.member.core.membership.peer_address(member)
+
+    def uid_of(self, member: NodeId) -> str | None:
+        """Return the id of the data directory that is recorded for ``member``, if there is one."""
+        known = self.member.machine.members.get(member)
+        return None if known is None else known.uid
+
+    def on_lost(self, member: NodeId) -> None:
+        """Handle a peer handshake which shows that ``member`` has returned with an empty disk.
+
+        A leader proposes to replace the member. The core checks that the member is not responding.
+        """
+        self.member.membership_changes.replace_lost_member(member)
+
+    def on_asked_to_join(self, address: str) -> None:
+        """Handle a request to join the cluster from a new read replica at ``address``."""
+        self.member.membership_changes.add_replica(address)
+
+    def on_assigned(self, assignment: Assignment) -> None:
+        """Restart under the member id that the cluster has assigned to this node.
+
+        An assignment that implies this node's removal is ignored while it still has a leader.
+        """
+        if self.member.leadership.is_leaderless() or not assignment.discards_data:
+            self._assigned(replace(assignment, doubt=self.member.quarantine.doubt))
+
+    def on_excluded(self, *, is_excluded: bool) -> None:
+        """Forbid campaigning while the cluster does not recognize this node, or allow it again."""
+        self.member.eligibility.set_admitted(not is_excluded)
+
+    def on_refused(self, why: str) -> None:
+        """Record why a peer rejected this node. The text includes advice for the operator."""
+        self.member.leadership.on_rejected(why)
+
+    def on_removed(self, why: str) -> None:
+        """Stop serving because a peer reports this node's removal, unless it still has a leader."""
+        if self.member.leadership.is_leaderless():
+            self.member.fence.raise_for(f"it was removed from the cluster: {why}")
+
+    # --- Processes and their progress --------------------------------------------------
+
+    def incarnation(self) -> int:
+        return self.member.options.incarnation
+
+    def started_at(self) -> Position:
+        """Return the term and last log index that this process recovered from its disk."""
+        return self.member.progress.started_at
+
+    def known_progress(self, member: NodeId) -> tuple[MemberProgress, ...]:
+        """Return the records about ``member``, except those in entries that are not applied."""
+        return self.member.progress.known_progress(member)
+
+    def evidence(self, member: NodeId) -> tuple[MemberProgress, ...]:
+        """Return all records about ``member``. This may have to search the log."""
+        return self.member.progress.evidence(member)
+
+    def check_progress(self, records: Iterable[MemberProgress]) -> None:
+        """Quarantine this node if it cannot account for a peer's records about it."""
+        self.member.quarantine.has_peers = True
+        self.member.progress.check_self(records)
+
+    def on_superseded(self, member: NodeId) -> None:
+        """Quarantine this node, because the later ``member`` has run at its address."""
+        self.member.quarantine.enter_as_outdated(
+            f"it runs on an old or cloned copy of its data: member {member} has taken its place"
+        )
+
+    def quarantine(self) -> str:
+        """Return why this node is quarantined and what happens next, or "" if it is not."""
+        return self.member.quarantine.describe()
+
+    def wants_repair(self) -> bool:
+        return self.member.quarantine.wants_repair
+
+    def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
+        """Record the process of ``member`` whose messages the transport is about to deliver."""
+        self.member.progress.on_connected(member, uid, incarnation)
+        self.member.suspects.on_accepted(member)
+
+    def on_second_process(self, member: NodeId, *, is_quarantined: bool) -> None:
+        """Handle a call from a process of ``member`` while the link reaches another one."""
+        self.member.suspects.on_second_process(member, is_quarantined=is_quarantined)
+        if not is_quarantined:
+            self.member.progress.request_entry()
+
+    def on_peer_quarantined(self, member: NodeId, reason: str, *, wants_repair: bool) -> None:
+        """Report a quarantined member. A leader proposes to replace it, if it asks for that."""
+        self.member.suspects.on_quarantined(member, reason)
+        if wants_repair:
+            self.member.membership_changes.repair_member(member)

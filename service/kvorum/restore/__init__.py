@@ -1,0 +1,1 @@
+"""Turning a backup or a surviving member into the data of a new cluster."""

@@ -1,0 +1,1 @@
+"""The response bodies and names that nodes and the command line share."""

@@ -1,0 +1,1 @@
+"""Helpers that know nothing of a cluster: addresses, sizes and text."""
