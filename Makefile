@@ -63,23 +63,23 @@ coverage: setup programs ## run all tests and report line coverage
 	@$(BIN)/pytest --cov --cov-report=term --cov-report=html $(ARGS)
 
 etcd: setup ## compare etcd and kvorum, then test programs written for etcd (ARGS="watches" selects cases)
-	@$(BIN)/python -m tests.etcd $(ARGS)
-	$(if $(ARGS),,@$(BIN)/pytest tests/etcd/programs/try_*.py tests/etcd/programs/test_*.py)
+	@$(BIN)/python -m tests.compat.etcd $(ARGS)
+	$(if $(ARGS),,@$(BIN)/pytest tests/compat/etcd/programs/try_*.py tests/compat/etcd/programs/test_*.py)
 
 BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED FORWARDS READS SECONDS
 explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3 …)
-	@$(BIN)/python -m tests.exploration $(foreach bound,$(BOUNDS),$(if $($(bound)),$(bound)=$($(bound))))
+	@$(BIN)/python -m tests.faults.exploration $(foreach bound,$(BOUNDS),$(if $($(bound)),$(bound)=$($(bound))))
 
 soak: compiled-package ## repeat all requests on a compiled kvorum for TIME=3600 seconds, and check for leaks
-	@PYTHONPATH=$(abspath $(COMPILED)) $(BIN)/python -m tests.soak --time $(or $(TIME),3600) $(ARGS)
+	@PYTHONPATH=$(abspath $(COMPILED)) $(BIN)/python -m tests.faults.soak --time $(or $(TIME),3600) $(ARGS)
 
 chaos: setup ## inject faults into five real nodes for TIME=300 seconds (partitions need root)
-	@$(BIN)/python -m tests.chaos --time $(or $(TIME),300) $(CHAOS)
-	$(if $(CHAOS),,@$(BIN)/python -m tests.chaos.etcd_scenario)
-	$(if $(CHAOS),,@$(BIN)/python -m tests.chaos.client_scenario --time 60)
+	@$(BIN)/python -m tests.faults.chaos --time $(or $(TIME),300) $(CHAOS)
+	$(if $(CHAOS),,@$(BIN)/python -m tests.faults.chaos.etcd_scenario)
+	$(if $(CHAOS),,@$(BIN)/python -m tests.faults.chaos.client_scenario --time 60)
 
 upgrade: setup ## upgrade a released cluster to this version under load, for TIME=300 seconds
-	@$(BIN)/python -m tests.released --time $(or $(TIME),300) $(UPGRADE)
+	@$(BIN)/python -m tests.compat.released --time $(or $(TIME),300) $(UPGRADE)
 
 pods: setup programs ## test the chart's lifecycle with pods as local processes, as root (7 minutes)
 	@$(BIN)/python -m tests.deploy.pods
@@ -88,7 +88,7 @@ sim: setup ## run random simulation seeds until one fails (SEED=7 replays one wi
 	@$(BIN)/python -m kvorum.testing.simulate $(if $(SEED),--seed=$(SEED)) $(ARGS)
 
 sim-coverage: setup ## report what the fixed simulation seeds do not reach (ARGS="etcd node" adds packages)
-	@$(BIN)/python -m tests.simulation.reach $(ARGS)
+	@$(BIN)/python -m tests.faults.simulation.reach $(ARGS)
 
 bench: setup ## benchmark kvorum against etcd, 90 minutes (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
 	@$(BIN)/python -m bench run $(if $(QUICK),--quick) $(if $(ROUNDS),--rounds $(ROUNDS)) \
@@ -131,8 +131,8 @@ ci: ## run everything that CI runs, on Debian as root (25 minutes)
 # Tests use the compiled package from here. Next to the source, it would shadow the .py files.
 COMPILED := build/compiled
 # Most other tests pass fakes, which compiled code rejects because it checks types at run time.
-COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/http2 tests/unit/transport tests/properties \
-  tests/simulation tests/integration/node tests/integration/etcd tests/integration/app tests/e2e
+COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/net/http2 tests/unit/transport tests/properties \
+  tests/faults/simulation tests/integration/node tests/integration/etcd tests/integration/app tests/integration/e2e
 
 wheels: setup ## build a faster, compiled wheel for PYTHON in dist/ (5 minutes; needs a C compiler)
 	@rm -rf build
@@ -146,11 +146,11 @@ compiled-package: setup
 	  --python $(BIN)/python --out-dir $(COMPILED) $(COMPILED)/source
 	@$(BIN)/python -m zipfile -e $(COMPILED)/*.whl $(COMPILED) && rm -rf $(COMPILED)/source
 
-test-compiled: compiled-package programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/e2e" selects tests)
+test-compiled: compiled-package programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/integration/e2e" selects tests)
 	@PYTHONPATH=$(abspath $(COMPILED)) $(BIN)/pytest $(or $(ARGS),$(COMPILED_TESTS))
 
 installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
-	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/installs/every_way.py $(ARGS)
+	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/compat/installs/every_way.py $(ARGS)
 
 kind: ## start three nodes with Prometheus and Grafana on kind (BUILD="--build-arg COMPILED=0" is quicker)
 	@PATH="$$PATH:$(CURDIR)/$(BIN)" deploy/kind/up.sh $(BUILD)
@@ -162,7 +162,7 @@ kind-test: setup ## test install, login, restore and a lost machine on kind (ARG
 	@PATH="$$PATH:$(CURDIR)/$(BIN)" $(BIN)/python -m tests.deploy.kind.real $(ARGS) -- $(BUILD)
 
 mutants: setup ## inject known bugs and check that the tests catch each (MUTANTS="name name" selects some)
-	@$(BIN)/python -m tests.mutants $(MUTANTS)
+	@$(BIN)/python -m tests.faults.mutants $(MUTANTS)
 
 check: setup ## check lint, types, import layers and generated files
 	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target types rules

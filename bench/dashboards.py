@@ -18,11 +18,11 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from msgspec import Struct
 
-from tests.chaos.places import NODES, SPARE
-from tests.chaos.processes import Processes
 from tests.deploy.dashboards.panels import FILES, Json, load, panels
 from tests.deploy.live.load import Load, prepare
 from tests.deploy.live.prometheus import Preferred, Prometheus, Series
+from tests.faults.chaos.places import NODES, SPARE
+from tests.faults.chaos.processes import Processes
 
 PICTURE = Path(__file__).resolve().parent.parent / "docs" / "images" / "dashboards.png"
 SHOWN = {

@@ -17,7 +17,7 @@ from bench.programs import etcd_program
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.client import connect
 from kvorum.util.addresses import split_address
-from tests.etcd import servers
+from tests.compat.etcd import servers
 
 MIB = 1 << 20
 FLAGS = ("--quota-backend-bytes=8589934592", "--max-txn-ops=10000", "--unsafe-no-fsync")

@@ -17,11 +17,11 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from tests.chaos.rest_client import RestClient
 from tests.deploy.pods.cluster import FakeKubernetes, Habits
 from tests.deploy.pods.image import Image, compile_package, read_image
 from tests.deploy.pods.objects import Manifest
 from tests.deploy.pods.releases import Release
+from tests.faults.chaos.rest_client import RestClient
 
 KEYS, VALUE, OPERATIONS = 100_000, "v" * 254, 100
 VALUES = {

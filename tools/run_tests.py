@@ -32,13 +32,12 @@ TIER_MARKERS = ("long", "deploy", "system")
 TIERS = (*TIER_MARKERS, "unit")
 FOLDER_TIERS = {
     "tests": "system",
-    "tests/paper": "unit",
     "tests/properties": "unit",
-    "tests/scenarios": "unit",
-    "tests/smoke": "unit",
+    "tests/integration/smoke": "unit",
     "tests/unit": "unit",
-    "tests/unit/bench": "system",
-    "tests/chaos": "deploy",
+    "tests/tooling": "unit",
+    "tests/tooling/bench": "system",
+    "tests/faults/chaos": "deploy",
     "tests/deploy": "deploy",
     "tests/integration/console": "deploy",
 }
@@ -46,16 +45,17 @@ FOLDER_TIERS = {
 
 # Each tuple is one job, longest first. A test belongs to the job with its innermost folder.
 WAITING_JOBS = (
-    ("tests/chaos", "tests/deploy/pods"),  # Both mount file systems and would see each other's.
+    # Both mount file systems and would see each other's.
+    ("tests/faults/chaos", "tests/deploy/pods"),
     ("tests/integration/cli",),
-    ("tests/e2e", "tests/released"),  # Both need the ports of 1.env to 5.env.
+    ("tests/integration/e2e", "tests/compat/released"),  # Both need the ports of 1.env to 5.env.
     ("tests/deploy/live",),
     ("tests/integration/console",),
     ("tests/integration/app",),
-    ("tests/etcd", "tests/soak"),
+    ("tests/compat/etcd", "tests/faults/soak"),
     ("tests/integration",),
     ("tests/unit/client",),
-    ("tests/unit/client/steps", "tests/smoke"),
+    ("tests/unit/client/steps", "tests/integration/smoke"),
 )
 COMPUTE_JOBS = (
     ("tests/deploy",),
@@ -66,7 +66,7 @@ COMPUTE_JOBS = (
 )
 VIRTUAL_TIME_JOBS = (
     ("tests/integration/etcd", "tests/integration/node"),
-    ("tests/simulation",),
+    ("tests/faults/simulation",),
     ("tests/properties",),
 )
 NICENESS: dict[tuple[str, ...], int] = {

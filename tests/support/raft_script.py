@@ -1,4 +1,4 @@
-"""The interpreter for scenario scripts, whose language tests/scenarios/README.md describes."""
+"""The interpreter for scenario scripts; tests/unit/raft/scenarios/README.md describes them."""
 
 from collections.abc import Callable, Sequence
 from itertools import takewhile

@@ -13,8 +13,8 @@ import httpx
 import yaml
 from msgspec import Struct
 
-from tests.chaos.places import Loopback
-from tests.chaos.waiting import eventually
+from tests.faults.chaos.places import Loopback
+from tests.faults.chaos.waiting import eventually
 
 JOB = "kvorum"
 

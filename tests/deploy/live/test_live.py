@@ -13,15 +13,15 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from tests.chaos.places import NODES, SPARE
-from tests.chaos.processes import Processes
-from tests.chaos.waiting import eventually
 from tests.deploy.dashboards.panels import Target, annotations, targets
 from tests.deploy.dashboards.rare import RARE
 from tests.deploy.live.load import Load, prepare
 from tests.deploy.live.prometheus import Alert, Preferred, Prometheus
 from tests.deploy.live.scaled import scaled
 from tests.deploy.rules.rule_file import RULES
+from tests.faults.chaos.places import NODES, SPARE
+from tests.faults.chaos.processes import Processes
+from tests.faults.chaos.waiting import eventually
 
 VALUES = {"__rate_interval": "10s", "namespace": ".*", "job": "kvorum", "node": ".*"}
 SETTINGS = {

@@ -4,9 +4,9 @@ import ssl
 from base64 import b64encode
 from typing import Any
 
-from tests.chaos.rest_client import Access, Broken, NotSent, RestClient
-from tests.chaos.waiting import eventually
 from tests.deploy.pods.cluster import FakeKubernetes
+from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient
+from tests.faults.chaos.waiting import eventually
 
 REST_PORT = 8081
 Members = dict[str, str]

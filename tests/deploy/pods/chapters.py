@@ -9,11 +9,11 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from tests.chaos.waiting import eventually
 from tests.deploy.pods.asking import readers, voters
 from tests.deploy.pods.cluster import JobFailed
 from tests.deploy.pods.objects import Refused
 from tests.deploy.pods.stage import Stage
+from tests.faults.chaos.waiting import eventually
 
 Play = Callable[[Stage], Awaitable[None]]
 

@@ -17,8 +17,6 @@ from typing import Self
 
 from msgspec import Struct
 
-from tests.chaos.rest_client import Access, Broken, NotSent, RestClient
-from tests.chaos.waiting import eventually
 from tests.deploy.pods.api_server import ApiServer
 from tests.deploy.pods.environment import service_links, text_of
 from tests.deploy.pods.image import Image
@@ -29,6 +27,8 @@ from tests.deploy.pods.pods import Pod, Surroundings
 from tests.deploy.pods.services import Services, search_path
 from tests.deploy.pods.stateful_set import StatefulSet
 from tests.deploy.pods.volumes import Claims
+from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient
+from tests.faults.chaos.waiting import eventually
 
 _SYNC_S = 0.1
 _POLICY = "helm.sh/resource-policy"

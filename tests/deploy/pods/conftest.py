@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.chaos.places import why_no_namespaces
 from tests.deploy.pods.image import Image, compile_package, read_image
 from tests.deploy.pods.network import remove_leftovers
 from tests.deploy.pods.sandbox import missing_programs
 from tests.deploy.pods.stage import Row, table
+from tests.faults.chaos.places import why_no_namespaces
 
 ROWS = pytest.StashKey[list[Row]]()
 MISSED = pytest.StashKey[list[str]]()

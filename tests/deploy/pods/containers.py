@@ -7,8 +7,8 @@ import signal
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.chaos.waiting import eventually
 from tests.deploy.pods.sandbox import Box, Security, enter_command, start_command
+from tests.faults.chaos.waiting import eventually
 
 
 class Container:

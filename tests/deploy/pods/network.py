@@ -10,7 +10,7 @@ import signal
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.chaos.commands import attempt, run
+from tests.faults.chaos.commands import attempt, run
 
 NAMESPACE_PREFIX = "kvpods-"
 LINK_PREFIX = "kvp"

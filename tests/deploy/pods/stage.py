@@ -8,14 +8,14 @@ from typing import Any
 
 from msgspec import Struct
 
-from tests.chaos.rest_client import Broken, NotSent, RestClient
-from tests.chaos.waiting import eventually
 from tests.deploy.pods.asking import REST_PORT, Nodes, access
 from tests.deploy.pods.cluster import FakeKubernetes, Habits
 from tests.deploy.pods.image import Image
 from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.releases import Release
 from tests.deploy.pods.traffic import Tally, Traffic
+from tests.faults.chaos.rest_client import Broken, NotSent, RestClient
+from tests.faults.chaos.waiting import eventually
 
 Values = Mapping[str, Any]
 HASTY: Values = {

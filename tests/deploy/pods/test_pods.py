@@ -4,7 +4,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.chaos.waiting import eventually
 from tests.deploy.pods import chapters, closed
 from tests.deploy.pods.asking import Nodes, readers, voters
 from tests.deploy.pods.cluster import FakeKubernetes
@@ -12,6 +11,7 @@ from tests.deploy.pods.image import Image
 from tests.deploy.pods.probes import http_status
 from tests.deploy.pods.releases import Release
 from tests.deploy.pods.stage import HASTY, Row, Stage, staged
+from tests.faults.chaos.waiting import eventually
 
 STORIES: dict[str, tuple[chapters.Play, ...]] = {
     "scaling": (chapters.scale_up, chapters.scale_down),

@@ -14,7 +14,6 @@ import pytest
 import pytest_asyncio
 
 from kvorum.net.http2.calls import Status
-from tests.chaos.waiting import eventually
 from tests.deploy.pods import closed, scan
 from tests.deploy.pods.asking import REST_PORT
 from tests.deploy.pods.cluster import FakeKubernetes
@@ -22,6 +21,7 @@ from tests.deploy.pods.image import Image
 from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.sandbox import ROOT
 from tests.deploy.pods.stage import Row, Stage
+from tests.faults.chaos.waiting import eventually
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(300)]
 

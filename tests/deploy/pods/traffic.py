@@ -11,7 +11,7 @@ from collections import Counter
 
 from msgspec import Struct, field
 
-from tests.chaos.rest_client import Access, Broken, NotSent, RestClient, RestResponse
+from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient, RestResponse
 
 _PREFIX = "traffic/"
 _PAUSE_S = 0.005

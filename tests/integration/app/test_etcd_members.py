@@ -11,7 +11,7 @@ import pytest
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.client import connect
-from tests.etcd.conversation import Server
+from tests.compat.etcd.conversation import Server
 from tests.support.nodes import PodCluster
 from tests.support.ports import free_port
 from tests.support.wait import eventually, soon

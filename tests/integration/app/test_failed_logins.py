@@ -6,7 +6,7 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-from tests.chaos.rest_client import Access, RestClient, RestResponse
+from tests.faults.chaos.rest_client import Access, RestClient, RestResponse
 from tests.support.nodes import LocalCluster
 
 LOGINS = 1000

@@ -17,7 +17,7 @@ from tests.support.nodes import NodeProcess, PodCluster
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
-ETCD_SNAPSHOT = Path(__file__).parents[2] / "etcd/snapshots/3.5.16.db.gz"
+ETCD_SNAPSHOT = Path(__file__).parents[2] / "compat/etcd/snapshots/3.5.16.db.gz"
 SECRET = "a-cluster-secret-for-tests"
 PASSWORDS = {"root": "root-password-1", "jobs": "jobs-password-1"}
 

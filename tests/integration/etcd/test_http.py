@@ -11,7 +11,7 @@ import httpx
 import pytest
 from wsproto.events import AcceptConnection, RejectConnection
 
-from tests.etcd import websocket
+from tests.compat.etcd import websocket
 from tests.support.certificates import Authority
 from tests.support.nodes import NodeProcess
 from tests.support.plain_http import NO_TLS

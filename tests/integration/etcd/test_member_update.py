@@ -6,7 +6,7 @@ from typing import Any
 import httpx
 
 from kvorum.mvcc.format_level import MOVES_LEVEL
-from tests.released.answers import level
+from tests.compat.released.answers import level
 from tests.support.certificates import Authority
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.plain_http import NO_TLS

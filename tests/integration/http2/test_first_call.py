@@ -12,7 +12,7 @@ from kvorum.net.http2.client import connect
 from kvorum.transport.grpcio_bridge import Relays
 from tests.integration.http2.conftest import running
 from tests.integration.http2.test_grpc_client import stream, unary
-from tests.unit.http2.wire import Frame, split
+from tests.unit.net.http2.wire import Frame, split
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from tests.integration.http2.conftest import Running, running
 from tests.integration.http2.test_grpc_client import unary
 from tests.support.tls_proxy import make_certificate
 from tests.support.wait import soon
-from tests.unit.http2.wire import data, headers, split
+from tests.unit.net.http2.wire import data, headers, split
 
 
 @asynccontextmanager

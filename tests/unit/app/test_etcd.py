@@ -22,7 +22,7 @@ from kvorum.settings.load import load_settings
 from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.support.wait import soon
 from tests.unit.app.test_options import IDENTITY
-from tests.unit.http2.wire import data, headers
+from tests.unit.net.http2.wire import data, headers
 from tests.unit.rest.fake_auth import auth_disabled
 from tests.unit.rest.fake_service import FakeService
 

@@ -23,9 +23,9 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.snapshot_file import Head, SnapshotWriter
 from tests.support.command_line import CommandLine, Ran
 from tests.support.dead_endpoint import dead_endpoint
-from tests.unit.app.test_restore_backup import a_machine
 from tests.unit.cli.backup.fake_node import FakeNode, serving
 from tests.unit.mvcc.users_bench import UsersBench
+from tests.unit.restore.test_load import a_machine
 from tests.unit.storage.logs import flipped
 from tests.unit.storage.snaps import at
 

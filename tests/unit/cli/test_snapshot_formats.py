@@ -17,10 +17,10 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.restore.load import Download, load_backup
 from kvorum.storage.fs import OsFileSystem
 from tests.support.bolt import database, hashed, meta_page, put
-from tests.unit.app.test_restore_backup import a_machine, ignore
 from tests.unit.backup.test_files import STORED
 from tests.unit.cli.test_snapshot import kvorum, write_backup
 from tests.unit.etcd.test_snapshot import RECORDED
+from tests.unit.restore.test_load import a_machine, ignore
 from tests.unit.storage.logs import flipped
 
 

@@ -1,4 +1,4 @@
-"""The ``etcdserverpb.Lease`` service on an in-memory node. ``tests/etcd`` compares it with etcd."""
+"""The ``etcdserverpb.Lease`` service on an in-memory node. ``tests/compat/etcd`` compares it with etcd."""
 
 import asyncio
 

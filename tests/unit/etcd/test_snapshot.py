@@ -21,7 +21,7 @@ from kvorum.mvcc.format_level import BCRYPT_LEVEL, FIRST_LEVEL
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from tests.etcd.write_snapshot import LEASE_TTL_S, SNAPSHOTS
+from tests.compat.etcd.write_snapshot import LEASE_TTL_S, SNAPSHOTS
 from tests.support.bolt import (
     PAGE_BYTES,
     database,

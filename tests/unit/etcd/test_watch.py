@@ -1,4 +1,4 @@
-"""The ``etcdserverpb.Watch`` service on an in-memory node. ``tests/etcd`` compares it with etcd."""
+"""The ``etcdserverpb.Watch`` service on an in-memory node. ``tests/compat/etcd`` compares it with etcd."""
 
 import asyncio
 from asyncio import Task

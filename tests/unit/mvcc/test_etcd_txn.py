@@ -1,4 +1,4 @@
-"""``EtcdTxn``, and entries that are applied in steps. ``tests/etcd`` compares them with etcd."""
+"""``EtcdTxn``, and entries that are applied in steps. ``tests/compat/etcd`` compares them with etcd."""
 
 from collections.abc import Iterator
 from random import Random

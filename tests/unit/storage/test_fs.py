@@ -331,7 +331,7 @@ def _fail(_fd: int, _buffers: Sequence[memoryview], _offset: int) -> int:
 # --- Failed writes ----------------------------------------------------------------------
 # Blocks that are unreadable after their first write failed, as on ext4 with Linux 7.3.
 #
-# The kernel's behaviour is emulated here; tests/chaos/test_refused_writes.py uses a real volume.
+# This emulates the kernel; tests/faults/chaos/test_refused_writes.py uses a real volume.
 
 BLOCK = 4096
 

@@ -25,7 +25,7 @@ from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import SNAPSHOTS
 from kvorum.util.addresses import split_address
-from tests.etcd.write_snapshot import LONG_PASSWORD, PASSWORDS
+from tests.compat.etcd.write_snapshot import LONG_PASSWORD, PASSWORDS
 from tests.support.command_line import CommandLine
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.ports import free_port

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.app.test_restore_backup import a_machine
 from tests.unit.cli.test_snapshot import write_backup
+from tests.unit.restore.test_load import a_machine
 
 
 @pytest.fixture(scope="session")

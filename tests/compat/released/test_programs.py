@@ -1,0 +1,85 @@
+"""Programs written for a released commit still run.
+
+They run with the current package, and also with their release's package against a current node.
+"""
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.compat.released.kept import COMMITS, V_0_1, V_0_3, Released
+from tests.support.nodes import NodeProcess
+from tests.support.ports import free_port
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> Iterator[NodeProcess]:
+    """Provide a fresh node for each test, because some programs compact the history."""
+    one = NodeProcess(tmp_path)
+    try:
+        yield one
+    finally:
+        one.close()
+
+
+def run(program: Path, node: NodeProcess, directory: Path, **environ: str) -> None:
+    """Start the node and run the program, which must succeed without any warning."""
+    if not program.is_relative_to(V_0_1):
+        node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
+    node.start()
+    ran = subprocess.run(
+        [sys.executable, "-W", "error", program],
+        env={
+            **os.environ,
+            "KVORUM_ENDPOINT": f"http://{node.environ['REST_ADDRESS']}",
+            "KVORUM_ETCD": f"http://{node.environ.get('ETCD_ADDRESS', '')}",
+            **environ,
+        },
+        cwd=directory,
+        capture_output=True,
+        text=True,
+        timeout=110,
+        check=False,
+    )
+    assert (ran.returncode, ran.stderr) == (0, ""), ran.stderr[-5000:]
+
+
+@pytest.mark.parametrize(
+    "program",
+    [file for commit in COMMITS for file in sorted(commit.glob("programs/*.py"))],
+    ids=lambda file: file.stem,
+)
+def test_a_program_runs_with_todays_package(
+    program: Path, node: NodeProcess, tmp_path: Path
+) -> None:
+    run(program, node, tmp_path)
+
+
+@pytest.mark.parametrize("name", ["asyncio_program", "threads"])
+def test_a_program_that_was_not_upgraded_runs(
+    name: str, node: NodeProcess, tmp_path: Path, first_release: Released
+) -> None:
+    program = V_0_1 / "programs" / f"{name}.py"
+    run(program, node, tmp_path, PYTHONPATH=str(first_release.path))
+
+
+def test_a_program_with_users_that_was_not_upgraded_runs(
+    node: NodeProcess, tmp_path: Path, release_with_users: Released
+) -> None:
+    program = V_0_3 / "programs" / "users.py"
+    run(program, node, tmp_path, PYTHONPATH=str(release_with_users.path))
+
+
+@pytest.mark.parametrize(
+    "program",
+    [file for commit in COMMITS[-2:] for file in sorted(commit.glob("programs/*.py"))],
+    ids=lambda file: file.stem,
+)
+def test_a_program_of_the_latest_release_runs_with_its_own_package(
+    program: Path, node: NodeProcess, tmp_path: Path, latest_release: Released
+) -> None:
+    run(program, node, tmp_path, PYTHONPATH=str(latest_release.path))

@@ -1,0 +1,209 @@
+"""Upgrade a cluster under load from a released program to the current one, node by node."""
+
+import asyncio
+import os
+import shutil
+import sys
+import tempfile
+from asyncio.subprocess import DEVNULL, PIPE
+from functools import partial
+from pathlib import Path
+
+import httpx
+
+from kvorum.mvcc.format_level import FIRST_LEVEL, INCREMENT_LEVEL, NEWEST_LEVEL
+from tests.compat.released.bystanders import bystanders
+from tests.compat.released.kept import Released
+from tests.faults.chaos.arena import Arena, Scenario, Step
+from tests.faults.chaos.member_faults import hand_over
+from tests.faults.chaos.process_faults import no_failed_requests
+from tests.faults.chaos.processes import SERVICE, Processes
+from tests.faults.chaos.waiting import eventually
+from tests.faults.chaos.workload import Habits
+
+NODES = (1, 2, 3)
+LAST = NODES[-1]
+"""The member that :func:`one_by_one` upgrades last."""
+
+
+def former_data(processes: Processes) -> Path:
+    """Return the path of the copy of the last node's data from before its upgrade."""
+    return processes.directory / "former"
+
+
+# --- one node ------------------------------------------------------------------------------
+
+
+async def stop(arena: Arena, node: int) -> None:
+    code = await arena.processes.terminate(node)
+    assert code == 0, f"node {node} ended with {code} after SIGTERM"
+
+
+async def start(arena: Arena, node: int, program: Path) -> None:
+    """Start the node with ``program``, and wait until all are ready and clients make progress."""
+    arena.faults["back" if program != SERVICE else "upgrade"] += 1
+    arena.processes.run_program(node, program)
+    arena.processes.start([node])
+    await arena.processes.ready()
+    await arena.workload.progress(20)
+
+
+async def change_program(arena: Arena, node: int, program: Path) -> None:
+    await stop(arena, node)
+    await start(arena, node, program)
+
+
+# --- the format version --------------------------------------------------------------------
+
+
+async def levels(arena: Arena) -> set[int]:
+    """Return the format versions of the running nodes. One that reports none has the first."""
+    infos = [
+        await eventually(f"node {node} responds", partial(arena.processes.info, node))
+        for node in arena.processes.running
+    ]
+    return {info["store"].get("formatLevel", FIRST_LEVEL) for info in infos}
+
+
+async def can_go_back(arena: Arena, released: Released) -> None:
+    found = await levels(arena)
+    assert found == {released.level}, f"levels {found} while a member runs the released program"
+
+
+async def can_be_backed_up(arena: Arena, node: int, released: Released) -> None:
+    """Check that the released CLI can save a snapshot from a current node and restore it."""
+    place = Path(tempfile.mkdtemp(dir=arena.processes.directory))
+    backup, data = str(place / "backup"), str(place / "data")
+    at = "http://{}:{}".format(*arena.processes.places.clients[node])
+    for words in (("save", backup, "--endpoint", at), ("restore", backup, "--data-dir", data)):
+        command = await asyncio.create_subprocess_exec(
+            *(sys.executable, "-m", "kvorum.cli.main", "snapshot", *words),
+            env={**os.environ, "PYTHONPATH": str(released.path)},
+            stdout=DEVNULL,
+            stderr=PIPE,
+        )
+        _, reported = await command.communicate()
+        assert command.returncode == 0, f"{words[0]} by the released command: {reported.decode()}"
+
+
+async def cannot_increment(arena: Arena, node: int) -> None:
+    """Check that a command of format 8 is rejected, and that the error names the obstacle."""
+    async with httpx.AsyncClient(timeout=30) as http:
+        url = "http://{}:{}/increment/n".format(*arena.processes.places.clients[node])
+        response = await http.post(url)
+    assert response.status_code == 409, response.text
+    assert f"increment requires format version {INCREMENT_LEVEL}" in response.text, response.text
+    assert f"Node-{LAST} runs a release without support for it" in response.text, response.text
+
+
+async def reaches_todays_level(arena: Arena) -> None:
+    async def all_tell_it() -> bool:
+        return await levels(arena) == {NEWEST_LEVEL}
+
+    await eventually(f"all nodes are at level {NEWEST_LEVEL}", all_tell_it)
+
+
+async def go_back(processes: Processes, released: Released) -> None:
+    """Downgrade one node after the upgrade, which must work only if the format allows it."""
+    if released.level < NEWEST_LEVEL:
+        await refuse(processes, released)
+        return
+    await processes.terminate(LAST)
+    processes.run_program(LAST, released.path)
+    processes.start([LAST])
+    await processes.ready([LAST])
+    processes.rest.close()
+
+
+async def refuse(processes: Processes, released: Released) -> None:
+    """Check that the released program can neither open upgraded data nor rejoin with old data."""
+    node = LAST
+    await processes.terminate(node)
+    processes.run_program(node, released.path)
+    processes.start([node])
+    code = await processes.exit_code(node, within_s=40.0)
+    words = processes.last_words(node)
+    assert code == 1, f"the released program ended with {code}: {words}"
+    assert f"format version {NEWEST_LEVEL}, this release knows only up to" in words, words
+    processes.move_data(node, former_data(processes))
+    processes.start([node])
+    rejection = f"up to {released.level}, but the cluster uses version {NEWEST_LEVEL}"
+
+    async def is_told() -> bool:
+        return rejection in processes.said(node)
+
+    await eventually("the released program reports why its peers reject it", is_told)
+    assert not await processes.is_ready(node), "it belongs to nobody"
+    processes.rest.close()
+
+
+# --- whole clusters ------------------------------------------------------------------------
+
+
+def one_by_one(released: Released) -> Step:
+    """Return a step that upgrades node by node.
+
+    The first upgraded node leads the others. The second is upgraded, rolled back and upgraded
+    again.
+    """
+
+    async def step(arena: Arena) -> None:
+        first, second, last = NODES
+        async with bystanders(arena):
+            await change_program(arena, first, SERVICE)
+            await hand_over(arena, first)
+            for program in (SERVICE, released.path, SERVICE):
+                await change_program(arena, second, program)
+                await can_go_back(arena, released)
+            await can_be_backed_up(arena, first, released)
+            if released.level < INCREMENT_LEVEL:
+                await cannot_increment(arena, first)
+            await stop(arena, last)
+            shutil.copytree(arena.processes.data(last), former_data(arena.processes))
+            await can_go_back(arena, released)
+            await start(arena, last, SERVICE)
+            await reaches_todays_level(arena)
+            await can_be_backed_up(arena, first, released)
+
+    return step
+
+
+def in_any_order(released: Released) -> Step:
+    """Return a step that upgrades random nodes, with kills and occasional downgrades."""
+
+    async def step(arena: Arena) -> None:
+        processes = arena.processes
+        old = set(processes.places.nodes)
+        async with bystanders(arena):
+            while old:
+                await can_go_back(arena, released)
+                node = arena.random.choice(processes.places.nodes)
+                back = node not in old and arena.random.random() < 0.5
+                (old.add if back else old.discard)(node)
+                program = released.path if back else SERVICE
+                if arena.random.random() < 0.5:
+                    await stop(arena, node)
+                else:
+                    arena.faults["kill -9"] += 1
+                    processes.kill([node])
+                    await arena.workload.progress(20)
+                await start(arena, node, program)
+            await reaches_todays_level(arena)
+
+    return step
+
+
+def upgrade_at_random(released: Released) -> Scenario:
+    """Return the random upgrade scenario, in which clients retry until they know the outcome."""
+    habits = Habits(clients=4, think_s=0.03)
+    return Scenario("upgrade with kills", (in_any_order(released),), habits=habits)
+
+
+def upgrade(released: Released) -> Scenario:
+    """Return the upgrade scenario, in which no request may fail for clients that retry once."""
+    return Scenario(
+        "upgrade",
+        (one_by_one(released),),
+        habits=Habits(clients=4, think_s=0.03, attempts=2, give_up=0.0, twice=0.0),
+        judge=no_failed_requests,
+    )

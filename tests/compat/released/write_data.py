@@ -1,0 +1,210 @@
+"""Write a data set for ``test_data.py`` with the program of this checkout.
+
+``python -m tests.compat.released.write_data tests/compat/released/NAME`` records the data of a
+single-node cluster at the newest format version, and the node's last responses.
+"""
+
+import io
+import json
+import re
+import subprocess
+import sys
+import tarfile
+from base64 import b64encode
+from contextlib import suppress
+from pathlib import Path
+from signal import SIGKILL
+from tempfile import TemporaryDirectory
+
+import bcrypt
+import grpc
+import httpx
+
+from kvorum.client import Client
+from kvorum.client.errors import PreconditionFailed
+from kvorum.client.txn import delete, key, put
+from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.mvcc.commands import AddUser
+from kvorum.mvcc.format_level import NEWEST_LEVEL
+from tests.compat.released.answers import answers, level
+from tests.compat.released.kept import compress
+from tests.compat.released.users_in_log import FIRST, LATER, change_users
+from tests.support.nodes import NodeProcess
+from tests.support.ports import free_port
+from tests.support.wait import eventually
+
+ADDRESS = "localhost:8001"  # a member's address is part of its log
+DAY_S = 86400
+SMALL = {"WAL_SEGMENT_BYTES": "65536", "SNAPSHOT_ENTRIES": "30", "SNAPSHOT_KEEP_ENTRIES": "10"}
+"""Settings that produce snapshots and a log after them."""
+
+
+def use(client: Client) -> None:
+    """Store some of every kind of data. Add new kinds here."""
+    for number in range(40):
+        client.put(f"plain/{number % 20:02}", {"i": number, "t": "ключ" * (number % 5)})
+    client.put("raw/logo", b"GIF89a\x00\xff\n", content_type="image/gif")
+    client.put("odd/☃ a/b", None)
+    client.cas("plain/01", {"i": 21, "t": "ключ"}, "swapped")
+    client.delete_range(prefix="plain/1")
+    client.leases.grant(DAY_S, lease_id="day")
+    client.put("leased/a", 1, lease="day")
+    client.txn(when=key("t/a").is_missing, then=[put("t/a", 1), put("t/b", 2)])
+    client.batch([put("t/c", 3), delete("t/b")])
+    client.put("idem", 1, request_id="release-1")
+    with suppress(PreconditionFailed):  # Only the stored outcome matters.
+        client.put("idem", 2, if_absent=True, request_id="refused-1")
+
+
+def use_format_8(node: NodeProcess, name: str) -> None:
+    """Store an increment and an etcd transaction with every kind of operation."""
+    for key_, status in ((f"{name}/counter", 200), ("raw/logo", 409)):
+        headers = {"Idempotency-Key": f"{name}-{status}"}
+        response = node.request("POST", f"/increment/{key_}?by=-7", headers=headers)
+        assert response.status_code == status, response.text
+    counter, twice, value = (
+        b64encode(text.encode()).decode() for text in (f"{name}/counter", f"{name}/twice", "-7")
+    )
+    nested = {
+        "compare": [{"key": counter, "target": "VALUE", "value": value}],
+        "success": [{"request_put": {"key": counter, "ignore_value": True, "ignore_lease": True}}],
+    }
+    operations = [
+        {"request_txn": {"success": [{"request_put": {"key": twice, "value": value}}]}},
+        {"request_txn": nested},
+        {"request_range": {"key": counter, "revision": "3"}},
+        {"request_txn": {"success": [{"request_delete_range": {"key": twice}}]}},
+    ]
+    txn = {"compare": [{"key": counter, "target": "LEASE", "lease": "0"}], "success": operations}
+    url = f"http://{node.environ['ETCD_ADDRESS']}/v3/kv/txn"
+    response = httpx.post(url, json=txn, timeout=10)
+    assert response.json().get("succeeded"), response.text
+
+
+def use_format_9(node: NodeProcess, name: str, leases: tuple[int, int]) -> None:
+    """Store a counter with a TTL, a renewal of several leases, and records of progress."""
+    response = node.request("POST", f"/increment/{name}/expiring?ttlSeconds={DAY_S}")
+    assert response.is_success, response.text
+    url = f"http://{node.environ['ETCD_ADDRESS']}/v3/lease"
+    for number in leases:
+        httpx.post(f"{url}/grant", json={"ID": number, "TTL": DAY_S}, timeout=10).raise_for_status()
+    renewals = [pb.LeaseKeepAliveRequest(ID=number).SerializeToString() for number in leases]
+    with grpc.insecure_channel(node.environ["ETCD_ADDRESS"]) as channel:
+        keep_alive = channel.stream_stream("/etcdserverpb.Lease/LeaseKeepAlive")
+        # Requests that arrive during the first renewal share the next one.
+        assert len(list(keep_alive(iter(renewals * 5), timeout=10))) == 10
+    record_progress(node, name)
+
+
+def record_progress(node: NodeProcess, name: str) -> None:
+    """Add a read replica for a while, because a node without peers records no progress."""
+    directory, address = node.directory / name, f"localhost:{free_port()}"
+    directory.mkdir()
+    own = {"SELF_ID": name, "SELF_ADDRESS": address, "REST_ADDRESS": f"localhost:{free_port()}"}
+    replica = NodeProcess(directory, own | {"OTHER_NODES": ADDRESS, "READ_REPLICA": "true"})
+
+    def is_recorded() -> bool:
+        log = node.request("GET", "/cluster/log").text
+        return re.search(rf'"{address}#\w+":\s*{{\s*"term"', log) is not None
+
+    try:
+        replica.start()
+        eventually("its progress is recorded", is_recorded)
+    finally:
+        replica.close()
+    with Client(node.url) as client:
+        client.cluster.remove(name)
+
+
+def raise_alarm(address: str) -> None:
+    """Raise the NOSPACE alarm and clear it again, because it blocks puts."""
+    for action in ("ACTIVATE", "DEACTIVATE"):
+        alarm = {"action": action, "memberID": "7", "alarm": "NOSPACE"}
+        response = httpx.post(f"http://{address}/v3/maintenance/alarm", json=alarm, timeout=10)
+        assert response.json()["alarms"], response.text
+
+
+def move(node: NodeProcess, *addresses: str) -> None:
+    """Change the member's peer address to each of ``addresses`` in turn."""
+    url = f"http://{node.environ['ETCD_ADDRESS']}/v3/cluster/member"
+    [member] = httpx.post(f"{url}/list", timeout=10).json()["members"]
+    for address in addresses:
+        update = {"ID": member["ID"], "peerURLs": [f"http://{address}"]}
+        httpx.post(f"{url}/update", json=update, timeout=10).raise_for_status()
+
+
+def rehash(node: NodeProcess) -> None:
+    """Log in as a user with a bcrypt hash, which the node then replaces through the log."""
+    node.request("GET", "/key/first", auth=("rehashed", "secret"))
+    eventually(
+        "it is rehashed", lambda: "RehashPassword" in node.request("GET", "/cluster/log").text
+    )
+
+
+def is_advertised(node: NodeProcess) -> bool:
+    return '"advertise"' in node.request("GET", "/cluster/log").text
+
+
+def write(node: NodeProcess, directory: Path) -> None:
+    """Run the workload on the node and write the data set. The node is killed at the end."""
+    data_dir = Path(node.environ["DATA_DIR"])
+    node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
+    node.start(**SMALL)
+    eventually("the newest level is in force", lambda: level(node) == NEWEST_LEVEL)
+    node.put("first", 1)
+    eventually("the client address is in the log", lambda: is_advertised(node))
+    move(node, "localhost:8002")  # The snapshots record this.
+    node.stop(SIGKILL)
+    from_etcd = bcrypt.hashpw(b"secret", bcrypt.gensalt(4, b"2a")).decode()
+    change_users(data_dir, (*FIRST, AddUser("bcrypt", from_etcd), AddUser("rehashed", from_etcd)))
+    node.start(**SMALL)
+    endpoint = f"http://{node.environ['REST_ADDRESS']}"
+    with Client(endpoint) as client:
+        use(client)
+        use_format_8(node, "snapshot")
+        use_format_9(node, "snapshot", (1, 2))
+        for number in range(30):  # Make a snapshot follow.
+            client.put("filler", number)
+        locked = node.request("POST", "/locks/job", json={"ttlSeconds": DAY_S})
+        assert locked.json()["held"], locked.text
+    node.stop(SIGKILL)
+    change_users(data_dir, LATER)
+    node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"  # Advertised after the last snapshot.
+    node.start(**SMALL)
+    with Client(endpoint) as client:
+        for number in range(5):
+            client.put(f"after/{number}", number)
+    rehash(node)
+    use_format_8(node, "log")
+    use_format_9(node, "log", (3, 4))
+    raise_alarm(node.environ["ETCD_ADDRESS"])
+    move(node, "localhost:8003", ADDRESS)
+    for words in (("snapshot", "save", "backup.snapshot"), ("export", "export.jsonl")):
+        command = (sys.executable, "-m", "kvorum.cli.main", *words, "--endpoint", endpoint)
+        subprocess.run(command, cwd=node.directory, check=True)
+        file = node.directory / words[-1]
+        compress(directory / f"{file.name}.xz", file.read_bytes())
+    reported = json.dumps(answers(node), ensure_ascii=False, sort_keys=True)
+    compress(directory / "expected.json.xz", reported.encode())
+    node.stop(SIGKILL)
+    content = io.BytesIO()
+    with tarfile.open(fileobj=content, mode="w") as archive:
+        archive.add(node.environ["DATA_DIR"], "data/Node-1")
+    compress(directory / "data.tar.xz", content.getvalue())
+
+
+def main(directory: Path) -> None:
+    directory.mkdir(exist_ok=True)
+    with TemporaryDirectory() as place:
+        node = NodeProcess(Path(place))
+        node.environ["SELF_ADDRESS"] = ADDRESS
+        try:
+            write(node, directory)
+        finally:
+            node.close()
+    for file in sorted(directory.glob("*.xz")):
+        print(f"{file}: {file.stat().st_size} bytes")
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))

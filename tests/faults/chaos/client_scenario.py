@@ -1,0 +1,226 @@
+"""Run the Python clients and their recipes on three real nodes under faults.
+
+``python -m tests.faults.chaos.client_scenario --time 300`` runs it for longer than the test does.
+"""
+
+import argparse
+import asyncio
+import shutil
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AsyncExitStack
+from itertools import count
+from pathlib import Path
+from random import Random
+
+from kvorum.client import AsyncClient
+from tests.faults.chaos.client_history import Change, History, violations
+from tests.faults.chaos.client_proxy import Proxy
+from tests.faults.chaos.client_workload import Application, changes_in
+from tests.faults.chaos.places import Loopback
+from tests.faults.chaos.processes import SERVICE, Processes
+from tests.faults.chaos.waiting import eventually
+from tests.unit.client.scripted import call, client_of, entered
+
+NODES = (1, 2, 3)
+KINDS = ("sync", "async", "async")
+"""One more application than the semaphore has permits."""
+SETTINGS = {"OUTCOMES_AGE_S_MAX": "20", "SNAPSHOT_ENTRIES": "2000"}
+WAIT_S = 90.0
+_THREADS = 32  # Each activity of a sync client blocks one.
+
+
+async def until(what: str, condition: Callable[[], object]) -> None:
+    async def holds() -> bool:
+        return bool(condition())
+
+    await eventually(what, holds, within_s=WAIT_S)
+
+
+class Faults:
+    """Each method injects a fault, waits for what must still work, and heals it."""
+
+    def __init__(
+        self, processes: Processes, applications: list[Application], direct: AsyncClient
+    ) -> None:
+        self.injected = Counter[str]()
+        self._processes = processes
+        self._applications = applications
+        self._direct = direct
+
+    async def round(self, random: Random) -> None:
+        """Inject every fault once, while held requests grow older than their outcomes."""
+        await self.progress()
+        marker = await self._hold_requests()
+        faults = [
+            self._kill_leader,
+            self._pause_leader,
+            self._lose_responses,
+            self._cut_off_holders,
+        ]
+        for fault in random.sample(faults, len(faults)):
+            await fault()
+        await self._deliver_requests(marker)
+        await self.progress()
+
+    async def progress(self, *names: str) -> None:
+        """Wait until each application has completed these activities, by default all, again."""
+        before = [
+            (each, name, each.successes[name])
+            for each in self._applications
+            for name in names or each.activities
+        ]
+        await until("progress", lambda: all(each.successes[name] > n for each, name, n in before))
+
+    async def _hold_requests(self) -> str:
+        """Hold back first attempts, and return the id of a write that followed their retries."""
+        writes = ("put", "increment", "update", "once", "mirror")
+        for each in self._applications:
+            each.proxy.is_holding = True
+        await self.progress(*writes)
+        await self.progress(*writes)  # The first calls may have started earlier.
+        for each in self._applications:
+            each.proxy.is_holding = False
+        await self.progress(*writes)
+        return (await self._direct.put("marker", 0)).request_id
+
+    async def _deliver_requests(self, marker: str) -> None:
+        async def is_evicted() -> bool:
+            return not (await self._direct.outcome(marker)).found
+
+        await eventually("outcomes are evicted", is_evicted, within_s=WAIT_S)
+        for each in self._applications:
+            self.injected["late request"] += await each.proxy.deliver_held()
+
+    async def _kill_leader(self) -> None:
+        leader = await self._processes.leader()
+        self._processes.kill([leader])
+        await self.progress("put", "increment")
+        self._processes.start([leader])
+        await self._processes.ready()
+        self.injected["kill -9 leader"] += 1
+
+    async def _pause_leader(self) -> None:
+        leader = await self._processes.leader()
+        self._processes.pause([leader])
+        await self._processes.leader([node for node in NODES if node != leader])
+        await self.progress("put", "increment")
+        self._processes.go_on([leader])
+        await self._processes.ready()
+        self.injected["SIGSTOP leader"] += 1
+
+    async def _lose_responses(self) -> None:
+        for each in self._applications:
+            each.proxy.loss, each.proxy.lost = 0.3, 0
+        await until("losses", lambda: all(each.proxy.lost >= 20 for each in self._applications))
+        for each in self._applications:
+            each.proxy.loss = 0.0
+            self.injected["lost response"] += each.proxy.lost
+
+    async def _cut_off_holders(self) -> None:
+        await self._cut_off(self._applications[0], "lock")
+        await self._cut_off(self._applications[1], "leader")
+
+    async def _cut_off(self, holder: Application, kind: str) -> None:
+        """Cut an application off while it holds, until another has taken over."""
+        others = [each for each in self._applications if each is not holder]
+        await until(f"{holder.name} holds the {kind}", lambda: kind in holder.holding)
+        holder.proxy.is_up.clear()
+        await until("a takeover", lambda: any(kind in each.holding for each in others))
+        await self._progress_of(others[0], kind)
+        holder.proxy.is_up.set()
+        self.injected["holder cut off"] += 1
+
+    async def _progress_of(self, application: Application, name: str) -> None:
+        before = application.successes[name]
+        await until(f"progress of {name}", lambda: application.successes[name] > before)
+
+
+async def play(processes: Processes, *, seconds: float, seed: int) -> tuple[History, Counter[str]]:
+    """Run rounds of faults for ``seconds``, at least one. Return the history and the faults."""
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_THREADS))
+    await processes.ready()
+    random, history, numbers = Random(seed), History(), count(1)
+    nodes = [processes.places.clients[node] for node in NODES]
+    async with AsyncExitStack() as stack:
+        endpoints = [f"{host}:{port}" for host, port in nodes]
+        direct = await stack.enter_async_context(
+            AsyncClient(endpoints, timeout_s=WAIT_S, attempt_timeout_s=2)
+        )
+        applications = []
+        for number, kind in enumerate(KINDS):
+            proxy = Proxy(random)
+            stack.push_async_callback(proxy.close)
+            client = client_of(kind, await proxy.listen(nodes), attempt_timeout_s=1)
+            await stack.enter_async_context(entered(client))
+            shared = {"direct": direct, "history": history, "numbers": numbers}
+            applications.append(Application(f"{kind}-{number}", client, proxy, **shared))
+            await stack.enter_async_context(entered(applications[-1].mirror))
+        faults, end_s = Faults(processes, applications, direct), time.monotonic() + seconds
+        async with asyncio.TaskGroup() as tasks:
+            running = [tasks.create_task(each.run()) for each in applications]
+            for each in applications:
+                tasks.create_task(each.follow_watch())
+            await faults.round(random)
+            while time.monotonic() < end_s:
+                await faults.round(random)
+            for each in applications:
+                each.is_stopping = True
+            await asyncio.wait(running)
+            history.changes = await _all_changes(direct)
+            for each in applications:
+                await _finish_reading(each, history)
+    return history, faults.injected
+
+
+async def _all_changes(direct: AsyncClient) -> list[Change]:
+    """Write a last change that every mirror and watch must see, and return all up to that."""
+    last = (await direct.put("data/mirrored/last", 0)).revision
+    changes: list[Change] = []
+    async with direct.watch(prefix="data/", from_revision=1) as watch:
+        while not changes or changes[-1].revision < last:
+            changes += changes_in(await anext(watch))
+    return changes
+
+
+async def _finish_reading(application: Application, history: History) -> None:
+    last, watched = history.changes[-1], history.watches[application.name]
+    await until("the mirror is current", lambda: application.mirror.revision >= last.revision)
+    await until("the watch is current", lambda: last in watched[-1:])
+    application.record_mirror()
+    await call(application.watch.close)
+
+
+async def run(
+    *, seconds: float, seed: int, service: Path = SERVICE
+) -> tuple[list[str], Counter[str]]:
+    """Run the scenario on new nodes. Return its problems, and count its faults and calls."""
+    with Processes(Loopback(NODES), service=service, settings=SETTINGS) as processes:
+        processes.start()
+        history, counts = await play(processes, seconds=seconds, seed=seed)
+        problems = violations(history) + processes.surprises()
+    if problems:
+        problems.append(f"logs and data: {processes.keep()}")
+    else:
+        shutil.rmtree(processes.directory)
+    counts.update(f"{write.outcome} write" for write in history.writes)
+    counts.update(hold.kind for hold in history.holds)
+    return problems, counts
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--time", type=float, default=300.0, help="seconds")
+    parser.add_argument("--seed", type=int, default=int(time.time()))
+    parser.add_argument("--service", type=Path, default=SERVICE, help="another build to run")
+    given = parser.parse_args()
+    problems, counts = asyncio.run(run(seconds=given.time, seed=given.seed, service=given.service))
+    print(f"seed {given.seed}: {dict(counts)}", *problems, sep="\n")
+    return 1 if problems else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,99 @@
+"""Scenarios in which log writes fail, the nodes resume, and their machines then reboot."""
+
+import errno
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+from tests.faults.chaos.arena import Arena, Need, Scenario
+from tests.faults.chaos.disk_faults import comes_back, move, stops_for
+from tests.faults.chaos.places import NODES
+from tests.faults.chaos.volume import Volume
+from tests.faults.chaos.waiting import eventually
+from tests.faults.chaos.workload import Habits
+
+SEGMENT_BYTES = 4 << 20
+UNDER_WAY_BYTES = 256 << 10
+"""More than a node can be writing at the moment when it is paused."""
+SIZE_MIB = 96
+SEGMENT_SETTING = "WAL_SEGMENT_BYTES"
+
+
+async def one(arena: Arena) -> None:
+    await _refused(arena, arena.others()[:1])
+
+
+async def majority(arena: Arena) -> None:
+    """Fail the writes of a majority, which returns first and so cannot recover data from peers."""
+    await _refused(arena, arena.others()[: len(NODES) // 2 + 1])
+
+
+async def _refused(arena: Arena, nodes: Sequence[int]) -> None:
+    arena.faults[f"writes of {len(nodes)} refused"] += 1
+    processes = arena.processes
+    homes = {node: processes.data(node) for node in nodes}
+    usual = processes.settings[SEGMENT_SETTING]
+    processes.kill(nodes)
+    with Volume(processes.directory / "refusing", size_mib=SIZE_MIB) as volume:
+        processes.settings[SEGMENT_SETTING] = str(SEGMENT_BYTES)
+        try:
+            await _move_all(arena, {node: volume.path / f"Node-{node}" for node in nodes})
+            processes.start(nodes)
+            await _suffer(arena, nodes, volume)
+        finally:
+            processes.settings[SEGMENT_SETTING] = usual
+        processes.kill(nodes)
+        await _move_all(arena, homes)
+    processes.start(nodes)
+
+
+async def _move_all(arena: Arena, places: dict[int, Path]) -> None:
+    for node, place in places.items():
+        await move(arena, node, place)
+
+
+async def _suffer(arena: Arena, nodes: Sequence[int], volume: Volume) -> None:
+    processes = arena.processes
+    await _long_logs(arena, nodes)
+    processes.pause(nodes)
+    logs = [_newest_log(arena, node) for node in nodes]
+    used_bytes = max(len(log.read_bytes().rstrip(b"\0")) for log in logs)
+    volume.run_out(logs, begin_bytes=used_bytes + UNDER_WAY_BYTES)
+    processes.go_on(nodes)
+    for node in nodes:
+        await stops_for(arena, node, os.strerror(errno.ENOSPC))
+    volume.make_room()
+    processes.start(nodes)
+    for node in nodes:
+        await comes_back(arena, node)
+    await arena.workload.progress(60)
+    others = [] if len(nodes) == 1 else [node for node in processes.running if node not in nodes]
+    processes.kill([*nodes, *others])
+    volume.restart()
+    processes.start(nodes)
+    await processes.ready(nodes)
+    await arena.workload.progress(20)
+    processes.start(others)
+    await processes.ready()
+
+
+async def _long_logs(arena: Arena, nodes: Sequence[int]) -> None:
+    """Wait until each node is writing to a segment of at least ``SEGMENT_BYTES``."""
+
+    async def are_long() -> bool:
+        logs = [_newest_log(arena, node) for node in nodes]
+        return all(log.stat().st_size >= SEGMENT_BYTES for log in logs)
+
+    await eventually("the nodes have started longer segments", are_long)
+
+
+def _newest_log(arena: Arena, node: int) -> Path:
+    return max((arena.processes.data(node) / "wal").glob("*.wal"))
+
+
+REFUSED_WRITES = Scenario(
+    "refused writes",
+    (one, majority),
+    needs=frozenset({Need.VOLUME}),
+    habits=Habits(padding_bytes=4000),  # fills segments of the log quickly
+)

@@ -1,0 +1,31 @@
+"""The catalogue of all mutants."""
+
+from tests.faults.mutants.backups import BACKUPS
+from tests.faults.mutants.connections import CONNECTIONS
+from tests.faults.mutants.consensus import CONSENSUS
+from tests.faults.mutants.coordination import COORDINATION
+from tests.faults.mutants.copies import COPIES
+from tests.faults.mutants.corruption import CORRUPTION
+from tests.faults.mutants.disks import DISKS
+from tests.faults.mutants.early_commit import EARLY_COMMIT
+from tests.faults.mutants.reconfiguration import RECONFIGURATION
+from tests.faults.mutants.requests import REQUESTS
+from tests.faults.mutants.timing import TIMING
+from tests.faults.mutants.workloads import WORKLOADS
+
+_ALL = (
+    *BACKUPS,
+    *CONSENSUS,
+    *EARLY_COMMIT,
+    *RECONFIGURATION,
+    *REQUESTS,
+    *TIMING,
+    *DISKS,
+    *COPIES,
+    *CORRUPTION,
+    *COORDINATION,
+    *CONNECTIONS,
+    *WORKLOADS,
+)
+
+MUTANTS = {mutant.name: mutant for mutant in _ALL}

@@ -1,0 +1,112 @@
+"""Check that a sample of the mutants is detected. `make mutants` runs all of them."""
+
+import builtins
+import dis
+from collections.abc import Iterator
+from types import CodeType
+
+import pytest
+
+from kvorum.raft import membership, replication, state
+from tests.faults.mutants.__main__ import main, row
+from tests.faults.mutants.catalogue import MUTANTS
+from tests.faults.mutants.hunt import SEEDS_MAX, Endless, Verdict, fails, hunt, limited
+from tests.faults.mutants.mutant import Edit, Mutant, planted
+
+SAMPLE = (
+    "newest-by-clock",
+    "status-ignores-the-newest",
+    "two-votes-in-a-term",
+    "own-vote-not-synced",
+    "commits-the-unchecked",
+    "match-from-sent",
+    "learner-counted",
+    "pre-vote-off",
+    "check-quorum-off",
+    "transfer-without-catching-up",
+    "state-hash-not-compared",
+    "queue-by-key",
+    "no-past-and-a-vote",
+    "judged-while-undecided",
+)
+HARMLESS = Mutant(
+    "harmless",
+    "nothing is different",
+    ("disruption",),
+    (Edit(membership, "majority", "return voters // 2 + 1", "return 1 + voters // 2"),),
+)
+
+
+@pytest.mark.parametrize("name", SAMPLE)
+def test_a_mutant_is_found(name: str) -> None:
+    verdict = hunt(MUTANTS[name])
+    assert verdict.kit
+    assert verdict.seeds <= SEEDS_MAX
+
+
+@pytest.mark.parametrize("name", MUTANTS)
+def test_every_mutant_applies_and_is_reverted(name: str) -> None:
+    """The text to replace exists in the package, and is restored afterwards."""
+    before = [vars(edit.owner)[edit.name] for edit in MUTANTS[name].edits]
+    with planted(MUTANTS[name]):
+        during = [vars(edit.owner)[edit.name] for edit in MUTANTS[name].edits]
+    after = [vars(edit.owner)[edit.name] for edit in MUTANTS[name].edits]
+    assert before == after
+    assert not set(map(id, before)) & set(map(id, during))
+
+
+@pytest.mark.parametrize("name", MUTANTS)
+def test_every_mutant_uses_only_defined_names(name: str) -> None:
+    """Any kit would report a NameError, even one that cannot detect the intended bug."""
+    with planted(MUTANTS[name]):
+        for edit in MUTANTS[name].edits:
+            member = vars(edit.owner)[edit.name]
+            function = member.fget if isinstance(member, property) else member
+            defined = function.__globals__.keys() | vars(builtins).keys()
+            assert not set(_global_names(function.__code__)) - defined
+
+
+def _global_names(code: CodeType) -> Iterator[str]:
+    yield from (one.argval for one in dis.get_instructions(code) if one.opname == "LOAD_GLOBAL")
+    for constant in code.co_consts:
+        if isinstance(constant, CodeType):
+            yield from _global_names(constant)
+
+
+def test_a_mutant_also_patches_modules_that_imported_the_function() -> None:
+    original = membership.quorums_of
+    assert vars(state)["quorums_of"] is original
+    with planted(MUTANTS["joint-counted-once"]):
+        assert vars(state)["quorums_of"] is membership.quorums_of is not original
+    assert vars(state)["quorums_of"] is original
+
+
+def test_text_that_is_not_there_is_an_error() -> None:
+    wrong = Mutant("wrong", "", (), (Edit(replication, "become_leader", "no such text", ""),))
+    with pytest.raises(ValueError, match="0 times"), planted(wrong):
+        pass
+
+
+def test_a_mutant_that_changes_nothing_survives() -> None:
+    verdict = Verdict("harmless")
+    assert [fails(HARMLESS, "disruption", seed) for seed in range(1, 7)] == [""] * 6
+    assert "SURVIVES" in row(verdict)
+
+
+def test_a_run_without_end_is_detected() -> None:
+    with pytest.raises(Endless), limited(1):
+        _never_end()
+
+
+def _never_end() -> None:
+    while True:
+        pass
+
+
+def test_the_names_of_mutants_are_checked() -> None:
+    with pytest.raises(SystemExit, match="no such mutant: nobody"):
+        main(["nobody"])
+
+
+def test_there_are_at_least_30_mutants() -> None:
+    assert len(MUTANTS) >= 30

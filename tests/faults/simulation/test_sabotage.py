@@ -1,0 +1,112 @@
+"""The simulator detects a node that breaks a guarantee, and names the guarantee.
+
+``tests/faults/mutants`` has many more injected bugs. These tests show that each kind of check
+works.
+"""
+
+import pickle
+from asyncio import Future
+from collections.abc import Callable
+
+import pytest
+
+from kvorum.mvcc import state_machine
+from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.node.auth.permissions import UserPermissions
+from kvorum.node.kv.reads import ReadService
+from kvorum.node.types import KeyQuery, ReadResult
+from kvorum.raft.state import State
+from kvorum.testing import simulate
+from kvorum.testing.memory_fs import MemoryFile
+from kvorum.testing.simulation import Failed, Focus, run_seed
+
+SEEDS = range(3, 18)  # The first two are slow.
+SECONDS = 30.0
+
+
+def answers_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Send votes and acknowledgements without waiting for the disk."""
+    monkeypatch.setattr(State, "send_after_sync", State.send)
+
+
+def disk_lies(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make durable writes skip the sync."""
+
+    def write(file: MemoryFile, buffers: list[bytes], offset: int) -> None:
+        file.write(buffers, offset)
+
+    monkeypatch.setattr(MemoryFile, "write_durably", write)
+
+
+def reads_locally(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Patch reads to use local state without confirming leadership."""
+
+    def get(service: ReadService, request_id: str, key: bytes) -> "Future[ReadResult]":
+        future: Future[ReadResult] = Future()
+        future.set_result(service._get(KeyQuery(request_id, key), None))
+        return future
+
+    monkeypatch.setattr(ReadService, "get", get)
+
+
+def forgets_requests(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Disable deduplication, so that a retried request is executed again."""
+
+    def add(outcomes: OutcomeTable, *_: object) -> None:
+        outcomes.forgotten_index = 0
+
+    monkeypatch.setattr(OutcomeTable, "add", add)
+
+
+def believes_old_rights(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Apply authorized writes even if their permission was revoked in the meantime."""
+    monkeypatch.setattr(state_machine, "_is_outdated", lambda _batch, _users: False)
+
+
+def lets_everybody_read(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let any authenticated user read any key."""
+    monkeypatch.setattr(UserPermissions, "check_key", lambda _permissions, _key: None)
+
+
+@pytest.mark.parametrize(
+    ("sabotage", "verdict"),
+    [
+        (answers_at_once, "durable before"),
+        (disk_lies, "survives a crash|CorruptLog"),
+        (reads_locally, "not linearizable|revision"),
+        (forgets_requests, "executed|log says|outcome"),
+        (believes_old_rights, "not in the log|log says|without permission"),
+        (lets_everybody_read, "guest was banned"),
+    ],
+)
+def test_each_sabotage_is_detected(
+    sabotage: Callable[[pytest.MonkeyPatch], None], verdict: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sabotage(monkeypatch)
+    with pytest.raises(Failed, match=verdict):
+        hunt()
+
+
+def hunt() -> None:
+    for seed in SEEDS:
+        run_seed(seed, seconds=SECONDS, focus=Focus(workloads=()))
+
+
+def test_a_failure_travels_between_processes() -> None:
+    failure = pickle.loads(pickle.dumps(Failed(7, "what broke")))
+    assert str(failure) == "seed 7: what broke"
+
+
+def test_the_command_line_reports_a_failed_seed(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    answers_at_once(monkeypatch)
+    assert simulate.main(["--seed=1", "--seconds=20"]) == 1
+    assert capsys.readouterr().out.splitlines()[-1].startswith("seed 1: InvariantBroken: ")
+
+
+def test_the_command_line_reports_totals(capsys: pytest.CaptureFixture[str]) -> None:
+    assert simulate.main(["--first=3", "--seeds=2", "--seconds=20", "--jobs=1"]) == 0
+    first, *_, last = capsys.readouterr().out.splitlines()
+    assert first == "seeds from 3 on"
+    assert last.startswith("2 seeds, 0.0 virtual hours, ")

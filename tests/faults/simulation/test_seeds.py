@@ -1,0 +1,55 @@
+"""Run simulated clusters with fixed seeds, whose reach is measured, and with fresh random ones.
+
+A failure names its seed, and ``make sim SEED=…`` prints the trace.
+"""
+
+import gc
+import secrets
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from kvorum.node.auth.permissions import UserPermissions
+from kvorum.node.service import KvService
+from kvorum.testing.simulation import run_seed
+from tests.faults.simulation import reach
+from tests.support.compiled import skip_if_compiled
+
+
+@pytest.mark.timeout(900)  # It uses most of a minute of CPU time, at a low priority in CI.
+def test_the_fixed_seeds_pass_and_reach_raft_mvcc_and_every_command() -> None:
+    skip_if_compiled("kvorum.mvcc.apply")  # Compiled statements cannot be measured.
+    # A new process, because this one has run the modules' top-level statements already.
+    command, root = [sys.executable, "-m", reach.__name__], Path(__file__).parents[3]
+    result = subprocess.run(command, cwd=root, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
+
+
+def test_low_coverage_is_reported() -> None:
+    types = {"Put", "EtcdTxn"}
+    assert reach.gaps({"raft": 90.0, "mvcc": 95.0, "etcd": 10.0}, types, types) == []
+    assert reach.gaps({"raft": 89.9, "mvcc": 95.0}, {"Put"}, types) == [
+        "the seeds ran 89.9 % of the statements of raft, and must run 90 %",
+        "no seed committed the type EtcdTxn",
+    ]
+
+
+def test_fresh_seeds() -> None:
+    first = secrets.randbits(32)
+    for seed in (first, first + 1):
+        assert run_seed(seed, seconds=30).entries
+
+
+def test_a_run_leaves_no_node_in_memory() -> None:
+    """A long search runs thousands of seeds in one process. This seed enables authentication."""
+
+    def alive() -> int:
+        gc.collect()
+        gc.collect()  # The first collection only finalizes suspended coroutines.
+        return sum(type(one) in (KvService, UserPermissions) for one in gc.get_objects())
+
+    before = alive()
+    run_seed(2, seconds=10)
+    assert alive() <= before

@@ -1,0 +1,21 @@
+"""The checks of each workload detect a planted bug, and name the guarantee that it breaks."""
+
+import pytest
+
+from kvorum.testing.simulation import Failed
+from tests.faults.mutants.mutant import Mutant, planted
+from tests.faults.mutants.workload_kits import WORKLOAD_KITS
+from tests.faults.mutants.workloads import VERDICTS
+
+SEEDS = range(1, 40)
+
+
+@pytest.mark.parametrize(("mutant", "verdict"), VERDICTS, ids=[each.name for each, _ in VERDICTS])
+def test_a_planted_bug_is_detected(mutant: Mutant, verdict: str) -> None:
+    with planted(mutant), pytest.raises(Failed, match=verdict):
+        hunt(mutant)
+
+
+def hunt(mutant: Mutant) -> None:
+    for seed in SEEDS:
+        WORKLOAD_KITS[mutant.kits[0]](seed)

@@ -1,0 +1,107 @@
+"""The soak's nodes, with authentication, auditing and optional TLS on every port."""
+
+import asyncio
+import json
+import os
+import signal
+import ssl
+from collections import Counter
+from pathlib import Path
+
+from tests.faults.soak.clients import Endpoint, Http
+from tests.support.certificates import Authority
+from tests.support.nodes import PYTHON, LocalCluster, NodeProcess
+from tests.support.ports import free_port
+from tests.support.wait import soon
+
+ROOT = Path(__file__).resolve().parents[3]
+PASSWORD = "correct horse battery"
+RESIDENT, DESCRIPTORS, SERIES = "resident KiB", "descriptors", "metric series"
+
+SETTINGS = {
+    "TLS_MODE": "optional",
+    "PEER_TLS_MODE": "optional",
+    "AUDIT_LOG": os.devnull,
+    "AUDIT_READS": "true",
+    "REQUEST_TIMEOUT_MS": "30000",
+    "BROADCAST_TIME_MS": "100",
+    "MIN_ELECTION_TIMEOUT_MS": "500",
+    "MAX_ELECTION_TIMEOUT_MS": "1500",
+    # The smallest limits, so that the warm-up can fill everything that is meant to grow.
+    "OUTCOMES_COUNT_MAX": "1000",
+    "HISTORY_REVISIONS_MAX": "2000",
+    "SNAPSHOT_ENTRIES": "50",
+    "SNAPSHOT_KEEP_ENTRIES": "10",
+    "WAL_SEGMENT_BYTES": "262144",
+}
+
+
+class SoakCluster(LocalCluster):
+    """Two voters, which is the smallest cluster that forwards writes and can lose its quorum."""
+
+    def __init__(self, directory: Path, **changes: str) -> None:
+        authority, users = Authority(directory), directory / "users"
+        pair = authority.node()
+        users.mkdir()
+        (users / "root").write_text(PASSWORD)
+        files = {
+            "AUTH_SETUP_DIR": users,
+            "TLS_CERT_FILE": pair.certificate,
+            "TLS_KEY_FILE": pair.key,
+            "PEER_TLS_CERT_FILE": pair.certificate,
+            "PEER_TLS_KEY_FILE": pair.key,
+            "PEER_TLS_CA_FILE": authority.ca,
+        }
+        paths = {name: str(path) for name, path in files.items()}
+        super().__init__(directory, 2, **(SETTINGS | paths | changes))
+        search_path = os.pathsep.join(filter(None, (os.environ.get("PYTHONPATH"), str(ROOT))))
+        for node in self.nodes:
+            node.environ |= {"ETCD_ADDRESS": f"localhost:{free_port()}", "PYTHONPATH": search_path}
+            node.command = (PYTHON, "-m", "tests.faults.soak.node", str(_census_file(node)))
+        self._tls = ssl.create_default_context(cafile=authority.ca)
+        self._tls_h2 = ssl.create_default_context(cafile=authority.ca)
+        self._tls_h2.set_alpn_protocols(["h2"])
+        self._tls_h2.load_cert_chain(*pair)
+        self._token = ""
+
+    async def log_in(self) -> None:
+        """Get the token of root that all endpoints use from now on."""
+        async with Http(self.endpoint(self[1], "REST_ADDRESS")) as rest:
+            login = await rest.call("POST", "/auth/login", {"user": "root", "password": PASSWORD})
+        self._token = login["token"]
+
+    def endpoint(self, node: NodeProcess, variable: str, *, tls: bool = False) -> Endpoint:
+        """Return the port of ``node`` whose address is in the setting ``variable``."""
+        port = int(node.environ[variable].rpartition(":")[2])
+        return Endpoint(port, self._token, *((self._tls, self._tls_h2) if tls else (None, None)))
+
+    async def measure(self, node: NodeProcess) -> Counter[str]:
+        """Return the node's object counts, resident memory, descriptors and metric series."""
+        async with Http(self.endpoint(node, "REST_ADDRESS")) as rest:
+            metrics = (await rest.send("GET", "/metrics")).body.splitlines()
+        file = _census_file(node)
+        file.unlink(missing_ok=True)
+        node.check_alive()
+        node.process.send_signal(signal.SIGUSR1)
+        await soon(file.exists)
+        counts = await asyncio.to_thread(_read_counts, file, node.process.pid)
+        counts[SERIES] = sum(not line.startswith(b"#") for line in metrics)
+        return counts
+
+    def cpu_s(self) -> float:
+        """Return the CPU time that this process and the running nodes have used."""
+        stats = (Path(f"/proc/{node.process.pid}/stat").read_text() for node in self.nodes)
+        ticks = sum(int(each) for text in stats for each in text.rpartition(")")[2].split()[11:13])
+        return ticks / os.sysconf("SC_CLK_TCK") + sum(os.times()[:2])
+
+
+def _census_file(node: NodeProcess) -> Path:
+    return node.directory / "census.json"
+
+
+def _read_counts(census: Path, pid: int) -> Counter[str]:
+    counts = Counter[str](json.loads(census.read_text()))
+    pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])
+    counts[RESIDENT] = pages * os.sysconf("SC_PAGE_SIZE") >> 10
+    counts[DESCRIPTORS] = len(list(Path(f"/proc/{pid}/fd").iterdir()))
+    return counts

@@ -1,0 +1,40 @@
+"""Decide from a series of measurements whether a node's use of a resource keeps growing."""
+
+from collections import Counter
+from collections.abc import Sequence
+
+from tests.faults.soak.cluster import DESCRIPTORS, RESIDENT, SERIES
+from tests.faults.soak.node import BLOCKS
+
+SAMPLES_MIN = 6
+OBJECTS_SLACK = 20
+SLACK = {RESIDENT: 8192, BLOCKS: 3000, DESCRIPTORS: 2, SERIES: 20}
+"""The growth that is tolerated, however long the run is."""
+_CONTAINERS = [f"objects of builtins.{name}" for name in ("dict", "list", "tuple")]
+UNSETTLED_SLACK = SLACK | {BLOCKS: 10_000} | dict.fromkeys(_CONTAINERS, 200)
+"""The same for a run that is too short for the history and the outcomes to reach a steady state."""
+
+
+def growth(samples: Sequence[Counter[str]]) -> Counter[str]:
+    """Return by how much each value in the last third always exceeds that in the first third.
+
+    Logs, histories and caches grow and shrink in cycles. A leak also raises their low points.
+    """
+    assert len(samples) >= SAMPLES_MIN
+    third = len(samples) // 3
+    first, last = samples[:third], samples[-third:]
+    rises = {
+        name: min(each[name] for each in last) - max(each[name] for each in first)
+        for name in last[-1]
+    }
+    return +Counter(rises)
+
+
+def leaks(samples: Sequence[Counter[str]], *, is_settled: bool = True) -> list[str]:
+    """Describe each value that has grown by more than its slack."""
+    slack = SLACK if is_settled else UNSETTLED_SLACK
+    return [
+        f"{name} grew by {rise}, to {samples[-1][name]}"
+        for name, rise in growth(samples).most_common()
+        if rise > slack.get(name, OBJECTS_SLACK)
+    ]

@@ -1,0 +1,45 @@
+"""The soak's verdicts, and its checks of abandoned requests. `make soak` runs the rest."""
+
+from collections import Counter
+from collections.abc import Iterable
+from pathlib import Path
+
+import uvloop
+
+from tests.faults.soak.cluster import DESCRIPTORS
+from tests.faults.soak.growth import leaks
+from tests.faults.soak.run import abandon_requests
+from tests.support.tracebacks import tracebacks
+
+
+def samples(name: str, values: Iterable[int]) -> list[Counter[str]]:
+    return [+Counter({name: value}) for value in values]
+
+
+def test_steady_growth_is_a_leak() -> None:
+    assert leaks(samples(DESCRIPTORS, range(30, 39))) == ["descriptors grew by 4, to 38"]
+
+
+def test_a_type_that_appears_late_is_a_leak() -> None:
+    assert leaks(samples("objects of Call", (0, 0, 0, 0, 50, 90)))
+
+
+def test_a_sawtooth_or_a_spike_is_not_a_leak() -> None:
+    assert not leaks(samples("objects of Entry", (0, 500, 900) * 3))
+    assert not leaks(samples("objects of Entry", (0, 0, 0, 0, 0, 900)))
+
+
+def test_a_sawtooth_that_rises_is_a_leak() -> None:
+    assert leaks(samples("objects of Entry", (n * 50 + n % 3 * 20 for n in range(9))))
+
+
+def test_tracebacks_are_found_in_both_log_formats() -> None:
+    line = '{"level":"error","exception":"Traceback (most recent call last):\\n"}'
+    plain = "Traceback (most recent call last):\nKeyError"
+    assert tracebacks(f"started\n{line}\n{plain}") == [line, plain]
+    assert not tracebacks("started\nstopped")
+
+
+def test_abandoned_requests_have_no_effect_and_log_no_traceback(tmp_path: Path) -> None:
+    """This covers every port, a node without a leader, a stop during requests, and dials."""
+    uvloop.run(abandon_requests(tmp_path))
