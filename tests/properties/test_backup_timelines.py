@@ -15,7 +15,7 @@ from kvorum.backup.archive import Archive, Point, Users
 from kvorum.backup.choice import TOLERANCE_MS, Request
 from kvorum.backup.errors import BackupError
 from kvorum.backup.files import File
-from tests.support.backup_world import RecordingCluster, World
+from tests.support.backup.world import RecordingCluster, World
 
 ADDRESSES = st.sampled_from([0, 0, 0, 1])
 PROCESSES = st.sampled_from([0, 0, 1])

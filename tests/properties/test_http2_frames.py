@@ -9,7 +9,16 @@ from hypothesis import strategies as st
 from kvorum.net.http2 import frames
 from kvorum.net.http2.calls import HEADER_BLOCK_BYTES
 from kvorum.net.http2.frames import ErrorCode, FrameReader, Setting
-from tests.unit.net.http2.wire import Frame, Wire, data, headers, message, settings, split, trailers
+from tests.support.net.http2_wire import (
+    Frame,
+    Wire,
+    data,
+    headers,
+    message,
+    settings,
+    split,
+    trailers,
+)
 
 IDS = st.integers(1, frames.STREAM_ID_MAX)
 NUMBERS = st.integers(0, (1 << 32) - 1)

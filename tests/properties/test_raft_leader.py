@@ -11,7 +11,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message, Save
 from kvorum.raft.progress import ProgressState
 from kvorum.raft.types import EntryId, Index, Role, Term, Ticket
-from tests.support.raft_cores import ack, append_rejection, eid, log_of, make_leader, node_id
+from tests.support.raft.cores import ack, append_rejection, eid, log_of, make_leader, node_id
 
 TERM = 5
 INFLIGHT_MAX = 3

@@ -9,9 +9,9 @@ from random import Random
 
 import pytest
 
-from tests.support.raft_chaos import seeded_ticks
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import ELECTION_TICKS_MAX
+from tests.support.raft.chaos import seeded_ticks
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import ELECTION_TICKS_MAX
 
 LINKS = tuple(permutations((1, 2, 3), 2))
 PATIENCE_TICKS = 10 * ELECTION_TICKS_MAX

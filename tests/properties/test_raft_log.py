@@ -15,8 +15,8 @@ from kvorum.raft.membership import (
     quorums_of,
 )
 from kvorum.raft.types import Entry, EntryId, Index, NodeId
-from tests.support.raft_cores import eid, entry, log_of, node_id
-from tests.support.raft_invariants import agree
+from tests.support.raft.cores import eid, entry, log_of, node_id
+from tests.support.raft.invariants import agree
 
 TERMS = st.lists(st.integers(1, 6), max_size=12).map(sorted)
 

@@ -32,7 +32,7 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import ORIGIN, EntryId, EntryKind, Index, NodeId, Role, Term, Ticket
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     drain,
     eid,
     elect,
@@ -43,8 +43,8 @@ from tests.support.raft_cores import (
     vote_response,
     voters_up_to,
 )
-from tests.support.raft_disk import Recovered
-from tests.support.raft_invariants import durable_before_said
+from tests.support.raft.disk import Recovered
+from tests.support.raft.invariants import durable_before_said
 
 COMMITTED = (1, 1, 2)  # The terms of the entries that are committed in every run.
 STRANGER = 9

@@ -1,6 +1,6 @@
 """Raft is safe under any schedule of ticks, deliveries, losses, crashes and slow disks.
 
-``tests.support.raft_invariants`` checks election safety, log matching, leader completeness and
+``tests.support.raft.invariants`` checks election safety, log matching, leader completeness and
 state machine safety (Raft paper, Figure 3), durability before sending (§3.8), and linearizable
 reads (§6.4).
 """
@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from kvorum.raft.messages import EventKind
 from kvorum.raft.types import Role
-from tests.support.raft_chaos import Chaos, Recorder, long_schedule, schedule_from
+from tests.support.raft.chaos import Chaos, Recorder, long_schedule, schedule_from
 
 
 @settings(max_examples=150)

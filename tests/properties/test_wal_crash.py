@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from kvorum.storage.recovery import Recovered, recover
 from kvorum.storage.wal import continue_log
 from kvorum.testing.memory_fs import Fault, MemoryFileSystem
-from tests.unit.storage.histories import histories
-from tests.unit.storage.logs import (
+from tests.support.storage.histories import histories
+from tests.support.storage.logs import (
     SEGMENT_BYTES,
     WAL,
     Batch,

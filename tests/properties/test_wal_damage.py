@@ -15,8 +15,8 @@ from kvorum.raft.types import ORIGIN, EntryId
 from kvorum.storage.recovery import Recovered, recover
 from kvorum.storage.segment import RECORDS_OFFSET
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.histories import histories
-from tests.unit.storage.logs import (
+from tests.support.storage.histories import histories
+from tests.support.storage.logs import (
     WAL,
     Batch,
     Content,

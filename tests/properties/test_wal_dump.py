@@ -12,8 +12,8 @@ from kvorum.cli.console import Console
 from kvorum.cli.wal_dump import dump
 from kvorum.errors import KvorumError
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.snaps import DATA, SNAPSHOTS, snaps
-from tests.unit.storage.test_open_storage import WAL_PATH, opened, segments, with_entries
+from tests.support.storage.opening import WAL_PATH, opened, segments, with_entries
+from tests.support.storage.snaps import DATA, SNAPSHOTS, snaps
 
 IDENTITY = (
     b'{"format": 2, "node_id": "Node-1", "member_id": "localhost:8001", "uid": "u1", '

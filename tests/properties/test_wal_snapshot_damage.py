@@ -10,9 +10,9 @@ import pytest
 from kvorum.errors import DataDirectoryError
 from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.logs import flipped
-from tests.unit.storage.snaps import DATA, SNAPSHOTS
-from tests.unit.storage.test_open_storage import opened, with_entries
+from tests.support.storage.logs import flipped
+from tests.support.storage.opening import opened, with_entries
+from tests.support.storage.snaps import DATA, SNAPSHOTS
 
 
 def damaged(good: bytes) -> Iterator[bytes]:

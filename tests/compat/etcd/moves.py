@@ -23,7 +23,7 @@ from kvorum.etcd.remote import (
     WriteRejected,
 )
 from kvorum.util.addresses import split_address
-from tests.support.command_line import CommandLine, ended
+from tests.support.cli.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
 from tests.support.plain_http import NO_TLS
 from tests.support.wait import eventually

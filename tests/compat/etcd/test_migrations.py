@@ -9,7 +9,7 @@ from pathlib import Path
 from kvorum.client import AsyncClient
 from kvorum.migration.kvorum_store import KvorumStore
 from tests.compat.etcd import moves, servers
-from tests.support.command_line import CommandLine, ended
+from tests.support.cli.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually

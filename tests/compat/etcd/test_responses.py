@@ -11,8 +11,8 @@ from tests.compat.etcd.answers import json_text
 from tests.compat.etcd.case_files import THEIRS, Case, all_cases
 from tests.compat.etcd.compare import check
 from tests.compat.etcd.conversation import Server
-from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_service import FakeService
+from tests.support.etcd.node_services import node_services
+from tests.support.rest.fake_service import FakeService
 
 ELSEWHERE = ("etcdctl", "slow", THEIRS)
 """Files that only ``make etcd`` runs."""

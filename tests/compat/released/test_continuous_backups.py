@@ -9,12 +9,7 @@ from kvorum.backup.files import time_text
 from kvorum.client import Client
 from tests.compat.released.answers import all_keys
 from tests.compat.released.kept import AFTER_0_5, HERE, read, unpack
-from tests.integration.cli.backup.test_continuous import (
-    await_revision,
-    exported,
-    following,
-    offline,
-)
+from tests.support.backup.following import await_revision, exported, following, offline
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.ports import shipped_ports
 

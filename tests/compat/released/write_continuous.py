@@ -11,7 +11,7 @@ from pathlib import Path
 
 from kvorum.backup.choice import Request
 from tests.compat.released.kept import compress
-from tests.support.backup_world import World
+from tests.support.backup.world import World
 
 
 def write(directory: Path) -> None:

@@ -2,10 +2,10 @@
 
 import pytest
 
+from tests.deploy.chart.containers import environment, node
 from tests.deploy.chart.helm import Manifest, one, pod_templates, render
 from tests.deploy.chart.kubernetes import Kubernetes
-from tests.deploy.chart.test_pods import environment, node
-from tests.deploy.chart.test_settings import settings
+from tests.deploy.chart.node_settings import settings
 
 
 def test_runtime_class_and_dns_settings_reach_every_pod(full: list[Manifest]) -> None:

@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.applications import Application, parse_applications
+from tests.deploy.chart.containers import environment
 from tests.deploy.chart.helm import ROOT, Manifest, Refused, manifests, one, render
 from tests.deploy.chart.kubernetes import Kubernetes
-from tests.deploy.chart.test_pods import environment
 
 SHOP = {"auth.enabled": True, "auth.applications.shop": {"serviceAccount": "shop/web"}}
 

@@ -6,7 +6,7 @@ from base64 import b64decode, b64encode
 import pytest
 
 from tests.deploy.chart.helm import CHART, Manifest, Refused, helm, one, render
-from tests.deploy.chart.test_scaling import live, stateful_set
+from tests.deploy.chart.live_releases import live, stateful_set
 
 WITH_CLASS: dict[str, object] = {
     "persistence.storageClass": "fast",

@@ -6,8 +6,8 @@ from urllib.parse import SplitResult, urlsplit
 import pytest
 
 from kvorum.cli.arguments import parse
+from tests.deploy.chart.containers import environment
 from tests.deploy.chart.helm import Manifest, one, pod_templates, render
-from tests.deploy.chart.test_pods import environment
 
 PATTERN = "prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001"
 

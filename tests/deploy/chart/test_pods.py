@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.deploy.chart.containers import environment, node
 from tests.deploy.chart.helm import Manifest, containers, one, pod_templates, render
 
 
@@ -55,16 +56,6 @@ def test_every_container_has_resource_requests_and_a_memory_limit(default: list[
         for container in containers(pod):
             assert {"cpu", "memory"} <= set(container["resources"]["requests"]), name
             assert set(container["resources"]["limits"]) == {"memory"}, name
-
-
-def node(manifests: list[Manifest]) -> dict[str, Any]:
-    container = one(manifests, "StatefulSet")["spec"]["template"]["spec"]["containers"][0]
-    assert isinstance(container, dict)
-    return container
-
-
-def environment(container: dict[str, Any]) -> dict[str, Any]:
-    return {entry["name"]: entry.get("value", entry.get("valueFrom")) for entry in container["env"]}
 
 
 def test_a_node_is_named_by_its_pod(default: list[Manifest]) -> None:

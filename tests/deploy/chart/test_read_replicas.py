@@ -3,8 +3,8 @@
 from tests.deploy.chart import foreign
 from tests.deploy.chart.helm import Manifest, one, pod_templates, render
 from tests.deploy.chart.kubernetes import Kubernetes
+from tests.deploy.chart.live_releases import differences, live
 from tests.deploy.chart.matrix import FILES
-from tests.deploy.chart.test_scaling import differences, live
 
 FULL = [FILES["full"]]
 NAME, VOTERS = "prod-kvorum-read", "prod-kvorum"

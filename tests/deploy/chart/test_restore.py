@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.cli.arguments import parse
 from tests.deploy.chart.helm import Manifest, notes, one, render
-from tests.deploy.chart.test_scaling import differences
+from tests.deploy.chart.live_releases import differences
 
 RESTORE = {"from": "s3://backups/kvorum", "untilRevision": 9000, "identitySecret": "key"}
 S3 = {"backup.s3.existingSecret": "s3", "restore": RESTORE}

@@ -1,21 +1,15 @@
 """Scaling restarts no pod, because the pod template does not depend on the replica count."""
 
-from collections.abc import Mapping, Sequence
-from pathlib import Path
-
 import pytest
 
-from tests.deploy.chart.fake_kubernetes import kubernetes
 from tests.deploy.chart.helm import (
-    CHART,
     Manifest,
     Refused,
-    manifests,
     one,
     pod_templates,
     render,
-    template,
 )
+from tests.deploy.chart.live_releases import differences, live, stateful_set
 
 
 def scaling(before: int, after: int) -> set[str]:
@@ -25,34 +19,6 @@ def scaling(before: int, after: int) -> set[str]:
     return services | maps | {"StatefulSet/prod-kvorum"}
 
 
-def live(
-    values: Mapping[str, object],
-    *objects: Manifest,
-    files: Sequence[Path] = (),
-    chart: Path = CHART,
-) -> list[Manifest]:
-    """Render like `helm upgrade`, against a fake cluster that contains ``objects``."""
-    with kubernetes(*map(_installed, objects)) as url:
-        server = ("--dry-run=server", f"--kube-apiserver={url}", "--disable-openapi-validation")
-        more = ("--is-upgrade", *server)
-        return manifests(template(values, files=files, more=more, chart=chart))
-
-
-def _installed(manifest: Manifest) -> Manifest:
-    """Return the manifest with Helm's ownership annotations added."""
-    metadata = manifest["metadata"]
-    marks = {
-        "meta.helm.sh/release-name": metadata["labels"]["app.kubernetes.io/instance"],
-        "meta.helm.sh/release-namespace": metadata["namespace"],
-    }
-    annotated = metadata | {"annotations": metadata.get("annotations", {}) | marks}
-    return manifest | {"metadata": annotated}
-
-
-def stateful_set(found: list[Manifest]) -> Manifest:
-    return one(found, "StatefulSet")
-
-
 def named(found: list[Manifest]) -> int:
     """Return the number of pods in OTHER_NODES, which must be the lowest ordinals."""
     settings = one(found, "ConfigMap", "prod-kvorum")["data"]["OTHER_NODES"].split(",")
@@ -60,21 +26,6 @@ def named(found: list[Manifest]) -> int:
         f"prod-kvorum-{ordinal}" for ordinal in range(len(settings))
     ]
     return len(settings)
-
-
-def differences(one_render: list[Manifest], other: list[Manifest]) -> set[str]:
-    """Return the kind and name of each object that differs, ignoring hooks."""
-    lasting = [
-        {(m["kind"], m["metadata"]["name"]): m for m in found if "helm.sh/hook" not in _notes(m)}
-        for found in (one_render, other)
-    ]
-    names = set(lasting[0]) | set(lasting[1])
-    return {"/".join(name) for name in names if lasting[0].get(name) != lasting[1].get(name)}
-
-
-def _notes(manifest: Manifest) -> Mapping[str, str]:
-    annotations: Mapping[str, str] = manifest["metadata"].get("annotations", {})
-    return annotations
 
 
 @pytest.mark.parametrize(("before", "after"), [(1, 3), (3, 7), (5, 3)])

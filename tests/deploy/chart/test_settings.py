@@ -5,21 +5,15 @@ from typing import Any
 
 from kvorum.settings.load import load_settings
 from kvorum.settings.model import FIELDS
+from tests.deploy.chart.containers import environment, node
 from tests.deploy.chart.helm import CHART, Manifest, one, render
-from tests.deploy.chart.test_pods import environment, node
+from tests.deploy.chart.node_settings import settings
 
 OWNED = {
     *("RESTORE_REQUEST_FILE", "RESTORE_PORT"),
     *("SELF_ID", "SELF_ADDRESS", "OTHER_NODES", "REST_ADDRESS", "LISTEN_ADDRESS", "DATA_DIR"),
     "READ_REPLICA",
 }
-
-
-def settings(manifests: list[Manifest]) -> dict[str, str]:
-    name = node(manifests)["envFrom"][0]["configMapRef"]["name"]
-    data = one(manifests, "ConfigMap", name)["data"]
-    assert isinstance(data, dict)
-    return data
 
 
 def expanded(manifests: list[Manifest], ordinal: int = 0) -> dict[str, str]:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.deploy.chart.helm import CHART, Refused, manifests, one, template
-from tests.deploy.chart.test_scaling import live, stateful_set
+from tests.deploy.chart.live_releases import live, stateful_set
 
 ONE: dict[str, object] = {"kvb.enabled": False}
 

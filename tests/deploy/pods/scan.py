@@ -25,8 +25,8 @@ from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.net.http2.client import Client, connect
 from kvorum.transport.pb import kvorum_pb2, raft_pb2
 from tests.deploy.pods.sandbox import ROOT
-from tests.integration.etcd.test_permissions import ROWS, is_auth_error
-from tests.unit.rest.routes import ROUTES
+from tests.support.etcd.permission_table import ROWS, is_auth_error
+from tests.support.rest.routes import ROUTES
 
 Asked = tuple[str, str]
 """An HTTP method and a path."""

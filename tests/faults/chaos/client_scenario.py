@@ -23,7 +23,7 @@ from tests.faults.chaos.client_workload import Application, changes_in
 from tests.faults.chaos.places import Loopback
 from tests.faults.chaos.processes import SERVICE, Processes
 from tests.faults.chaos.waiting import eventually
-from tests.unit.client.scripted import call, client_of, entered
+from tests.support.client.scripted import call, client_of, entered
 
 NODES = (1, 2, 3)
 KINDS = ("sync", "async", "async")

@@ -32,7 +32,7 @@ from tests.faults.chaos.client_history import (
     Write,
 )
 from tests.faults.chaos.client_proxy import Proxy
-from tests.unit.client.scripted import AnyClient, call, entered, first_of
+from tests.support.client.scripted import AnyClient, call, entered, first_of
 
 TTL_S = 3
 PAUSE_S = 0.4

@@ -11,7 +11,7 @@ from kvorum.raft.messages import ReadState
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, NodeId, Term
 from tests.faults.exploration.local import Facts
 from tests.faults.exploration.numbering import Numbers
-from tests.support.raft_invariants import require
+from tests.support.raft.invariants import require
 
 Log = tuple[Entry, ...]
 

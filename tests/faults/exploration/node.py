@@ -28,7 +28,7 @@ from kvorum.raft.types import (
     NodeId,
     Ticket,
 )
-from tests.support.raft_invariants import require
+from tests.support.raft.invariants import require
 
 
 def at_most(_low: int, high: int) -> int:

@@ -7,7 +7,7 @@ from tests.faults.exploration.local import CRASH, CRASH_STORED, DELIVER, READ, S
 from tests.faults.exploration.node import ExploredNode
 from tests.faults.exploration.search import Result
 from tests.faults.exploration.world import Action, World
-from tests.support.raft_trace import consequences, describe
+from tests.support.raft.trace import consequences, describe
 
 _WHAT = {
     TICK: "time passes",

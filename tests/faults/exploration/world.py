@@ -41,7 +41,7 @@ from tests.faults.exploration.naming import Naming
 from tests.faults.exploration.node import ExploredNode, elect_first
 from tests.faults.exploration.numbering import Numbers
 from tests.faults.exploration.symmetry import Symmetry
-from tests.support.raft_invariants import InvariantError
+from tests.support.raft.invariants import InvariantError
 
 SIZE = 3
 State = int

@@ -13,7 +13,7 @@ from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.storage.snapshot_store import SUFFIX
 from tests.properties.test_wal_crash import check_survives_failures, ends
 from tests.properties.test_wal_damage import changed_copies
-from tests.properties.test_wal_storage import (
+from tests.properties.wal_model import (
     Install,
     Model,
     Step,
@@ -24,10 +24,10 @@ from tests.properties.test_wal_storage import (
     start,
     suffer,
 )
-from tests.support.raft_invariants import require
-from tests.unit.storage.histories import histories
-from tests.unit.storage.logs import Batch, content_of, contents, flipped, new_log, segments
-from tests.unit.storage.snaps import SNAPSHOTS, new_fs, opened
+from tests.support.raft.invariants import require
+from tests.support.storage.histories import histories
+from tests.support.storage.logs import Batch, content_of, contents, flipped, new_log, segments
+from tests.support.storage.snaps import SNAPSHOTS, new_fs, opened
 
 EXAMPLES = 6
 FLIPS = 24

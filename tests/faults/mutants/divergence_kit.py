@@ -9,7 +9,7 @@ from kvorum.testing.sim_cluster import ClusterOptions, SimulatedCluster
 from kvorum.testing.sim_node import RunningNode
 from kvorum.testing.trace import Trace
 from kvorum.testing.virtual_time import VirtualTimeLoop
-from tests.support.raft_invariants import require
+from tests.support.raft.invariants import require
 
 PATIENCE_S = 30.0
 CALL_S = 10.0

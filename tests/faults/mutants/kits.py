@@ -26,7 +26,7 @@ from tests.faults.mutants.timing import TIMING_KITS
 from tests.faults.mutants.twin_kit import compare
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
 from tests.faults.simulation.copy_scenarios import play_one
-from tests.support.raft_chaos import Chaos, long_schedule
+from tests.support.raft.chaos import Chaos, long_schedule
 
 Kit = Callable[[int], object]
 

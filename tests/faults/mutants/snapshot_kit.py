@@ -8,9 +8,9 @@ from random import Random
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import Index
 from tests.faults.mutants.disruption_kit import elected
-from tests.support.raft_chaos import seeded_ticks, small_limits
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_invariants import require
+from tests.support.raft.chaos import seeded_ticks, small_limits
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.invariants import require
 
 
 def restore(seed: int) -> None:

@@ -13,7 +13,7 @@ from kvorum.mvcc.commands import Access, Permission
 from kvorum.mvcc.types import KeyRange, single_key
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
-from tests.integration.etcd.test_generated_permissions import EDGES, Need, is_allowed
+from tests.support.etcd.permission_model import EDGES, Need, is_allowed
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 

@@ -14,7 +14,7 @@ from kvorum.raft.types import Entry, EntryKind, HardState, Index, NodeId, Term
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.transport.hello import RejectionKind
 from tests.support.node_cluster import OPTIONS, Disk
-from tests.unit.transport.parties import FIRST, ONE, THREE, TWO, Party, options_of
+from tests.support.transport.parties import FIRST, ONE, THREE, TWO, Party, options_of
 
 HEIR = NodeId(f"{THREE}#4")
 STAMP = Stamp(1, 100_000, 3600)

@@ -23,7 +23,7 @@ from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
 from tests.support.node_cluster import OPTIONS, Disk
 from tests.support.nodes import NodeProcess
-from tests.unit.transport.parties import ONE, options_of
+from tests.support.transport.parties import ONE, options_of
 
 DEADLINE_S = 60
 

@@ -19,7 +19,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import Limits
 from kvorum.net.http2.client import Client
 from kvorum.settings import split_address
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port

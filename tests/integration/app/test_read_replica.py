@@ -9,7 +9,7 @@ import httpx
 import pytest
 
 from kvorum.client import Client
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import PodCluster
 from tests.support.plain_http import NO_TLS
 from tests.support.wait import eventually

@@ -11,7 +11,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
-from tests.support.command_line import kvorum
+from tests.support.cli.command_line import kvorum
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually

@@ -13,8 +13,8 @@ from kvorum.app.connected_node import Node
 from kvorum.raft.membership import Membership
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.support.node_cluster import OPTIONS, Disk
+from tests.support.transport.parties import ONE, options_of
 from tests.support.wait import soon
-from tests.unit.transport.parties import ONE, options_of
 
 
 @pytest.mark.skipif(not hasattr(time, "CLOCK_BOOTTIME"), reason="a clock of Linux")

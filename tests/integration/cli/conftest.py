@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.integration.rest.server import serving
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.fake_service import FakeService
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ import pytest
 from kvorum.cli.applications import Application
 from kvorum.cli.auth_apply import Planner
 from kvorum.client import Client, NotSignedIn, PermissionDenied
-from tests.support.command_line import CommandLine, Ran
+from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.nodes import NodeProcess
 from tests.support.oidc_issuer import (
     DISCOVERY,

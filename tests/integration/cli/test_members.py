@@ -14,9 +14,9 @@ from kvorum.cli.console import Console
 from kvorum.cli.parsers.common import load
 from kvorum.errors import NoLeader
 from tests.integration.rest.server import serving
-from tests.support.command_line import Ran, Terminal
+from tests.support.cli.command_line import Ran, Terminal
 from tests.support.dead_endpoint import dead_endpoint
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.fake_service import FakeService
 
 
 def kvorum(line: str, endpoint: str, *, stdin: io.StringIO | None = None) -> Ran:

@@ -12,7 +12,7 @@ import pytest
 from kvorum.cli.check import Plan, check_cluster
 from kvorum.cli.cluster_view import ClusterSample, Metrics, NodeSample
 from kvorum.client import AsyncClient
-from tests.support.command_line import kvorum
+from tests.support.cli.command_line import kvorum
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.command_line import kvorum
+from tests.support.cli.command_line import kvorum
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 

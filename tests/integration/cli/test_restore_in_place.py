@@ -12,7 +12,7 @@ import pyrage
 import pytest
 
 from kvorum.client import Client
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess, PodCluster
 from tests.support.ports import free_port
 from tests.support.wait import eventually

@@ -9,7 +9,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.support.command_line import CommandLine, Ran
+from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.nodes import PodCluster
 from tests.support.plain_http import NO_TLS
 from tests.support.wait import eventually

@@ -8,7 +8,7 @@ import pytest
 
 from kvorum.cli.selftest import SmokeTest
 from kvorum.client import AsyncClient
-from tests.support.command_line import CommandLine, line_of
+from tests.support.cli.command_line import CommandLine, line_of
 from tests.support.dead_endpoint import dead_endpoint
 from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.certificates import Authority
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 

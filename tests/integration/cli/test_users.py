@@ -11,7 +11,7 @@ import pytest
 from kvorum.cli.parsers.cluster import AUTH
 from kvorum.client import Client, PermissionDenied
 from tests.support.certificates import Authority
-from tests.support.command_line import CommandLine, ended, line_of
+from tests.support.cli.command_line import CommandLine, ended, line_of
 from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually
 

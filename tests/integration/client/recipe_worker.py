@@ -16,7 +16,7 @@ from typing import Any
 
 from kvorum.client import AsyncClient, Client, ClientError
 from kvorum.client.txn import put
-from tests.unit.client.scripted import call, entered
+from tests.support.client.scripted import call, entered
 
 PACE_S = 0.2
 

@@ -18,7 +18,7 @@ import pytest
 
 from kvorum.client import Client
 from kvorum.client.errors import Full
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually

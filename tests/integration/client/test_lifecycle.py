@@ -24,8 +24,8 @@ from kvorum.client import (
 from kvorum.client.aio import recipes as async_recipes
 from kvorum.client.leasing import lease_clock
 from kvorum.client.sync import recipes as sync_recipes
+from tests.support.client.scripted import call, client_of, entered, problem_response
 from tests.support.wait import eventually, soon
-from tests.unit.client.scripted import call, client_of, entered, problem_response
 
 
 @dataclass

@@ -23,7 +23,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.leasing import CallStep, ClaimPlan, lease_clock
 from kvorum.client.txn import delete, delete_range, get, get_range, key, keys, put
-from tests.unit.client.scripted import entered, first_of, is_set, listed, settled
+from tests.support.client.scripted import entered, first_of, is_set, listed, settled
 
 
 @pytest.fixture

@@ -19,10 +19,10 @@ import pytest
 
 from kvorum.client import AsyncClient, Client, PermissionDenied
 from kvorum.client.txn import put
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
+from tests.support.client.scripted import KINDS
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually
-from tests.unit.client.scripted import KINDS
 
 ROOT = Path(__file__).resolve().parents[3]
 SHORT_TTL_S = 2

@@ -28,9 +28,9 @@ from kvorum.client import (
 from kvorum.client.recipes import TICKS_KEPT, AlreadyDecided, Once, Ticks
 from kvorum.client.settings import KvorumSettingsSource
 from kvorum.client.txn import delete, key, put
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
+from tests.support.client.scripted import call, client_of, entered, make_client, settled
 from tests.support.wait import soon
-from tests.unit.client.scripted import call, client_of, entered, make_client, settled
 
 
 @pytest.fixture

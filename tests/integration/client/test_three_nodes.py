@@ -5,9 +5,9 @@ import threading
 from typing import Any
 
 from kvorum.client import AsyncClient, Client
+from tests.support.client.scripted import entered, first_of, is_set, settled
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually
-from tests.unit.client.scripted import entered, first_of, is_set, settled
 
 SECOND_HALF = 300  # writes under two nodes
 TTL_S = 6  # longer than any election here should take

@@ -10,7 +10,7 @@ import pytest
 
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.test_editing import put, raw, replace
+from tests.integration.console.editing import put, raw, replace
 from tests.support.nodes import PodCluster
 from tests.support.plain_http import NO_TLS
 

@@ -9,7 +9,7 @@ from selenium.webdriver import Chrome
 from kvorum.client import Client
 from kvorum.client.leasing import process_name
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.test_editing import EXACT, put, raw
+from tests.integration.console.editing import EXACT, put, raw
 from tests.support.browser import requested
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.test_users import PASSWORDS, sign_in
+from tests.integration.console.signing_in import PASSWORDS, sign_in
 from tests.support.browser import open_browser
 from tests.support.certificates import Authority
 from tests.support.nodes import NodeProcess

@@ -9,7 +9,7 @@ from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 from tests.integration.console.console_page import ConsolePage
-from tests.integration.console.test_editing import put
+from tests.integration.console.editing import put
 from tests.support.nodes import PodCluster
 from tests.support.wait import eventually
 

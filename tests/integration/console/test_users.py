@@ -9,13 +9,8 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
+from tests.integration.console.signing_in import PASSWORDS, sign_in
 from tests.support.nodes import PodCluster
-
-PASSWORDS = {
-    "root": "correct horse battery",
-    "ann": "incorrect donkey battery",
-    "ben": "battery of his own",
-}
 
 
 @pytest.fixture(scope="module")
@@ -36,12 +31,6 @@ def root(nodes: PodCluster) -> Iterator[httpx.Client]:
         ask("PUT", "/auth/mode", {"mode": "on", "password": PASSWORDS["root"]})
         yield client
         ask("PUT", "/auth/mode", {"mode": "off"})
-
-
-def sign_in(page: ConsolePage, user: str, password: str) -> None:
-    page.write("dialog [name=user]", user)
-    page.write("dialog [name=password]", password)
-    page.click("Sign in")
 
 
 def test_a_user_sees_only_permitted_actions(page: ConsolePage, root: httpx.Client) -> None:

@@ -20,9 +20,9 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.node.auth.audit import Audit
 from kvorum.node.auth.authenticator import Authenticator
+from tests.support.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
+from tests.support.etcd.node_services import authenticated_services
 from tests.support.node_cluster import cluster_of
-from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
-from tests.unit.etcd.node_services import authenticated_services
 
 LEASE = 7
 

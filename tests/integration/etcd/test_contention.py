@@ -3,10 +3,10 @@
 import asyncio
 
 from kvorum.etcd.pb import etcd_pb2 as pb
+from tests.support.etcd.fake_calls import ask
+from tests.support.etcd.node_services import node_services
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import ask
-from tests.unit.etcd.node_services import node_services
 
 CLIENTS = 150
 

@@ -12,10 +12,10 @@ import pytest
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.raft.types import NodeId
+from tests.support.etcd.fake_calls import ask
+from tests.support.etcd.node_services import node_services
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import ask
-from tests.unit.etcd.node_services import node_services
 
 KEY = b"counter"
 CLIENTS = 6

@@ -10,8 +10,8 @@ from kvorum.mvcc.commands import Access, Permission, RevokeRole
 from kvorum.mvcc.types import single_key
 from kvorum.net.http2.calls import CallFailed
 from tests.integration.etcd.closed_node import closed_node
+from tests.support.etcd.fake_calls import FakeUnaryCall
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import FakeUnaryCall
 
 PUT_OR_GET = pb.TxnRequest(
     compare=[pb.Compare(key=b"own", target=pb.Compare.VERSION, version=7)],

@@ -1,8 +1,6 @@
 """Authorization of random requests and roles agrees with a key-by-key check."""
 
-from collections.abc import Sequence
 from random import Random
-from typing import NamedTuple
 
 import pytest
 
@@ -11,35 +9,11 @@ from kvorum.mvcc.commands import Access, Permission
 from kvorum.mvcc.types import KeyRange
 from kvorum.net.http2.calls import CallFailed, Status
 from tests.integration.etcd.closed_node import SecuredNode, closed_node
+from tests.support.etcd.permission_model import EDGES, Need, is_allowed
 from tests.support.virtual_time import in_virtual_time
 
-EDGES = (b"a", b"ab", b"b", b"c", b"cc", b"d")
-KEYS = sorted((b"\0", b"\xff" * 9, *EDGES, *(edge + b"\0" for edge in EDGES)))
-"""One key on each side of every range boundary, which together represent all keys."""
 USERS, REQUESTS = 12, 40
 READ, WRITE = Access.READ, Access.WRITE
-
-
-class Need(NamedTuple):
-    access: Access
-    key: bytes
-    range_end: bytes = b""
-
-
-def keys_of(key: bytes, range_end: bytes) -> list[bytes]:
-    r"""List the keys of a range. ``\0`` means unbounded, and an empty range needs its start key."""
-    if not range_end:
-        return [key]
-    found = [each for each in KEYS if each >= key and (range_end == b"\0" or each < range_end)]
-    return found or [key]
-
-
-def is_allowed(permissions: Sequence[Permission], needs: Sequence[Need]) -> bool:
-    return all(
-        any(key in one.keys and one.access in (need.access, Access.BOTH) for one in permissions)
-        for need in needs
-        for key in keys_of(need.key, need.range_end)
-    )
 
 
 class Chance:

@@ -9,9 +9,9 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
 from tests.integration.node.users_bench import JOBS
+from tests.support.etcd.fake_calls import FakeStreamCall
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import FakeStreamCall
 
 LEVELS = [8, NEWEST_LEVEL]
 

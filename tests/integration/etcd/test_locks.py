@@ -10,11 +10,11 @@ from google.protobuf.message import Message
 
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import CallFailed, Status
-from tests.integration.etcd.test_watchers import disturb
+from tests.integration.etcd.disturbances import disturb
+from tests.support.etcd.fake_calls import ask
+from tests.support.etcd.node_services import node_services
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import ask
-from tests.unit.etcd.node_services import node_services
 
 CLIENTS = 5
 CHANGES = 5

@@ -14,11 +14,11 @@ from kvorum.etcd.gateway import Gateway
 from kvorum.etcd.leader import WAIT_S
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import CallFailed
+from tests.support.etcd.asgi_client import Client
+from tests.support.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
+from tests.support.etcd.node_services import WAIT_LIMITS, authenticated_services
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.asgi_client import Client
-from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
-from tests.unit.etcd.node_services import WAIT_LIMITS, authenticated_services
 
 PATIENT = {"grpc-timeout": "100S"}
 LEADER = {"hasleader": "true"}

@@ -17,10 +17,10 @@ from kvorum.raft.messages import AppendEntries
 from kvorum.raft.messages import Message as PeerMessage
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write
+from tests.support.etcd.fake_calls import FakeStreamCall, ask
+from tests.support.etcd.node_services import authenticated_services
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import FakeStreamCall, ask
-from tests.unit.etcd.node_services import authenticated_services
 
 KEY = b"leader"
 MISSED = 5

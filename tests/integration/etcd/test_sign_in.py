@@ -29,9 +29,9 @@ from kvorum.node.auth.security import NAME_CHARACTERS_MAX
 from kvorum.node.types import ADDRESS
 from kvorum.telemetry.audit import Event
 from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
+from tests.support.etcd.asgi_client import Client
+from tests.support.etcd.fake_calls import FakeStreamCall
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.asgi_client import Client
-from tests.unit.etcd.fake_calls import FakeStreamCall
 
 JOBS = Permission(Access.BOTH, prefix_range(b"jobs/"))
 PUT = pb.PutRequest(key=b"jobs/1", value=b"1")

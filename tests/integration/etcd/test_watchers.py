@@ -12,10 +12,11 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.types import KeyRange
 from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.raft.types import NodeId
+from tests.integration.etcd.disturbances import disturb
+from tests.support.etcd.fake_calls import FakeStreamCall, ask
+from tests.support.etcd.node_services import node_services
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import FakeStreamCall, ask
-from tests.unit.etcd.node_services import node_services
 
 KEYS = (b"a", b"b", b"c")
 WATCHERS = 4
@@ -84,20 +85,6 @@ async def put_until(cluster: NodeCluster, random: Random, is_over: asyncio.Event
         except CallFailed as failure:
             if failure.status is not Status.UNAVAILABLE:
                 raise
-
-
-async def disturb(cluster: NodeCluster, random: Random) -> None:
-    """Crash or isolate a random member for a while."""
-    node: NodeId = random.choice(cluster.ids)
-    if random.random() < 0.5:
-        await cluster.crash(node)
-        await asyncio.sleep(random.uniform(0.05, 0.4))
-        cluster.start(node)
-    else:
-        cluster.network.isolate([node], cluster.others(node))
-        await asyncio.sleep(random.uniform(0.05, 0.4))
-        cluster.network.heal()
-    await asyncio.sleep(random.uniform(0.05, 0.3))
 
 
 @pytest.mark.parametrize("seed", range(3))

@@ -11,8 +11,8 @@ from kvorum.net.http2 import frames
 from kvorum.net.http2.client import connect
 from kvorum.transport.grpcio_bridge import Relays
 from tests.integration.http2.conftest import running
-from tests.integration.http2.test_grpc_client import stream, unary
-from tests.unit.net.http2.wire import Frame, split
+from tests.integration.http2.grpc_calls import stream, unary
+from tests.support.net.http2_wire import Frame, split
 
 
 @pytest.fixture

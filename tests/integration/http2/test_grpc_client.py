@@ -7,6 +7,7 @@ import grpc
 import pytest
 
 from tests.integration.http2.conftest import Running
+from tests.integration.http2.grpc_calls import stream, unary
 from tests.support.wait import soon
 
 Code = grpc.StatusCode
@@ -17,16 +18,6 @@ async def channel(server: Running) -> AsyncIterator[grpc.aio.Channel]:
     options = [("grpc.max_receive_message_length", -1)]
     async with grpc.aio.insecure_channel(f"127.0.0.1:{server.port}", options=options) as channel:
         yield channel
-
-
-def unary(channel: grpc.aio.Channel, name: str) -> grpc.aio.UnaryUnaryMultiCallable[bytes, bytes]:
-    return channel.unary_unary(f"/test/{name}")
-
-
-def stream(
-    channel: grpc.aio.Channel, name: str
-) -> grpc.aio.StreamStreamMultiCallable[bytes, bytes]:
-    return channel.stream_stream(f"/test/{name}")
 
 
 async def _fails(call: grpc.aio.Call) -> tuple[grpc.StatusCode, str | None]:

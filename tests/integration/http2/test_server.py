@@ -14,10 +14,10 @@ from kvorum.net.http2 import frames, server, server_calls
 from kvorum.net.http2.calls import Limits
 from kvorum.net.http2.frames import PREFACE, ErrorCode, Setting
 from tests.integration.http2.conftest import Running, running
-from tests.integration.http2.test_grpc_client import unary
+from tests.integration.http2.grpc_calls import unary
+from tests.support.net.http2_wire import data, headers, split
 from tests.support.tls_proxy import make_certificate
 from tests.support.wait import soon
-from tests.unit.net.http2.wire import data, headers, split
 
 
 @asynccontextmanager

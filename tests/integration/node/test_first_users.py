@@ -27,10 +27,10 @@ from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.etcd.closed_node import SecuredNode
 from tests.integration.node.clients import write
+from tests.support.etcd.asgi_client import Client
 from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.rest.asgi import call
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.asgi_client import Client
-from tests.unit.rest.asgi import call
 
 USERS = (NewUser("root", "correct horse", ("root",)), NewUser("jobs", "battery staple"))
 

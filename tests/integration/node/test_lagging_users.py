@@ -38,8 +38,8 @@ from kvorum.raft.types import NodeId
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import ANN, JOBS, ROOT, bench_of
+from tests.support.rest.asgi import call
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.rest.asgi import call
 
 
 async def keys_of_lease(service: KvService) -> object:

@@ -4,8 +4,8 @@ The nodes use the default timeouts. Time is virtual, so a sleep costs nothing.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from itertools import count
 
 import pytest
@@ -13,27 +13,13 @@ import pytest
 from kvorum.errors import OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Status
 from kvorum.raft.types import NodeId
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.integration.node.default_timing import default_cluster, now_s
+from tests.support.node_cluster import NodeCluster
 from tests.support.virtual_time import in_virtual_time
 
 FAST_SYNC_S = (0.0001, 0.001)
 _request_ids = (f"r{number}" for number in count())
 Slowdown = Callable[[NodeCluster], None]
-
-
-@asynccontextmanager
-async def default_cluster(size: int, seed: int = 0) -> AsyncIterator[NodeCluster]:
-    async with cluster_of(
-        size,
-        seed=seed,
-        tick_s=0.01,
-        heartbeat_ticks=10,
-        election_ticks_min=50,
-        election_ticks_max=70,
-        request_timeout_s=5.0,
-        lease_checkpoint_s=1.0,
-    ) as cluster:
-        yield cluster
 
 
 def slow_disks(shortest_s: float, longest_s: float, nodes: slice = slice(None)) -> Slowdown:
@@ -55,10 +41,6 @@ SLOWDOWNS: dict[str, Slowdown] = {
     "syncs of 2 s on all but one": slow_disks(2.0, 2.0, slice(1, None)),
     "round trips of 1 s": slow_network,
 }
-
-
-def now_s() -> float:
-    return asyncio.get_running_loop().time()
 
 
 async def elected(cluster: NodeCluster, within_s: float) -> NodeId:

@@ -3,7 +3,7 @@
 import asyncio
 
 from kvorum.raft.messages import Message
-from tests.integration.node.test_slowness import default_cluster, now_s
+from tests.integration.node.default_timing import default_cluster, now_s
 from tests.support.node_cluster import RunningNode
 from tests.support.virtual_time import in_virtual_time
 

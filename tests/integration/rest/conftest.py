@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.rest.types import RestOptions
 from tests.integration.rest.server import serving
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.fake_service import FakeService
 
 
 @pytest.fixture

@@ -12,8 +12,8 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import FakeService
 
 STOP_S_MAX = 10
 OPTIONS = RestOptions(version="0.1.0")

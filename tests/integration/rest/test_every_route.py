@@ -25,9 +25,9 @@ from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import ROOT, Bench, bench_of
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.routes import ROUTES, find_route
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.routes import ROUTES, find_route
 
 READ, WRITE, BOTH = Access
 KEY, NEIGHBOUR = single_key(b"k"), single_key(b"l")

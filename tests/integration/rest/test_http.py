@@ -4,7 +4,7 @@ import json
 import socket
 from http.client import HTTPConnection
 
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.fake_service import FakeService
 
 JSON = {"Content-Type": "application/json"}
 

@@ -7,7 +7,7 @@ import httpx
 import pytest
 
 from tests.support.plain_http import NO_TLS
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.fake_service import FakeService
 
 
 @pytest.fixture

@@ -18,9 +18,9 @@ from kvorum.raft.types import NodeId
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.stream_client import streaming
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.stream_client import streaming
 
 Header = tuple[bytes, bytes]
 

@@ -8,8 +8,8 @@ from prometheus_client import CollectorRegistry
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import ANN, ROOT, bench_of
+from tests.support.rest.asgi import call
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.rest.asgi import call
 
 
 @pytest.mark.parametrize("is_known", [True, False])

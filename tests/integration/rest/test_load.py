@@ -9,8 +9,8 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import ROOT, Bench, bench_of
+from tests.support.rest.asgi import call
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.rest.asgi import call
 
 
 async def request(bench: Bench, node: Any, user: str, line: str, body: bytes = b"") -> Any:

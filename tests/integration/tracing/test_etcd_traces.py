@@ -10,7 +10,7 @@ from google.protobuf.message import Message
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from tests.integration.tracing.test_traces import (
+from tests.integration.tracing.trees import (
     CLIENTS_SPAN,
     OF_A_WRITE,
     SERVER,

@@ -20,7 +20,7 @@ from kvorum.transport.options import DropReason, TransportOptions
 from kvorum.transport.transport import Transport
 from tests.support.fake_history import HubKit
 from tests.support.ports import free_port
-from tests.unit.transport.fakes import FakeOwnFacts
+from tests.support.transport.fakes import FakeOwnFacts
 
 DEADLINE_S = 60.0
 MakeTls = Callable[..., PeerTls]

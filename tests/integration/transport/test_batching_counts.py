@@ -33,10 +33,10 @@ from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.transport.transport import Transport
 from tests.integration.transport.harness import Recorder, free_addresses, node_options
 from tests.support.memory_snapshots import MemorySnapshots
+from tests.support.node.fakes import FakeClock
 from tests.support.node_cluster import OPTIONS
+from tests.support.transport.fakes import FakeOwnFacts
 from tests.support.wait import soon
-from tests.unit.node.fakes import FakeClock
-from tests.unit.transport.fakes import FakeOwnFacts
 
 PUTS = 1000
 NEVER_S = 3600.0

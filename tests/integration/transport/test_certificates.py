@@ -14,7 +14,7 @@ from tests.integration.transport.harness import (
     node_options,
 )
 from tests.support.ports import free_port
-from tests.unit.transport.fakes import FakeOwnFacts
+from tests.support.transport.fakes import FakeOwnFacts
 
 HOSTS = [f"127.0.0.{number}" for number in range(1, 5)]
 

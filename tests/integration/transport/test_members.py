@@ -20,7 +20,7 @@ from tests.integration.transport.harness import (
     free_addresses,
     node_options,
 )
-from tests.unit.transport.fakes import FakeOwnFacts
+from tests.support.transport.fakes import FakeOwnFacts
 
 
 def options_with_id(addresses: list[str], number: int, member: NodeId) -> TransportOptions:

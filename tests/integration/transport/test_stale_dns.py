@@ -15,7 +15,7 @@ from tests.integration.transport.harness import (
     node_options,
 )
 from tests.support.ports import free_port
-from tests.unit.transport.fakes import FakeOwnFacts
+from tests.support.transport.fakes import FakeOwnFacts
 
 NAMES = ("one.test", "two.test", "three.test")
 CURRENT, STALE = "127.0.0.1", "127.0.0.9"

@@ -17,16 +17,14 @@ from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
 from kvorum.transport.watch import WATCH_SERVICE
 from tests.integration.transport.harness import (
-    DEADLINE_S,
     Peer,
     PeerGroup,
     eventually,
     free_addresses,
     node_options,
 )
+from tests.integration.transport.watch_calls import Call, Request, opened, read, watch_error
 
-Call = Any  # mypy cannot follow the generic call types of gRPC.
-Request = pb.WatchRequest
 PUT, DELETE = pb.EVENT_KIND_PUT, pb.EVENT_KIND_DELETE
 
 
@@ -53,26 +51,6 @@ async def etcd_stub(node: Peer) -> AsyncIterator[Any]:
         yield kvorum_pb2_grpc.WatchStub(channel)
     listener.close()
     await server.stop("the test is over", grace_s=0)
-
-
-async def read(call: Call) -> pb.WatchResponse:
-    async with asyncio.timeout(DEADLINE_S):
-        response: pb.WatchResponse = await call.read()
-        return response
-
-
-async def opened(stub: Any, request: Request) -> Call:
-    """Start a watch and return the call once the node has confirmed it."""
-    call = stub.Watch(request)
-    assert (await read(call)).WhichOneof("response") == "opened"
-    return call
-
-
-async def watch_error(stub: Any, request: Request) -> tuple[grpc.StatusCode, str, dict[str, str]]:
-    with pytest.raises(aio.AioRpcError) as caught:
-        await read(stub.Watch(request))
-    metadata = {key: str(value) for key, value in caught.value.trailing_metadata()}
-    return caught.value.code(), caught.value.details() or "", metadata
 
 
 async def read_all(call: Call) -> tuple[int, pb.WatchCancelled]:

@@ -25,7 +25,7 @@ from bench.tables import (
     replace_figures,
     spread,
 )
-from tests.tooling.bench.test_results import RESULTS
+from tests.tooling.bench.samples import RESULTS
 
 RIVALS = {"kvorum": [8000.0, 9000.0], "etcd": [4000.0, 3000.0], "etcd gRPC": [4000.0, 6000.0]}
 FULL = replace(

@@ -27,7 +27,7 @@ from bench.targets import (
 )
 from bench.throughput import Throughput
 from bench.watching import Watching
-from tests.tooling.bench.test_results import RESULTS
+from tests.tooling.bench.samples import RESULTS
 
 
 def verdicts(*rows: Row) -> dict[str, bool | None]:

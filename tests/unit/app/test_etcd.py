@@ -20,11 +20,11 @@ from kvorum.net.http2.frames import PREFACE
 from kvorum.node.status.readiness import Serving
 from kvorum.settings.load import load_settings
 from kvorum.telemetry.metrics.requests import GrpcMetrics
+from tests.support.net.http2_wire import data, headers
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import FakeService
 from tests.support.wait import soon
-from tests.unit.app.test_options import IDENTITY
-from tests.unit.net.http2.wire import data, headers
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
+from tests.unit.app.identity import IDENTITY
 
 REQUEST = b"GET /version HTTP/1.1\r\nhost: localhost\r\n\r\n"
 

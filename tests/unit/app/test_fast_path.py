@@ -7,7 +7,6 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import pytest
-from litestar.types import ASGIApp
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.http_protocol import HttpProtocol
@@ -16,28 +15,16 @@ from kvorum.errors import Rejected
 from kvorum.mvcc.commands import Compact, Put
 from kvorum.net.listen import bind
 from kvorum.rest.app import create_app
-from kvorum.rest.fastpath import Connection, FastPath
+from tests.support.net.http1_wire import connected
+from tests.support.rest.connections import GET, Counting, Requests, framework_app, put
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import OPTIONS, FakeService
 from tests.support.wait import soon
-from tests.unit.app.wire import connected
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.key_requests import CASES, Case
 from tests.unit.rest.range_requests import PLAIN, SPECIAL
 
 _DATE = re.compile(rb"date: [^\r]*\r\n")
 _LENGTH = re.compile(rb"content-length: (\d+)")
-
-GET = b"GET /key/colour HTTP/1.1\r\nHost: k\r\n\r\n"
-
-
-def put(value: bytes, key: bytes = b"colour") -> bytes:
-    body = b'{"value":%s}' % value
-    return b"PUT /key/%s HTTP/1.1\r\nHost: k\r\nContent-Length: %d\r\n\r\n%s" % (
-        key,
-        len(body),
-        body,
-    )
 
 
 def posted(path: bytes, body: bytes) -> bytes:
@@ -46,32 +33,6 @@ def posted(path: bytes, body: bytes) -> bytes:
 
 
 PUT_LEASED = b'{"operations":[{"put":{"key":"a","value":1,"lease":"none"}}]}'
-
-
-class Counting(FastPath):
-    """A fast path that counts the requests that it handles."""
-
-    taken = 0
-
-    def take(self, data: bytes, connection: Connection) -> bool:
-        is_taken = super().take(data, connection)
-        self.taken += is_taken
-        return is_taken
-
-
-class Requests:
-    """An observer that records each request's route, method and status."""
-
-    def __init__(self) -> None:
-        self.seen: list[tuple[str, str, int]] = []
-
-    def request(self, route: str, method: str, status: int, seconds: float) -> None:
-        assert seconds >= 0
-        self.seen.append((route, method, status))
-
-
-def framework_app(service: FakeService) -> ASGIApp:
-    return create_app(auth_disabled(service), OPTIONS, registry=CollectorRegistry())
 
 
 class Served:

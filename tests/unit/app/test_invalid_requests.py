@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.app.wire import connected
+from tests.support.net.http1_wire import connected
 
 
 async def unreachable_app(_scope: Any, _receive: Any, _send: Any) -> None:

@@ -4,16 +4,7 @@ import pytest
 
 from kvorum.app.options import machine_name, node_options, transport_options
 from kvorum.settings.load import load_settings
-from kvorum.storage.layout import Identity
-
-IDENTITY = Identity(
-    format_version=2,
-    node_id="Node-1",
-    member_id="kv-0.kv:8001",
-    uid="1",
-    cluster_id="00ff",
-    members=(),
-)
+from tests.unit.app.identity import IDENTITY
 
 
 @pytest.mark.parametrize(

@@ -7,12 +7,11 @@ import pytest
 
 from kvorum.app.http_protocol import HEAD_BYTES_MAX, PIECE_BYTES, HttpProtocol
 from kvorum.net.asgi import EncodedResponse
+from tests.support.net.http1_wire import MemoryTransport, connected
+from tests.support.rest.connections import GET, Counting, Requests, framework_app, put
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import OPTIONS, FakeService
 from tests.support.wait import soon
-from tests.unit.app.test_fast_path import GET, Counting, Requests, framework_app, put
-from tests.unit.app.wire import MemoryTransport, connected
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
 
 WATCH = b"GET /watch?prefix=a HTTP/1.1\r\nHost: x\r\n\r\n"
 

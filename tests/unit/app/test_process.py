@@ -24,7 +24,7 @@ from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.store import DiskSample
-from tests.unit.storage.inline_worker import InlineWorker
+from tests.support.storage.inline_worker import InlineWorker
 
 ADDRESS = "localhost:8001"
 JOINED = Assignment(NodeId(f"{ADDRESS}#1f"), "cluster")

@@ -5,8 +5,8 @@ from collections import Counter
 
 from kvorum.app.http_limits import STARTS_MAX, ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
+from tests.support.net.http1_wire import connected
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.app.wire import connected
 
 REQUESTS = 10 * STARTS_MAX
 

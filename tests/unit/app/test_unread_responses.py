@@ -11,13 +11,12 @@ from kvorum.errors import Overloaded
 from kvorum.mvcc.commands import Put
 from kvorum.net.asgi import LARGE_BYTES, STALLED_S, UnreadResponses
 from kvorum.rest.fastpath import FastPath
+from tests.support.net.http1_wire import MemoryTransport, connected
+from tests.support.rest.connections import GET, Requests, framework_app
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import OPTIONS, FakeService
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
-from tests.unit.app.test_fast_path import GET, Requests, framework_app
-from tests.unit.app.wire import MemoryTransport, connected
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
 
 
 class Unread:

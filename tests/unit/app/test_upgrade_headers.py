@@ -6,12 +6,11 @@ import pytest
 
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.mvcc.commands import Delete
+from tests.support.net.http1_wire import MemoryTransport, connected
+from tests.support.rest.connections import GET, Counting, Requests, framework_app
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import OPTIONS, FakeService
 from tests.support.wait import soon
-from tests.unit.app.test_fast_path import GET, Counting, Requests, framework_app
-from tests.unit.app.wire import MemoryTransport, connected
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
 
 BODY = b"DELETE /key/other HTTP/1.1\r\nUpgrade: h2c\r\n\r\n"
 OFFERS = (b"Upgrade: h2c\r\n", b"upgrade:TLS/1.2\r\n")

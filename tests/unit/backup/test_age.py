@@ -10,8 +10,8 @@ import pytest
 
 from kvorum.backup.age import decrypted, encrypted, identities_of, recipients_of
 from kvorum.backup.errors import BackupError
+from tests.support.storage.logs import flipped
 from tests.support.wait import eventually
-from tests.unit.storage.logs import flipped
 
 KEY = pyrage.x25519.Identity.generate()
 PLAIN = bytes(range(256)) * 1000

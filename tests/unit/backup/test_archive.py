@@ -6,8 +6,8 @@ from kvorum.backup.archive import Users
 from kvorum.backup.choice import Request
 from kvorum.backup.errors import BackupError
 from kvorum.backup.files import File
-from tests.support.backup_world import World
-from tests.unit.backup.test_follower import HOUR_MS, make_gap, started
+from tests.support.backup.world import World
+from tests.unit.backup.followers import HOUR_MS, make_gap, started
 
 
 def write_and_note_time(world: World, value: object) -> int:

@@ -13,7 +13,8 @@ from kvorum.backup.files import (
 from kvorum.mvcc.changes import Replay
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Record
-from tests.unit.storage.logs import flipped
+from tests.support.backup.stored_files import STORED
+from tests.support.storage.logs import flipped
 
 
 def full(index: int, series: str = "c.1") -> File:
@@ -34,13 +35,6 @@ def test_names_round_trip_and_other_files_are_ignored() -> None:
 # --- Format version 1 ------------------------------------------------------------------------
 
 STORED_NAME = "kvorum-20270115T080000.400Z-c.1-r2-i4-a0-t400-u.changes"
-STORED = bytes.fromhex(
-    "4b564f52554d43310c000000931200cf000001a3185c5190170000009910a1630402cf5236d62c3aeda1500100cd"
-    "0190cd01901400000095059500020100019195a3616e6e0101a09090903a0000009311929401cd012cc401ff96c4"
-    "0131010101a0a09402cd0190c401ff96c40131010202a16caa746578742f706c61696e9193a16ccd1388cd145000"
-    "00000032177d4696d911971b2fc32b9c141fd19656ab573622df5549d313beedcf4004"
-)
-"""A segment with a user, a lease and two puts. Every later release must restore it."""
 
 
 def test_a_segment_of_version_1_is_restored() -> None:

@@ -15,29 +15,14 @@ from kvorum.backup.files import File
 from kvorum.backup.retention import mergeable
 from kvorum.backup.timelines import Timeline, timelines_of, tips_of
 from kvorum.backup.writer import IDLE_MS
-from tests.support.backup_world import World
-
-HOUR_MS = 3_600_000
-
-
-def started(**options: object) -> World:
-    world = World(**options)
-    world.start()
-    world.run()
-    return world
+from tests.support.backup.world import World
+from tests.unit.backup.followers import HOUR_MS, make_gap, started
 
 
 def recorded_lag_s(world: World) -> float:
     world.run(3, pause_ms=IDLE_MS)
     record = json.loads(world.cluster.machine.get(RESTORABLE_KEY.encode()).value)
     return world.clock.unix_ms() / 1000 - record["time"]
-
-
-def make_gap(world: World) -> None:
-    for value in range(2):
-        world.cluster.write("other", value)
-    world.cluster.compact()
-    world.run()
 
 
 # --- Timelines -------------------------------------------------------------------------------

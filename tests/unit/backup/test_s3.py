@@ -13,7 +13,7 @@ from kvorum.backup import s3
 from kvorum.backup.errors import BackupError, InvalidOption
 from kvorum.backup.location import Keys, S3Location, access_of, parse_location
 from kvorum.backup.source import open_bucket
-from tests.unit.cli.backup.fake_node import FakeNode, serving
+from tests.support.backup.fake_node import FakeNode, serving
 
 # --- Settings from the environment -----------------------------------------------------------
 

@@ -13,7 +13,7 @@ from kvorum.backup.location import Names
 from kvorum.backup.targets import Directory, VerifyingStream
 from kvorum.errors import SnapshotDamaged
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.logs import flipped
+from tests.support.storage.logs import flipped
 
 # --- Directory target ------------------------------------------------------------------------
 

@@ -8,8 +8,8 @@ import pytest
 from kvorum.bulk.batching import OPERATIONS_MAX
 from kvorum.cli import importing
 from kvorum.cli.console import Exit
-from tests.support.command_line import CommandLine
-from tests.unit.client.scripted import make_client, ok, problem_response
+from tests.support.cli.command_line import CommandLine
+from tests.support.client.scripted import make_client, ok, problem_response
 
 
 def test_a_replacement_that_fails_midway_reports_what_was_written(

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.net.tls.certificates import Certificates, Files
-from tests.support.command_line import CommandLine, Ran
+from tests.support.cli.command_line import CommandLine, Ran
 
 kvorum = CommandLine("http://localhost:8081")
 

@@ -13,7 +13,7 @@ from kvorum.cli.credentials import Credentials, Logins, credentials_of
 from kvorum.cli.session import access_of
 from kvorum.client import Client
 from kvorum.util.addresses import ADMIN_SOCKET
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 
 # --- Users and tokens ------------------------------------------------------------------------
 

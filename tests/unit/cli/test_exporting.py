@@ -8,8 +8,8 @@ import pytest
 from kvorum.cli import session
 from kvorum.cli.console import Exit
 from kvorum.client import Client
-from tests.support.command_line import CommandLine, Ran
-from tests.unit.client.scripted import ok, problem_response
+from tests.support.cli.command_line import CommandLine, Ran
+from tests.support.client.scripted import ok, problem_response
 
 ATTEMPT_S = 10.0
 

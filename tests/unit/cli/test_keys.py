@@ -12,8 +12,8 @@ from kvorum.cli.arguments import parse
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.keys import run_del
 from kvorum.client import Client
-from tests.support.command_line import CommandLine
-from tests.unit.client.scripted import Handler, ok, problem_response, written
+from tests.support.cli.command_line import CommandLine
+from tests.support.client.scripted import Handler, ok, problem_response, written
 
 NOBODY = problem_response(503, "unavailable", "there is no leader")
 UNKNOWN = problem_response(504, "timeout", "the outcome is unknown")

@@ -16,38 +16,18 @@ from kvorum.cli.new_file import UNFINISHED
 from kvorum.cli.snapshot import save
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.commands import Mode, SetMode
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.raft.membership import Membership
-from kvorum.raft.types import NodeId
 from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.snapshot_file import Head, SnapshotWriter
-from tests.support.command_line import CommandLine, Ran
+from tests.support.backup.fake_node import FakeNode, serving
+from tests.support.backup.sample_state import a_machine
+from tests.support.cli.snapshot_commands import kvorum, write_backup
 from tests.support.dead_endpoint import dead_endpoint
-from tests.unit.cli.backup.fake_node import FakeNode, serving
+from tests.support.storage.logs import flipped
 from tests.unit.mvcc.users_bench import UsersBench
-from tests.unit.restore.test_load import a_machine
-from tests.unit.storage.logs import flipped
-from tests.unit.storage.snaps import at
-
-
-def kvorum(line: str) -> Ran:
-    return CommandLine("")(*line.split(), code=None)
 
 
 @pytest.fixture
 def backup(tmp_path: Path) -> Path:
     return write_backup(tmp_path / "kvorum.snapshot", a_machine())
-
-
-def write_backup(path: Path, machine: StateMachine) -> Path:
-    frozen = machine.freeze()
-    head = Head("old", at(machine.applied_index), Membership((NodeId("x:1"),)))
-    writer = SnapshotWriter(OsFileSystem(), path, head)
-    for block in frozen.blocks():
-        writer.write(block)
-    writer.finish()
-    frozen.close()
-    return path
 
 
 def ignore_progress(done: int) -> None:

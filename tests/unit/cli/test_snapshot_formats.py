@@ -6,7 +6,6 @@ import tarfile
 import zipfile
 from collections.abc import Callable
 from contextlib import suppress
-from io import BytesIO
 from pathlib import Path
 
 import pytest
@@ -16,27 +15,17 @@ from hypothesis import strategies as st
 from kvorum.errors import SnapshotDamaged
 from kvorum.restore.load import Download, load_backup
 from kvorum.storage.fs import OsFileSystem
-from tests.support.bolt import database, hashed, meta_page, put
-from tests.unit.backup.test_files import STORED
-from tests.unit.cli.test_snapshot import kvorum, write_backup
-from tests.unit.etcd.test_snapshot import RECORDED
-from tests.unit.restore.test_load import a_machine, ignore
-from tests.unit.storage.logs import flipped
-
-
-def zipped(*contents: bytes, method: int = zipfile.ZIP_DEFLATED) -> bytes:
-    file = BytesIO()
-    with zipfile.ZipFile(file, "w", method) as archive:
-        for number, content in enumerate(contents):
-            archive.writestr(zipfile.ZipInfo(f"snapshots/{number}"), content, method)
-    return file.getvalue()
+from tests.support.backup.packings import PACKINGS, zipped
+from tests.support.backup.sample_state import a_machine, ignore
+from tests.support.backup.stored_files import STORED
+from tests.support.cli.snapshot_commands import kvorum, write_backup
+from tests.support.etcd.bolt import database, hashed, meta_page, put
+from tests.support.etcd.recorded_snapshots import RECORDED
+from tests.support.storage.logs import flipped
 
 
 def as_etcdctl_saves(backup: bytes) -> bytes:
     return hashed(backup + bytes(-len(backup) % 512))
-
-
-PACKINGS: list[Callable[[bytes], bytes]] = [bytes, gzip.compress, zipped]
 
 
 @pytest.fixture(autouse=True)

@@ -4,9 +4,9 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from tests.support.client.http_node import EchoServer, running_node
+from tests.support.client.scripted import KINDS
 from tests.unit.client.byte_node import ByteNode
-from tests.unit.client.http_node import EchoServer, running_node
-from tests.unit.client.scripted import KINDS
 
 
 @pytest.fixture(params=KINDS)

@@ -12,7 +12,7 @@ import pytest
 from kvorum.client import AsyncClient
 from kvorum.client.aio import pool
 from kvorum.client.http import CONNECTING_MAX
-from tests.unit.client.http_node import EchoServer
+from tests.support.client.http_node import EchoServer
 
 
 @pytest.fixture(autouse=True)

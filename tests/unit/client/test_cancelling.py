@@ -10,9 +10,9 @@ import pytest
 from kvorum.client import AsyncClient
 from kvorum.client.aio import connections
 from kvorum.client.errors import Taken
-from tests.unit.client.http_node import EchoServer
-from tests.unit.client.scripted import Pieces, frame, streamed
-from tests.unit.client.steps.fake_cluster import FakeCluster, until
+from tests.support.client.fake_cluster import FakeCluster, until
+from tests.support.client.http_node import EchoServer
+from tests.support.client.scripted import Pieces, frame, streamed
 
 Block = AbstractAsyncContextManager[object]
 

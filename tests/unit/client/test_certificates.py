@@ -15,8 +15,8 @@ import pytest
 from kvorum.client import AsyncClient
 from kvorum.client.http import tls_context
 from tests.support.certificates import Authority, PairFiles, check_strictly
-from tests.unit.client.http_node import EchoServer
-from tests.unit.client.scripted import client_of, entered, first_of, settled
+from tests.support.client.http_node import EchoServer
+from tests.support.client.scripted import client_of, entered, first_of, settled
 
 
 @pytest.fixture

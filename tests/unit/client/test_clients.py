@@ -22,7 +22,7 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
 )
 from kvorum.client.txn import delete, get, key, put
-from tests.unit.client.scripted import (
+from tests.support.client.scripted import (
     Log,
     entered,
     listed,

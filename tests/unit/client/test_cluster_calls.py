@@ -10,7 +10,7 @@ from kvorum.client.errors import (
     OutcomeUnknown,
     UnexpectedAnswer,
 )
-from tests.unit.client.scripted import (
+from tests.support.client.scripted import (
     Log,
     Pieces,
     entered,

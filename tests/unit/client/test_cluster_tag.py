@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.client import Client, InvalidRequest, OutcomeUnknown, Unavailable, WrongCluster
 from kvorum.client.cluster_tag import KnownCluster
-from tests.unit.client.scripted import (
+from tests.support.client.scripted import (
     AnyClient,
     call,
     entered,

@@ -16,9 +16,9 @@ import pytest
 
 from kvorum.client import AsyncClient, Client
 from kvorum.client.errors import ClientClosed, Taken
-from tests.unit.client.http_node import EchoServer
-from tests.unit.client.scripted import ok
-from tests.unit.client.steps.fake_cluster import FakeCluster
+from tests.support.client.fake_cluster import FakeCluster
+from tests.support.client.http_node import EchoServer
+from tests.support.client.scripted import ok
 
 pytestmark = pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
 

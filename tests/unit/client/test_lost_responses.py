@@ -15,7 +15,8 @@ from kvorum.client.errors import (
     WriteUnconfirmed,
 )
 from kvorum.client.leasing import lease_clock
-from tests.unit.client.scripted import (
+from tests.support.client.fake_cluster import FakeCluster, until
+from tests.support.client.scripted import (
     Log,
     Pieces,
     entered,
@@ -24,7 +25,6 @@ from tests.unit.client.scripted import (
     settled,
     written,
 )
-from tests.unit.client.steps.fake_cluster import FakeCluster, until
 
 
 async def test_a_write_that_broke_is_repeated_under_its_id_and_applied_once(kind: str) -> None:

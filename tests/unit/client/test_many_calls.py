@@ -13,9 +13,9 @@ from kvorum.client import AsyncClient
 from kvorum.client.aio import pool as aio_pool
 from kvorum.client.errors import Unavailable
 from kvorum.client.sync import pool as sync_pool
+from tests.support.client.http_node import EchoServer
+from tests.support.client.scripted import client_of, settled
 from tests.support.wait import soon
-from tests.unit.client.http_node import EchoServer
-from tests.unit.client.scripted import client_of, settled
 
 CALLS = 30
 

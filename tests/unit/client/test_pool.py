@@ -20,9 +20,9 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
     WriteUnconfirmed,
 )
+from tests.support.client.http_node import EchoServer
+from tests.support.client.scripted import client_of, entered, first_of, settled
 from tests.unit.client.byte_node import BODY, OPENED, WHOLE, raw_problem
-from tests.unit.client.http_node import EchoServer
-from tests.unit.client.scripted import client_of, entered, first_of, settled
 
 
 async def value(client: Any) -> object:

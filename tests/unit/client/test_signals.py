@@ -14,7 +14,7 @@ import pytest
 from kvorum.client import Client
 from kvorum.client.errors import ClientClosed
 from kvorum.client.sync import connections
-from tests.unit.client.http_node import EchoServer
+from tests.support.client.http_node import EchoServer
 
 SOURCE = str(Path(connections.__file__).parent)
 

@@ -20,8 +20,7 @@ from kvorum.client.errors import (
     Unavailable,
     UnexpectedAnswer,
 )
-from tests.support.wait import eventually
-from tests.unit.client.scripted import (
+from tests.support.client.scripted import (
     EVENT_STREAM,
     Log,
     Pieces,
@@ -36,6 +35,7 @@ from tests.unit.client.scripted import (
     settled,
     streamed,
 )
+from tests.support.wait import eventually
 
 CUT = httpx.ReadError("the connection broke")
 

@@ -12,7 +12,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from opentelemetry.trace import SpanKind, StatusCode
 
 from kvorum.client.errors import DeadlineExceeded, NotFound
-from tests.unit.client.scripted import (
+from tests.support.client.scripted import (
     Handler,
     entered,
     first_of,

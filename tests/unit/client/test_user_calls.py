@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.client.errors import InvalidRequest, OutcomeUnknown
 from kvorum.client.model import NewToken, Permission, Role, Token, UserChange
-from tests.unit.client.scripted import Log, entered, make_client, ok, settled
+from tests.support.client.scripted import Log, entered, make_client, ok, settled
 
 ROLE = {"name": "jobs", "permissions": [{"access": "both", "prefix": ""}], "isFixed": False}
 TOKEN = {"id": "9f", "user": "ann", "name": "ci", "isLogin": False, "ageSeconds": 5}

@@ -25,7 +25,7 @@ from kvorum.client.request import json_text
 from kvorum.client.txn import key
 from kvorum.client.values import decode
 from kvorum.mvcc.json_compare import json_less
-from tests.unit.client.scripted import (
+from tests.support.client.scripted import (
     Log,
     entered,
     make_client,

@@ -14,9 +14,9 @@ from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import LeaseGrant, Put
 from kvorum.net.http2.calls import CallFailed, Status, UnaryCall
-from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall, ask
-from tests.unit.etcd.test_kv import Client
-from tests.unit.rest.fake_service import FakeService
+from tests.support.etcd.fake_calls import FakeStreamCall, FakeUnaryCall, ask
+from tests.support.rest.fake_service import FakeService
+from tests.unit.etcd.kv_client import Client
 
 
 def granted(ttl: int) -> bytes:

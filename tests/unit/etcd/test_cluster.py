@@ -9,9 +9,9 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import CallFailed
 from kvorum.node.status.views import MembersView
 from kvorum.raft.membership import AddLearner
-from tests.unit.etcd.fake_calls import FakeStreamCall, ask
-from tests.unit.etcd.node_services import ETCD_ADDRESS, node_services
-from tests.unit.rest.fake_service import FakeService
+from tests.support.etcd.fake_calls import FakeStreamCall, ask
+from tests.support.etcd.node_services import ETCD_ADDRESS, node_services
+from tests.support.rest.fake_service import FakeService
 
 PATH = "/etcdserverpb.Cluster/"
 

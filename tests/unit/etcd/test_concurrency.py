@@ -13,10 +13,10 @@ from kvorum.etcd.convert import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import Delete, LeaseGrant, LeaseRevoke, Put
 from kvorum.net.http2.calls import CallFailed, Status
+from tests.support.etcd.fake_calls import FakeStreamCall, ask
+from tests.support.etcd.node_services import node_services
+from tests.support.rest.fake_service import FakeService
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import FakeStreamCall, ask
-from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_service import FakeService
 
 _Answer = TypeVar("_Answer", bound=Message)
 

@@ -19,12 +19,12 @@ from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall
 from kvorum.node.integrity.state_check import _reason as divergence_reason
 from kvorum.raft.types import Index
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
+from tests.support.etcd.asgi_client import Client
+from tests.support.etcd.node_services import node_services
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import FakeService
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
-from tests.unit.etcd.asgi_client import Client
-from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
 
 HISTORY_AGE_S = 3600
 """The age at which the node compacts its history."""

@@ -1,11 +1,10 @@
-"""The ``etcdserverpb.KV`` service on an in-memory node. ``tests/compat/etcd`` compares it with etcd."""
+"""The ``etcdserverpb.KV`` service on an in-memory node."""
 
 import asyncio
 from collections.abc import Iterable
 from functools import partial
 
 import pytest
-from google.protobuf.message import Message
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Rejected
 from kvorum.etcd.convert import lease_id
@@ -15,11 +14,12 @@ from kvorum.etcd.txn import RequestLimits
 from kvorum.mvcc.commands import Begin, Command, Compact, Delete, LeaseGrant, LeaseRevoke, Put
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.types import KeyRange
-from kvorum.net.http2.calls import CallFailed, Handlers, Status
+from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.options import RANGE_SLICE_KEYS
-from tests.unit.etcd.fake_calls import FakeUnaryCall, ask
-from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_service import INTERNAL_KEY, FakeService
+from tests.support.etcd.fake_calls import ask
+from tests.support.etcd.node_services import node_services
+from tests.support.rest.fake_service import INTERNAL_KEY, FakeService
+from tests.unit.etcd.kv_client import Client
 
 MANY = 3 * RANGE_SLICE_KEYS + 7
 
@@ -38,32 +38,6 @@ def level(request: pytest.FixtureRequest) -> int:
 @pytest.fixture
 async def node(level: int) -> FakeService:
     return at_level(FakeService(), level)
-
-
-class Client:
-    def __init__(self, node: FakeService) -> None:
-        self._handlers: Handlers = node_services(node)
-
-    def begin(self, method: str, request: Message) -> FakeUnaryCall:
-        call = FakeUnaryCall()
-        self._handlers.unary[f"/etcdserverpb.KV/{method}"](call, request.SerializeToString())
-        return call
-
-    async def get(self, key: bytes, end: bytes = b"", **wish: int) -> pb.RangeResponse:
-        request = pb.RangeRequest(key=key, range_end=end, **wish)  # type: ignore[arg-type]
-        return await ask(self._handlers, "/etcdserverpb.KV/Range", request, pb.RangeResponse)
-
-    async def put(self, key: bytes, value: bytes, *, prev_kv: bool = False) -> pb.PutResponse:
-        request = pb.PutRequest(key=key, value=value, prev_kv=prev_kv)
-        return await ask(self._handlers, "/etcdserverpb.KV/Put", request, pb.PutResponse)
-
-    async def delete(self, key: bytes, end: bytes = b"") -> pb.DeleteRangeResponse:
-        request = pb.DeleteRangeRequest(key=key, range_end=end, prev_kv=True)
-        path = "/etcdserverpb.KV/DeleteRange"
-        return await ask(self._handlers, path, request, pb.DeleteRangeResponse)
-
-    async def txn(self, request: pb.TxnRequest) -> pb.TxnResponse:
-        return await ask(self._handlers, "/etcdserverpb.KV/Txn", request, pb.TxnResponse)
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""The ``etcdserverpb.Lease`` service on an in-memory node. ``tests/compat/etcd`` compares it with etcd."""
+"""The ``etcdserverpb.Lease`` service on an in-memory node."""
 
 import asyncio
 
@@ -13,10 +13,10 @@ from kvorum.mvcc.commands import LeaseGrant, LeaseRevoke, Put
 from kvorum.mvcc.leases import NEWEST_MAX
 from kvorum.net.http2.calls import CallFailed
 from kvorum.node.types import LeaseView
+from tests.support.etcd.fake_calls import FakeStreamCall, ask
+from tests.support.etcd.node_services import node_services
+from tests.support.rest.fake_service import FakeService
 from tests.support.wait import soon
-from tests.unit.etcd.fake_calls import FakeStreamCall, ask
-from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_service import FakeService
 
 PATH = "/etcdserverpb.Lease/"
 

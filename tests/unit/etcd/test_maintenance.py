@@ -12,9 +12,9 @@ from kvorum.etcd.maintenance import CHUNK_BYTES, PAGE_KEYS, Health, hash_keys
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import Put
 from kvorum.net.http2.calls import CallFailed, Status
-from tests.unit.etcd.fake_calls import FakeStreamCall, ask
-from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_service import FakeService
+from tests.support.etcd.fake_calls import FakeStreamCall, ask
+from tests.support.etcd.node_services import node_services
+from tests.support.rest.fake_service import FakeService
 
 PATH = "/etcdserverpb.Maintenance/"
 

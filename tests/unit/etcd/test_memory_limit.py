@@ -6,9 +6,9 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import Put
 from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.ports import MemoryUse
-from tests.unit.etcd.fake_calls import ask
-from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_service import FakeService
+from tests.support.etcd.fake_calls import ask
+from tests.support.etcd.node_services import node_services
+from tests.support.rest.fake_service import FakeService
 
 KV = "/etcdserverpb.KV/"
 ALL = pb.RangeRequest(key=b"k", range_end=b"l")

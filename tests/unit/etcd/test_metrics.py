@@ -9,9 +9,9 @@ from kvorum.etcd.load import CallLoad
 from kvorum.etcd.metrics import CallCounts
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall, UnaryCall
 from kvorum.telemetry.metrics.requests import GrpcMetrics
-from tests.unit.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
+from tests.support.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import FakeService
 
 UNARY, STREAM = "/p.S/Ask", "/p.S/Watch"
 

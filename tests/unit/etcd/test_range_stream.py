@@ -11,9 +11,9 @@ from kvorum.etcd.ranges import CHUNK_BYTES
 from kvorum.mvcc.commands import Compact, Delete, Put
 from kvorum.net.http2.calls import CallFailed
 from kvorum.node.options import RANGE_SLICE_KEYS
-from tests.unit.etcd.fake_calls import FakeStreamCall, ask
-from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_service import FakeService
+from tests.support.etcd.fake_calls import FakeStreamCall, ask
+from tests.support.etcd.node_services import node_services
+from tests.support.rest.fake_service import FakeService
 
 PATH = METHODS["RangeStream"].path
 KEYS = 2 * RANGE_SLICE_KEYS + 5

@@ -8,8 +8,8 @@ import pytest
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.slicing import BUDGET_BYTES, SMALL_BYTES, STALLED_S, Scheduler, Steps, Then
 from kvorum.net.http2.calls import CallFailed
+from tests.support.etcd.fake_calls import FakeUnaryCall
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import FakeUnaryCall
 
 
 def slices(done: list[str], name: str, count: int) -> Steps:

@@ -22,7 +22,7 @@ from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from tests.compat.etcd.write_snapshot import LEASE_TTL_S, SNAPSHOTS
-from tests.support.bolt import (
+from tests.support.etcd.bolt import (
     PAGE_BYTES,
     database,
     hashed,
@@ -32,16 +32,10 @@ from tests.support.bolt import (
     tombstone,
     write_database,
 )
-from tests.unit.storage.logs import flipped
+from tests.support.etcd.recorded_snapshots import RECORDED, recorded
+from tests.support.storage.logs import flipped
 
 VERSIONS = sorted(path.name.removesuffix(".db.gz") for path in SNAPSHOTS.glob("*.db.gz"))
-
-
-def recorded(version: str = "3.5.16") -> bytes:
-    return gzip.decompress((SNAPSHOTS / f"{version}.db.gz").read_bytes())
-
-
-RECORDED = recorded()
 
 
 def read(content: bytes, *, check_hash: bool = False) -> EtcdSnapshot:

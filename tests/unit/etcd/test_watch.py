@@ -1,4 +1,4 @@
-"""The ``etcdserverpb.Watch`` service on an in-memory node. ``tests/compat/etcd`` compares it with etcd."""
+"""The ``etcdserverpb.Watch`` service on an in-memory node."""
 
 import asyncio
 from asyncio import Task
@@ -14,10 +14,10 @@ from kvorum.etcd.watch import NO_WATCH
 from kvorum.mvcc.commands import Compact, DeleteOp, Put, Txn
 from kvorum.mvcc.types import Record
 from kvorum.net.http2.calls import CallFailed, Handlers, Status
+from tests.support.etcd.fake_calls import FakeStreamCall
+from tests.support.etcd.node_services import PROGRESS_S, node_services
+from tests.support.rest.fake_service import FakeService
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import FakeStreamCall
-from tests.unit.etcd.node_services import PROGRESS_S, node_services
-from tests.unit.rest.fake_service import FakeService
 
 PATH = "/etcdserverpb.Watch/Watch"
 HISTORY_AGE_S = 3600

@@ -6,7 +6,7 @@ import pytest
 from kvorum.client.errors import NotSignedIn
 from kvorum.etcd.remote import Entry, Mark, WriteRejected
 from kvorum.migration.kvorum_store import KvorumStore
-from tests.unit.client.scripted import make_client, problem_response
+from tests.support.client.scripted import make_client, problem_response
 
 
 @pytest.mark.parametrize(

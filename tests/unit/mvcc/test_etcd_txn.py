@@ -1,4 +1,4 @@
-"""``EtcdTxn``, and entries that are applied in steps. ``tests/compat/etcd`` compares them with etcd."""
+"""``EtcdTxn``, and entries that are applied in steps."""
 
 from collections.abc import Iterator
 from random import Random
@@ -6,7 +6,6 @@ from random import Random
 import pytest
 
 from kvorum.mvcc.commands import (
-    Command,
     Compare,
     DeleteOp,
     EtcdTxn,
@@ -19,21 +18,17 @@ from kvorum.mvcc.commands import (
     PutOp,
     ReadOp,
     Relation,
-    Stamp,
     Txn,
     UpdateOp,
-    encode_batch,
-    encode_command,
 )
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.history import SWEEP_EVENTS
 from kvorum.mvcc.keys import OrderedKeys
-from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.results import branches_of, incremented_value
-from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
-from kvorum.mvcc.types import EVERYTHING, Outcome, Record, Status
+from kvorum.mvcc.types import EVERYTHING, Record, Status
+from tests.unit.mvcc.etcd_txns import batch, restored, run
 
 KEYS = 300
 DELETE_ALL = EtcdTxn("all", (), (DeleteOp(b"k", b"l"),))
@@ -43,15 +38,6 @@ DELETE_ALL = EtcdTxn("all", (), (DeleteOp(b"k", b"l"),))
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     small = Thresholds(delete_keys_max=100, step_keys=70, expire_keys_max=50)
     monkeypatch.setattr("kvorum.mvcc.store.THRESHOLDS", small)
-
-
-def batch(*commands: Command, time_ms: int = 0, revisions: int = 10**6, quota: int = 0) -> bytes:
-    stamp = Stamp(time_ms, 10**6, 10**6, revisions, 10**6, 1 << 30, quota)
-    return encode_batch(list(map(encode_command, commands)), stamp)
-
-
-def run(machine: StateMachine, *commands: Command, **stamp: int) -> list[Outcome]:
-    return machine.apply(machine.applied_index + 1, batch(*commands, **stamp))
 
 
 def filled(count: int = KEYS) -> StateMachine:
@@ -65,15 +51,6 @@ def filled(count: int = KEYS) -> StateMachine:
 
 def contents(machine: StateMachine, revision: int = 0) -> dict[bytes, Record]:
     return dict(machine.range(EVERYTHING, revision=revision, limit=10**6, bytes_max=1 << 30).items)
-
-
-def restored(frozen: FrozenState) -> StateMachine:
-    """Load a snapshot, which also verifies its hash against one computed from scratch."""
-    restore = Restore()
-    for block in frozen.blocks():
-        restore.add(block)
-    frozen.close()
-    return restore.finish()
 
 
 def pauses(machine: StateMachine, data: bytes) -> Iterator[None]:

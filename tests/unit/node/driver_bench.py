@@ -24,7 +24,7 @@ from kvorum.raft.messages import (
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId, Term
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots
-from tests.unit.node.fakes import (
+from tests.support.node.fakes import (
     OPTIONS,
     OTHER,
     SELF,

@@ -13,7 +13,7 @@ from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Entry, HardState, Index, Term
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots
-from tests.unit.node.fakes import OTHER, SELF, STAMP, THIRD, Bench, ManualLog, RecordingPeers
+from tests.support.node.fakes import OTHER, SELF, STAMP, THIRD, Bench, ManualLog, RecordingPeers
 
 NAMES: dict[str, str] = {SELF: "Node-1", OTHER: "Node-2"}
 

@@ -15,8 +15,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot, Snapshot, StateHash
 from kvorum.raft.types import CoreOptions, EntryId, HardState, Index, NodeId, Term
 from kvorum.schemas.health_issues import LAG_MAX
-from tests.support.node_cluster import MemoryMark
-from tests.unit.node.fakes import (
+from tests.support.node.fakes import (
     OTHER,
     SELF,
     THIRD,
@@ -26,6 +25,7 @@ from tests.unit.node.fakes import (
     options,
     settle,
 )
+from tests.support.node_cluster import MemoryMark
 from tests.unit.node.service_bench import ServiceBench
 
 # --- Readiness ------------------------------------------------------------------------

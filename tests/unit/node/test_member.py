@@ -9,9 +9,9 @@ from kvorum.mvcc.commands import Delete, Put, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.member import backup_record
 from kvorum.telemetry.metrics.store import BackupSample
+from tests.support.node.fakes import STAMP
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.node.fakes import STAMP
 
 NOTE = {"time": 1_800_000_000, "revision": 60, "bytes": 4096, "name": "x.snapshot"}
 BACKUP_KEY = b"_backups/last"

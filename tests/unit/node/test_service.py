@@ -15,7 +15,7 @@ from kvorum.raft.messages import AppendEntries, ReadState
 from kvorum.raft.types import Index, Term
 from kvorum.transport.codec import message_bytes
 from kvorum.transport.options import TransportOptions
-from tests.unit.node.fakes import OTHER, SELF, STAMP, THIRD, batch, eid, entry, options
+from tests.support.node.fakes import OTHER, SELF, STAMP, THIRD, batch, eid, entry, options
 from tests.unit.node.service_bench import ServiceBench
 
 # --- Service --------------------------------------------------------------------------

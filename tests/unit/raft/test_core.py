@@ -4,7 +4,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import HardState, Role, Ticket
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     HEARTBEAT_TICKS,
     ack,

@@ -8,7 +8,7 @@ from typing import Any
 
 import kvorum.raft
 from kvorum.raft.types import Role, Ticket
-from tests.support.raft_cores import ELECTION_TICKS_MAX, make_core
+from tests.support.raft.cores import ELECTION_TICKS_MAX, make_core
 
 
 def documented_loop() -> Any:

@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.raft.log import FREED_MAX, RaftLog
 from kvorum.raft.types import ORIGIN, Entry, EntryId, Index
-from tests.support.raft_cores import eid, entry, log_of
+from tests.support.raft.cores import eid, entry, log_of
 
 
 def make_log(*terms: int, commit: int = 0) -> RaftLog:

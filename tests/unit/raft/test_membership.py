@@ -23,7 +23,7 @@ from kvorum.raft.membership import (
     majority,
 )
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Term
-from tests.support.raft_cores import entry, voters_up_to
+from tests.support.raft.cores import entry, voters_up_to
 
 
 def change(index: int, voters: int) -> Entry:

@@ -3,7 +3,7 @@
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.progress import CHUNK_PARTS_MAX, Progress, ProgressState
 from kvorum.raft.types import Index
-from tests.support.raft_cores import eid, voters_up_to
+from tests.support.raft.cores import eid, voters_up_to
 
 
 def make_progress(*, replicating: bool = False) -> Progress:

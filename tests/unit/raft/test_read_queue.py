@@ -2,7 +2,7 @@
 
 from kvorum.raft.state import ReadQueue, ReadRequest
 from kvorum.raft.types import Index, Ticket
-from tests.support.raft_cores import node_id
+from tests.support.raft.cores import node_id
 
 
 def request(ticket: int) -> ReadRequest:

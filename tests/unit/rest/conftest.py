@@ -5,11 +5,8 @@ from litestar.types import ASGIApp
 from prometheus_client import CollectorRegistry
 
 from kvorum.rest.app import create_app
-from kvorum.rest.types import RestOptions
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
-
-OPTIONS = RestOptions(version="0.1.0", key_bytes_max=64, value_bytes_max=1000, log_bytes_max=2000)
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import OPTIONS, FakeService
 
 
 @pytest.fixture

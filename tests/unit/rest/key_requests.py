@@ -5,8 +5,8 @@ from collections.abc import Callable, Sequence
 from msgspec import Struct
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Overloaded
-from tests.unit.rest.asgi import JSON
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.asgi import JSON
+from tests.support.rest.fake_service import FakeService
 
 Prepare = Callable[[FakeService], None]
 

@@ -4,8 +4,8 @@ import msgspec
 
 from kvorum.errors import NoLeader, OutcomeUnknown, Overloaded
 from kvorum.mvcc.commands import Put
-from tests.unit.rest.asgi import JSON
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.asgi import JSON
+from tests.support.rest.fake_service import FakeService
 from tests.unit.rest.key_requests import Case, Prepare, failing, nothing
 
 _EXISTS = {"key": "colour", "target": "exists"}

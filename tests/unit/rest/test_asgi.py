@@ -16,8 +16,8 @@ from kvorum.net.asgi import BodyReader, cancel_on_disconnect
 from kvorum.node.kv.watches.feed import Change, FrameCache
 from kvorum.rest.controllers.watch import RETRY, EventFormat, sse_event, sse_heartbeat
 from kvorum.rest.framework import Stream
-from tests.unit.rest.asgi import scope_with_context
-from tests.unit.rest.routes import find_route
+from tests.support.rest.asgi import scope_with_context
+from tests.support.rest.routes import find_route
 
 # --- Body reader ----------------------------------------------------------------------
 

@@ -14,10 +14,9 @@ from kvorum.errors import InvalidRequest
 from kvorum.rest.app import create_app
 from kvorum.rest.browser import ANY, BrowserRules, build_rules, login_cookie
 from kvorum.util.addresses import canonical_origin
-from tests.unit.rest.asgi import http_scope
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.asgi import http_scope
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import OPTIONS, FakeService
 
 # --- Browser rules --------------------------------------------------------------------
 

@@ -12,9 +12,9 @@ from kvorum.rest.api import openapi_document
 from kvorum.rest.controllers.cluster import find_member
 from kvorum.rest.errors import RequestFailed
 from kvorum.schemas.health_issues import HealthIssue, Kind
-from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.fake_service import FakeService
-from tests.unit.rest.routes import resolved
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.fake_service import FakeService
+from tests.support.rest.routes import resolved
 
 # --- Members --------------------------------------------------------------------------
 

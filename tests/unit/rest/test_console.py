@@ -9,7 +9,7 @@ import pytest
 from litestar.types import ASGIApp
 
 from kvorum.rest.controllers.site import CONSOLE_FILES
-from tests.unit.rest.asgi import Reply, call
+from tests.support.rest.asgi import Reply, call
 
 GZIP = (b"accept-encoding", b"br, gzip")
 

@@ -20,8 +20,8 @@ from kvorum.rest.fastpath import (
 )
 from kvorum.rest.types import ParsedHead, ParsedRequest
 from kvorum.rest.urls import KEY_ROUTE
-from tests.unit.node.fakes import STAMP, Bench, batch, entry, outcome, put_command
-from tests.unit.rest.conftest import OPTIONS
+from tests.support.node.fakes import STAMP, Bench, batch, entry, outcome, put_command
+from tests.support.rest.fake_service import OPTIONS
 
 # --- The parser -----------------------------------------------------------------------
 

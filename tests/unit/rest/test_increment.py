@@ -7,8 +7,8 @@ from litestar.types import ASGIApp
 
 from kvorum.mvcc.commands import LeaseGrant, Put
 from kvorum.mvcc.format_level import INCREMENT_LEVEL, INCREMENT_TTL_LEVEL, NEWEST_LEVEL
-from tests.unit.rest.asgi import Reply, call
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.asgi import Reply, call
+from tests.support.rest.fake_service import FakeService
 
 
 @pytest.fixture

@@ -15,10 +15,10 @@ from kvorum.mvcc.commands import Compact, Compare, Field, LeaseGrant, Relation
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.rest.api import openapi_document
 from kvorum.rest.headers import entity_tag, matches_tag, preconditions
-from tests.unit.node.fakes import batch
-from tests.unit.rest.asgi import JSON, Reply, call, http_scope
-from tests.unit.rest.fake_service import FakeService
-from tests.unit.rest.routes import resolved
+from tests.support.node.fakes import batch
+from tests.support.rest.asgi import JSON, Reply, call, http_scope
+from tests.support.rest.fake_service import FakeService
+from tests.support.rest.routes import resolved
 
 # --- Keys -----------------------------------------------------------------------------
 

@@ -8,8 +8,8 @@ from litestar.types import ASGIApp
 from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.mvcc.commands import Compare, Field, Put, Relation, Txn
 from kvorum.mvcc.types import Status
-from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.fake_service import FakeService
 
 
 async def grant(app: ASGIApp, body: bytes = b'{"ttlSeconds":10,"id":"l"}') -> Reply:

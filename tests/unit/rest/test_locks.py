@@ -7,11 +7,11 @@ from litestar.types import ASGIApp
 
 from kvorum.errors import NoLeader, OutcomeUnknown
 from kvorum.mvcc.commands import Compact, LeaseGrant, LeaseRevoke, Put
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.fake_service import FakeService
+from tests.support.rest.stream_client import StreamClient, StreamEvent, streaming
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.rest.asgi import JSON, Reply, call
 from tests.unit.rest.conftest import app_of
-from tests.unit.rest.fake_service import FakeService
-from tests.unit.rest.stream_client import StreamClient, StreamEvent, streaming
 
 KINDS = pytest.mark.parametrize("kind", [b"locks", b"elections"])
 

@@ -22,9 +22,9 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.store import KEY_BYTES
 from kvorum.node.consensus.snapshots import Backup
-from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.fake_service import FakeService
-from tests.unit.rest.stream_client import StreamClient
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.fake_service import FakeService
+from tests.support.rest.stream_client import StreamClient
 
 
 def write(service: FakeService, times: int) -> None:

@@ -6,11 +6,11 @@ import json
 import pytest
 
 from kvorum.mvcc.format_level import INCREMENT_LEVEL
+from tests.support.net.http1_wire import connected
+from tests.support.rest.connections import Counting, Requests, framework_app
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import OPTIONS, FakeService
 from tests.support.wait import soon
-from tests.unit.app.test_fast_path import Counting, Requests, connected, framework_app
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
 
 WRITES = [
     ("PUT /key/k", {"value": 1}),

@@ -12,12 +12,13 @@ from litestar.types import ASGIApp
 
 from kvorum.rest.api import openapi_document
 from kvorum.rest.errors import PROBLEM_TYPES
-from tests.unit.rest.asgi import JSON, Reply, call
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.fake_service import FakeService
+from tests.support.rest.routes import DOCUMENT, ROUTES, resolved
 from tests.unit.rest.conftest import app_of
-from tests.unit.rest.fake_service import FakeService
 from tests.unit.rest.key_requests import CASES, Case
+from tests.unit.rest.openapi_operations import operations
 from tests.unit.rest.range_requests import PLAIN, SPECIAL
-from tests.unit.rest.routes import DOCUMENT, ROUTES, resolved
 from tools.generate_openapi import render
 from tools.generated_files import outdated
 
@@ -26,13 +27,6 @@ from tools.generated_files import outdated
 UNDOCUMENTED = {  # pages for browsers
     *("/console", "/console/{asset}", "/swagger", "/swagger/{asset}"),
 }
-
-
-def operations() -> Iterator[tuple[str, str, dict[str, Any]]]:
-    for path, item in openapi_document()["paths"].items():
-        for method in ("get", "put", "post", "patch", "delete"):
-            if method in item:
-                yield path, method, item[method]
 
 
 def test_the_generated_files_are_up_to_date() -> None:

@@ -16,11 +16,11 @@ from kvorum.mvcc.commands import Compact, Delete, DeleteOp, LeaseGrant, Put
 from kvorum.mvcc.types import KeyRange
 from kvorum.rest.ranges import new_cursor, new_level_cursor, parse_cursor
 from kvorum.rest.types import Cursor, LevelCursor
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.fake_service import FakeService
+from tests.support.rest.routes import DOCUMENT, resolved
+from tests.support.rest.stream_client import streaming
 from tests.support.wait import soon
-from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.fake_service import FakeService
-from tests.unit.rest.routes import DOCUMENT, resolved
-from tests.unit.rest.stream_client import streaming
 
 # --- Ranges ---------------------------------------------------------------------------
 

@@ -10,10 +10,9 @@ from kvorum.errors import NoLeader
 from kvorum.mvcc.commands import CompareAndSet, Delete, Introduce, Put
 from kvorum.raft.membership import AddLearner, Promote
 from kvorum.rest.app import create_app
-from tests.unit.rest.asgi import call
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.asgi import call
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import OPTIONS, FakeService
 
 
 async def test_a_write_is_found_by_its_id(app: ASGIApp) -> None:

@@ -15,10 +15,9 @@ from kvorum.rest import txn
 from kvorum.rest.json_body import decode_body
 from kvorum.rest.schemas import BatchBody, TxnBody
 from kvorum.rest.types import RestOptions, TxnRequest
-from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.conftest import OPTIONS
-from tests.unit.rest.fake_service import FakeService
-from tests.unit.rest.routes import DOCUMENT, resolved
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.fake_service import OPTIONS, FakeService
+from tests.support.rest.routes import DOCUMENT, resolved
 
 # --- Txns -----------------------------------------------------------------------------
 

@@ -8,10 +8,10 @@ from litestar.types import ASGIApp
 
 from kvorum.errors import NoLeader
 from kvorum.rest.urls import canonical_path
-from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.fake_service import FakeService
-from tests.unit.rest.routes import DOCUMENT, ROUTES, find_route
-from tests.unit.rest.test_openapi import operations
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.fake_service import FakeService
+from tests.support.rest.routes import DOCUMENT, ROUTES, find_route
+from tests.unit.rest.openapi_operations import operations
 
 # --- Routes ---------------------------------------------------------------------------
 

@@ -12,8 +12,8 @@ from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Status
 from kvorum.node.status.views import StoreInfo
 from kvorum.rest.errors import quota_detail
-from tests.unit.rest.asgi import JSON, Reply, call
-from tests.unit.rest.fake_service import FakeService
+from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.fake_service import FakeService
 
 PNG = b"\x89PNG\r\n\x1a\n\x00"
 BYTES = (b"accept", b"application/octet-stream")

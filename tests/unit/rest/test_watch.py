@@ -16,12 +16,12 @@ from kvorum.node.kv.watches.watch import Watch
 from kvorum.rest.app import create_app
 from kvorum.rest.controllers.watch import EventFormat, WatchStream
 from tests.support.quiet_watch import QuietWatch, Value
+from tests.support.rest.asgi import call
+from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_service import OPTIONS, FakeService
+from tests.support.rest.stream_client import StreamClient, StreamEvent, streaming
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.rest.asgi import call
-from tests.unit.rest.conftest import OPTIONS, app_of
-from tests.unit.rest.fake_auth import auth_disabled
-from tests.unit.rest.fake_service import FakeService
-from tests.unit.rest.stream_client import StreamClient, StreamEvent, streaming
+from tests.unit.rest.conftest import app_of
 
 # --- Watches --------------------------------------------------------------------------
 

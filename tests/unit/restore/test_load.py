@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.mvcc.commands import Introduce, Mode, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Introduce, Mode, Put, encode_batch, encode_command
 from kvorum.mvcc.members import CLUSTER
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.snapshots import load_state
@@ -29,10 +29,11 @@ from kvorum.restore.load import (
 from kvorum.storage.datadir import DataDirectory, open_storage
 from kvorum.storage.snapshot_file import Head, SnapshotWriter
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
+from tests.support.backup.sample_state import STAMP, a_machine, ignore
+from tests.support.storage.inline_worker import InlineWorker
+from tests.support.storage.logs import PowerCut, cut_after, flipped
+from tests.support.storage.snaps import at
 from tests.unit.mvcc.users_bench import full_bench
-from tests.unit.storage.inline_worker import InlineWorker
-from tests.unit.storage.logs import PowerCut, cut_after, flipped
-from tests.unit.storage.snaps import at
 
 BACKUP = Path("/backup/kvorum.snapshot")
 MEMBERS = ("a:1", "b:1", "c:1")
@@ -40,15 +41,6 @@ NOW_US = 1_800_000_000_000_000
 RESTORE = new_restore_id(NOW_US, 1)
 FIRST = 3_277_440_000_000
 """The time since the start of 2026, in tens of microseconds."""
-STAMP = Stamp(1000, 1000, 3600, 1000, 3600, 1 << 20)
-
-
-def a_machine(writes: int = 5) -> StateMachine:
-    machine = StateMachine()
-    for index in range(1, writes + 1):
-        put = Put(f"r{index}", b"k%d" % index, b'"v%d"' % index, ttl_ms=60_000 * (index == 1))
-        machine.apply(index, encode_batch([encode_command(put)], STAMP))
-    return machine
 
 
 def write_backup(
@@ -64,10 +56,6 @@ def write_backup(
     writer.finish()
     frozen.close()
     return fs
-
-
-def ignore(_done: int, _total: int) -> None:
-    """Ignore a progress report."""
 
 
 def restored(

@@ -19,7 +19,7 @@ from kvorum.storage.recovery import recover
 from kvorum.storage.wal import open_log
 from kvorum.storage.worker import Worker
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.logs import PowerCut, append, batch, cut_after, entry, state
+from tests.support.storage.logs import PowerCut, append, batch, cut_after, entry, state
 
 MEMBERS = ("localhost:8001", "localhost:8002")
 

@@ -14,9 +14,9 @@ from kvorum.storage.layout import FORMAT_VERSION, Identity
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.snapshot_file import Head
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.logs import PowerCut, cut_after, entry, state
-from tests.unit.storage.snaps import BLOCKS, DATA, SNAPSHOTS, at, snaps
-from tests.unit.storage.test_open_storage import Opened, directory, opened, with_entries
+from tests.support.storage.logs import PowerCut, cut_after, entry, state
+from tests.support.storage.opening import Opened, directory, opened, with_entries
+from tests.support.storage.snaps import BLOCKS, DATA, SNAPSHOTS, at, snaps
 
 MEMBERS = Membership((NodeId("localhost:8001"), NodeId("localhost:8002")))
 IDENTITY = Identity(FORMAT_VERSION, "Node-1", "localhost:8001", "u2", "c2", ())

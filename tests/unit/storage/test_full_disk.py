@@ -18,8 +18,8 @@ from kvorum.storage.segment import RECORD_BYTES_MIN, RECORDS_OFFSET
 from kvorum.storage.snapshot_store import Snapshots, open_snapshots
 from kvorum.storage.wal import LogWriteError, UseLevel, Wal, any_level, create_log, open_log
 from kvorum.storage.worker import SpaceReclaimer, ThreadWorker
-from tests.unit.storage.inline_worker import InlineWorker
-from tests.unit.storage.snaps import (
+from tests.support.storage.inline_worker import InlineWorker
+from tests.support.storage.snaps import (
     CLUSTER,
     MEMBERSHIP,
     SNAPSHOTS,

@@ -23,9 +23,9 @@ from kvorum.storage.layout import Identity
 from kvorum.storage.recovery import recover
 from kvorum.storage.wal import LogWriter, continue_log
 from kvorum.testing.memory_fs import Fault, MemoryFileSystem
-from tests.unit.storage.logs import entry, flipped, overwritten, state
-from tests.unit.storage.snaps import DATA, SNAPSHOTS, at, bad_sector, fails_with, snaps, taken
-from tests.unit.storage.test_open_storage import WAL_PATH, opened, segments, with_entries
+from tests.support.storage.logs import entry, flipped, overwritten, state
+from tests.support.storage.opening import WAL_PATH, opened, segments, with_entries
+from tests.support.storage.snaps import DATA, SNAPSHOTS, at, bad_sector, fails_with, snaps, taken
 
 
 def a_log(until: int = 9, snapshots: tuple[int, ...] = ()) -> MemoryFileSystem:

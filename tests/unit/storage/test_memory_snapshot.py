@@ -13,7 +13,7 @@ from kvorum.storage.memory_snapshot import (
     RESERVE_BYTES,
     MemoryFile,
 )
-from tests.unit.storage.snaps import MEMBERSHIP, at, fails_with, new_fs, opened, written
+from tests.support.storage.snaps import MEMBERSHIP, at, fails_with, new_fs, opened, written
 
 
 async def test_a_memory_snapshot_has_the_same_bytes_as_a_file() -> None:

@@ -10,7 +10,7 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.recovery import recover
 from kvorum.storage.segment import ALIGNMENT, HEADER_BYTES, RECORDS_OFFSET, SECTOR_BYTES
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.logs import (
+from tests.support.storage.logs import (
     FIRST,
     WAL,
     Batch,
@@ -28,7 +28,7 @@ from tests.unit.storage.logs import (
     segments,
     state,
 )
-from tests.unit.storage.snaps import at
+from tests.support.storage.snaps import at
 
 BATCHES = [batch(entry(i, data=b"d" * 100), state=state(1, "n", i - 1)) for i in range(1, 31)]
 STARTS = offsets(BATCHES)

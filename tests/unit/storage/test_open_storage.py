@@ -8,62 +8,22 @@ import pytest
 from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Index
-from kvorum.storage.datadir import DataDirectory, Storage, open_storage
+from kvorum.storage.datadir import DataDirectory, open_storage
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.storage.worker import Worker
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.inline_worker import InlineWorker
-from tests.unit.storage.logs import entry, flipped, state
-from tests.unit.storage.snaps import DATA, MEMBERSHIP, SNAPSHOTS, a_snapshot, adopted, at, taken
-
-WAL_PATH = DATA / "wal"
-Opened = Storage[list[bytes]]
-
-
-def directory(fs: MemoryFileSystem) -> DataDirectory:
-    return DataDirectory.open(
-        fs,
-        DATA,
-        node_id="Node-1",
-        address="localhost:8001",
-        cluster_id="c1",
-        members=("localhost:8001",),
-        uid="u1",
-        segment_bytes=2048,
-    )
-
-
-async def load(_snapshot: Snapshot, blocks: AsyncIterator[bytes]) -> list[bytes]:
-    return [block async for block in blocks]
-
-
-async def opened(fs: MemoryFileSystem) -> Opened:
-    data, worker = directory(fs), InlineWorker()
-    try:
-        return await open_storage(
-            fs, data, load, log_worker=worker, snapshot_worker=worker, segment_bytes=2048
-        )
-    finally:
-        data.close()
-
-
-async def with_entries(*, until: int, snapshots: tuple[int, ...] = ()) -> MemoryFileSystem:
-    """Write entries 1 to ``until``, one per record, taking snapshots and releasing the log."""
-    fs = MemoryFileSystem()
-    storage = await opened(fs)
-    for index in range(1, until + 1):
-        await storage.log.append(state(1, "n", index), [entry(index, data=b"d" * 200)])
-        if index in snapshots:
-            await taken(storage.snapshots, at(index), [b"state of %d" % index])
-            if storage.snapshots.oldest is not None:
-                await storage.log.release(storage.snapshots.oldest.last.index)
-    await storage.close()
-    return fs
-
-
-def segments(fs: MemoryFileSystem) -> list[str]:
-    return sorted(fs.names(WAL_PATH))
+from tests.support.storage.inline_worker import InlineWorker
+from tests.support.storage.logs import entry, flipped, state
+from tests.support.storage.opening import (
+    Opened,
+    directory,
+    load,
+    opened,
+    segments,
+    with_entries,
+)
+from tests.support.storage.snaps import MEMBERSHIP, SNAPSHOTS, a_snapshot, adopted, at, taken
 
 
 def path_of(snapshot: Snapshot) -> Path:

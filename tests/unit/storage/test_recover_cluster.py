@@ -20,17 +20,10 @@ from kvorum.storage.recovery import recover
 from kvorum.storage.snapshot_file import Head
 from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.inline_worker import InlineWorker
-from tests.unit.storage.logs import PowerCut, cut_after, entry, flipped, state
-from tests.unit.storage.snaps import DATA, MEMBERSHIP, SNAPSHOTS, at, bad_sector, snaps
-from tests.unit.storage.test_open_storage import (
-    WAL_PATH,
-    directory,
-    load,
-    opened,
-    segments,
-    with_entries,
-)
+from tests.support.storage.inline_worker import InlineWorker
+from tests.support.storage.logs import PowerCut, cut_after, entry, flipped, state
+from tests.support.storage.opening import WAL_PATH, directory, load, opened, segments, with_entries
+from tests.support.storage.snaps import DATA, MEMBERSHIP, SNAPSHOTS, at, bad_sector, snaps
 
 KEPT = list(range(21, 41))
 Directory = tuple[DataDirectory, Storage[list[bytes]]]

@@ -13,7 +13,7 @@ from kvorum.storage import segment
 from kvorum.storage.recovery import SegmentScan, recover
 from kvorum.storage.segment import RECORD_BYTES_MIN, RECORDS_OFFSET, SECTOR_BYTES, crc32c
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
-from tests.unit.storage.logs import (
+from tests.support.storage.logs import (
     FIRST,
     LONG,
     SEGMENT_BYTES,
@@ -38,7 +38,7 @@ from tests.unit.storage.logs import (
     segments,
     state,
 )
-from tests.unit.storage.snaps import at
+from tests.support.storage.snaps import at
 
 # --- Recovery ---------------------------------------------------------------------------
 

@@ -1,59 +1,27 @@
 """Reinitializing a data directory for a new member ID, while keeping its old data aside."""
 
 from pathlib import Path
-from random import Random
 
 import pytest
 
 from kvorum.errors import DataDirectoryError
-from kvorum.raft.types import HardState
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.layout import Identity, read_identity
+from kvorum.storage.layout import Identity
 from kvorum.storage.recover_cluster import force_new_cluster
-from kvorum.storage.recovery import recover
-from kvorum.testing.memory_fs import Keep, MemoryFileSystem
-from tests.unit.storage.logs import PowerCut, cut_after, state
-from tests.unit.storage.snaps import DATA, at
-from tests.unit.storage.test_open_storage import directory, opened, with_entries
-
-OLD, NEW, NEWER = "localhost:8001", "localhost:8001#1e", "localhost:8001#2f"
-LAST = 40
-
-
-async def former_member() -> MemoryFileSystem:
-    return await with_entries(until=LAST, snapshots=(10, 20))
-
-
-def reinitialize(fs: MemoryFileSystem, member_id: str = NEW, uid: str = "u2") -> DataDirectory:
-    data = directory(fs)
-    try:
-        data.reinitialize(member_id, uid, segment_bytes=2048)
-    finally:
-        data.close()
-    return data
-
-
-async def check_new(fs: MemoryFileSystem, member_id: str = NEW, uid: str = "u2") -> None:
-    """Assert that the directory is empty and has the given identity."""
-    data = directory(fs)
-    assert data.identity == Identity(2, "Node-1", member_id, uid, "c1", ())
-    data.close()
-    storage = await opened(fs)
-    assert (storage.snapshot, storage.recovered.entries, storage.warnings) == (None, [], [])
-    assert storage.recovered.hard_state == HardState()
-    await storage.close()
-
-
-async def check_all_there(fs: MemoryFileSystem, path: Path, member_id: str = OLD) -> None:
-    """Assert that ``path`` still has its identity, its whole log and both snapshots."""
-    identity = read_identity(fs, path)
-    assert isinstance(identity, Identity)
-    assert (identity.member_id, identity.putting_aside) == (member_id, None)
-    found = recover(fs, path / "wal", at(20))
-    assert [entry.index for entry in found.entries] == list(range(21, LAST + 1))
-    assert found.hard_state == state(1, "n", LAST)
-    assert len([n for n in fs.names(path / "snapshots") if n.endswith(".snap")]) == 2
+from tests.support.storage.logs import PowerCut, cut_after
+from tests.support.storage.opening import directory, opened
+from tests.support.storage.snaps import DATA
+from tests.unit.storage.former_members import (
+    NEW,
+    NEWER,
+    OLD,
+    check_all_there,
+    check_new,
+    former_member,
+    keeping,
+    reinitialize,
+)
 
 
 async def test_the_directory_is_reset_and_the_old_data_archived() -> None:
@@ -82,14 +50,6 @@ async def test_foreign_files_in_an_archive_are_kept() -> None:
     reinitialize(fs, NEWER, "u3")
     assert fs.read(notes) == b"look into this"
     await check_new(fs, NEWER, "u3")
-
-
-def keeping(seed: int) -> Keep:
-    """Choose which unsynced data survives: none for seed 0, all for 1, otherwise random."""
-    if seed < 2:
-        return lambda: bool(seed)
-    random = Random(seed)
-    return lambda: random.random() < 0.5
 
 
 @pytest.mark.parametrize("seed", range(8))

@@ -13,10 +13,10 @@ from kvorum.storage.repair import (
     record_repair,
     repair_obstacle,
 )
-from tests.unit.storage.logs import PowerCut, cut_after
-from tests.unit.storage.snaps import DATA
-from tests.unit.storage.test_open_storage import directory
-from tests.unit.storage.test_reinitialize import (
+from tests.support.storage.logs import PowerCut, cut_after
+from tests.support.storage.opening import directory
+from tests.support.storage.snaps import DATA
+from tests.unit.storage.former_members import (
     NEW,
     NEWER,
     OLD,

@@ -14,7 +14,7 @@ from kvorum.storage.segment import (
     decode_payload,
     encode,
 )
-from tests.unit.storage.logs import entry, flipped, state
+from tests.support.storage.logs import entry, flipped, state
 
 
 def test_crc_is_castagnoli() -> None:

@@ -17,9 +17,9 @@ from kvorum.storage.snapshot_file import ForeignFile, snapshot_name
 from kvorum.storage.snapshot_store import Snapshots, open_snapshots
 from kvorum.storage.worker import SpaceReclaimer, Worker
 from kvorum.testing.memory_fs import no_fault
-from tests.unit.storage.inline_worker import InlineWorker
-from tests.unit.storage.logs import flipped, overwritten
-from tests.unit.storage.snaps import (
+from tests.support.storage.inline_worker import InlineWorker
+from tests.support.storage.logs import flipped, overwritten
+from tests.support.storage.snaps import (
     BLOCKS,
     CLUSTER,
     FOREIGN,

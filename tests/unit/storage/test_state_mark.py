@@ -8,9 +8,9 @@ import pytest
 from kvorum.raft.types import Index
 from kvorum.storage.layout import StateMark
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.inline_worker import InlineWorker
-from tests.unit.storage.snaps import DATA
-from tests.unit.storage.test_open_storage import opened, with_entries
+from tests.support.storage.inline_worker import InlineWorker
+from tests.support.storage.opening import opened, with_entries
+from tests.support.storage.snaps import DATA
 
 FILE = DATA / "mismatch.json"
 

@@ -16,7 +16,7 @@ from kvorum.storage.recovery import recover
 from kvorum.storage.wal import LogWriteError, Wal, continue_log, create_log, open_log
 from kvorum.storage.worker import Worker
 from kvorum.testing.memory_fs import Fault, MemoryFileSystem
-from tests.unit.storage.logs import (
+from tests.support.storage.logs import (
     FIRST,
     SEGMENT_BYTES,
     WAL,
@@ -26,7 +26,7 @@ from tests.unit.storage.logs import (
     segments,
     state,
 )
-from tests.unit.storage.snaps import at
+from tests.support.storage.snaps import at
 
 Operations = list[tuple[str, str]]
 

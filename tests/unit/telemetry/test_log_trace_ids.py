@@ -10,7 +10,7 @@ import pytest
 from kvorum.telemetry.logs import configure_logs
 from kvorum.telemetry.otel import TraceIds
 from kvorum.telemetry.spans import SpanContext
-from tests.unit.telemetry.test_otel import traced
+from tests.unit.telemetry.tracers import traced
 
 TRACE, SPAN = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 

@@ -1,12 +1,10 @@
 """Request sampling, trace IDs and the export of spans."""
 
 import logging
-import threading
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
-from random import Random
 from typing import get_args
 from unittest.mock import Mock
 
@@ -31,51 +29,20 @@ from kvorum.telemetry.spans import (
     Kind,
     SamplerName,
     SpanContext,
-    TracingOptions,
     parse_traceparent,
 )
 from tests.support.dead_endpoint import dead_endpoint
 from tests.support.otlp_receiver import otlp_receiver
 from tests.support.wait import eventually
+from tests.unit.telemetry.tracers import OPTIONS, Collector, Traced, traced
 
 # --- Sampling and spans ----------------------------------------------------------------------
 
-OPTIONS = TracingOptions(
-    endpoint="http://localhost:1",
-    sampler="parentbased_always_on",
-    ratio=0.25,
-    service_name="kvorum",
-    service_version="1.2.3",
-    instance_id="Node-1",
-    attributes={"k8s.pod.name": "kvorum-0"},
-)
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 PARENT = SpanContext(int(TRACE, 16), 0x00F067AA0BA902B7)
 
 
 SAMPLED, UNSAMPLED = f"00-{TRACE}-00f067aa0ba902b7-01", f"00-{TRACE}-00f067aa0ba902b7-00"
-
-
-class Traced:
-    """A tracer that keeps its spans in memory. ``sent`` closes it and returns them."""
-
-    def __init__(self, sampler: SamplerName = "parentbased_always_on") -> None:
-        self._exporter = Collector()
-        options = msgspec.structs.replace(OPTIONS, sampler=sampler)
-        self.tracing = Tracing(options, self._exporter, random=Random(1))
-
-    def sent(self) -> Sequence[SpanRecord]:
-        self.tracing.close()
-        return self._exporter.spans
-
-
-@contextmanager
-def traced(sampler: SamplerName = "parentbased_always_on") -> Iterator[Traced]:
-    made = Traced(sampler)
-    try:
-        yield made
-    finally:
-        made.tracing.close()
 
 
 @pytest.mark.parametrize(
@@ -328,31 +295,6 @@ def test_tls_where_the_collector_has_none(span: SpanRecord) -> None:
 
 
 # --- The export queue ------------------------------------------------------------------------
-
-
-class Collector:
-    """An exporter that succeeds if ``works``, and blocks until shutdown if ``hangs``."""
-
-    def __init__(self) -> None:
-        self.batches: list[int] = []
-        self.spans: list[SpanRecord] = []
-        self.works = True
-        self.raises = False
-        self.hangs = False
-        self.freed = threading.Event()
-
-    def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
-        self.batches.append(len(spans))
-        self.spans += spans
-        if self.hangs:
-            self.freed.wait(30)
-            return SpanExportResult.FAILURE
-        if self.raises:
-            raise ValueError("no such span")
-        return SpanExportResult.SUCCESS if self.works else SpanExportResult.FAILURE
-
-    def shutdown(self) -> None:
-        self.freed.set()
 
 
 class Clock:

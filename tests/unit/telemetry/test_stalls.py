@@ -3,8 +3,8 @@
 import pytest
 
 from kvorum.telemetry.stalls import HUNG_S, StallWatchdog
-from tests.unit.node.consensus.test_latency import TIMEOUT_S, StallBench
-from tests.unit.node.fakes import FakeClock
+from tests.support.node.fakes import FakeClock
+from tests.support.node.stall_bench import TIMEOUT_S, StallBench
 
 
 def test_a_stall_is_logged_with_the_stack_that_took_longest(

@@ -10,7 +10,7 @@ from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import shown
 from kvorum.transport.hello import Hello, Rejection, RejectionKind, decode_hello, encode_hello
 from kvorum.transport.options import PROTOCOL_VERSION
-from tests.unit.transport.parties import FIRST, FOUR, ONE, THREE, TWO, Party, dial, kind_of
+from tests.support.transport.parties import FIRST, FOUR, ONE, THREE, TWO, Party, dial, kind_of
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.raft.types import NodeId
 from kvorum.transport.links import LinkSet, OutgoingLink
-from tests.unit.transport.parties import ONE, THREE, TWO
+from tests.support.transport.parties import ONE, THREE, TWO
 
 FAREWELL_S = 0.05
 

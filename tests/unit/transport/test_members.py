@@ -7,7 +7,7 @@ from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.hello import RejectionKind
 from kvorum.transport.members import generation
-from tests.unit.transport.parties import (
+from tests.support.transport.parties import (
     FIRST,
     FIVE,
     FOUR,

@@ -12,7 +12,16 @@ from kvorum.transport.hello import (
     encode_hello,
     encode_reply,
 )
-from tests.unit.transport.parties import ONE, THREE, TWO, TWO_1E, Party, dial, kind_of, member_one
+from tests.support.transport.parties import (
+    ONE,
+    THREE,
+    TWO,
+    TWO_1E,
+    Party,
+    dial,
+    kind_of,
+    member_one,
+)
 
 RECORD = MemberProgress("uid-2", 7, Position(3, 50))
 

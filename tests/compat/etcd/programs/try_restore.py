@@ -12,7 +12,7 @@ from tests.compat.etcd import servers
 from tests.compat.etcd.programs.cluster import NODES, EtcdCluster
 from tests.compat.etcd.programs.kubernetes import Kubernetes
 from tests.compat.etcd.write_snapshot import etcdctl
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 
 OBJECTS = 2000
 SHOP = "/api/v1/namespaces/shop"

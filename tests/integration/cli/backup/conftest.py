@@ -8,9 +8,9 @@ import pytest
 from urllib3.util import Retry
 
 from kvorum.client import Client
-from tests.support.command_line import CommandLine
+from tests.support.backup.s3_server import S3Server, TestBucket, s3_server
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
-from tests.support.s3_server import S3Server, TestBucket, s3_server
 
 PATIENT = {
     "BROADCAST_TIME_MS": "50",

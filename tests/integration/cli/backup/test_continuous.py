@@ -1,15 +1,12 @@
 """Continuous backups of real nodes, and restores from them."""
 
-import os
 import shlex
 import shutil
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing
 from itertools import count
 from pathlib import Path
 
@@ -19,22 +16,19 @@ import pytest
 from msgspec import Struct
 
 from kvorum.backup.files import File, files_of, time_text
-from kvorum.backup.source import open_target
-from kvorum.backup.timelines import timelines_of
-from kvorum.cli.parsers.node import backup_source
 from kvorum.client import Client
 from tests.integration.cli.backup.conftest import PATIENT
-from tests.support.command_line import CommandLine, Ran
+from tests.support.backup.following import Follower, await_revision, exported, following, offline
+from tests.support.backup.s3_server import Fault, TestBucket
+from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.ports import free_port
-from tests.support.s3_server import Fault, TestBucket
+from tests.support.storage.logs import flipped
 from tests.support.wait import eventually
-from tests.unit.storage.logs import flipped
 
 KEY = pyrage.x25519.Identity.generate()
 ENCRYPT = ("--encrypt-to", str(KEY.to_public()))
 FULL_BACKUP = "Z stored "
-offline = CommandLine("http://127.0.0.1:1")
 
 
 @pytest.fixture(scope="module")
@@ -44,53 +38,8 @@ def identity(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, str]:
     return "--identity", str(path)
 
 
-class Follower(Struct):
-    process: "subprocess.Popen[bytes]"
-    log: Path
-
-    def await_line(self, text: str) -> None:
-        def is_logged() -> bool:
-            assert self.process.poll() is None, self.log.read_text()
-            return text in self.log.read_text()
-
-        eventually(f"the backup process logs {text!r}", is_logged)
-
-    def stop(self) -> None:
-        self.process.terminate()
-        assert self.process.wait(30) == 0, self.log.read_text()
-
-
-@contextmanager
-def following(log: Path, endpoints: str, target: object, *options: str) -> Iterator[Follower]:
-    words = ["backup", str(target), "--follow", "--max-lag", "0.4", "--endpoint", endpoints]
-    command = [sys.executable, "-m", "kvorum.cli.main", *words, *options]
-    with log.open("wb") as out, subprocess.Popen(command, stdout=out, stderr=out) as process:
-        try:
-            yield Follower(process, log)
-        finally:
-            process.kill()
-            print(log.read_text())
-
-
 def files_in(place: Path) -> list[File]:
     return files_of(path.name for path in place.iterdir())
-
-
-def await_revision(where: object, revision: int) -> None:
-    target = open_target(backup_source(str(where)), os.environ)
-
-    def is_stored() -> bool:
-        timelines = timelines_of(files_of(target.names("")), {})
-        return any(
-            run.fulls and run.end.revision >= revision for one in timelines for run in one.runs
-        )
-
-    eventually(f"revision {revision} is restorable", is_stored)
-
-
-def exported(target: object, *options: str) -> dict[str, object]:
-    lines = offline("export", "--from", str(target), *options).json_lines
-    return {line["key"]: line["value"] for line in lines}
 
 
 @pytest.fixture

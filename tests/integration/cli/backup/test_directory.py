@@ -5,7 +5,7 @@ import re
 import time
 from pathlib import Path
 
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 
 SHAPE = re.compile(r"kvorum-\d{8}T\d{6}Z-r\d+\.snapshot")

@@ -26,13 +26,13 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import SNAPSHOTS
 from kvorum.util.addresses import split_address
 from tests.compat.etcd.write_snapshot import LONG_PASSWORD, PASSWORDS
-from tests.support.command_line import CommandLine
+from tests.support.backup.packings import PACKINGS
+from tests.support.backup.s3_server import TestBucket
+from tests.support.cli.command_line import CommandLine
+from tests.support.etcd.recorded_snapshots import RECORDED
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.ports import free_port
-from tests.support.s3_server import TestBucket
 from tests.support.wait import eventually
-from tests.unit.cli.test_snapshot_formats import PACKINGS
-from tests.unit.etcd.test_snapshot import RECORDED
 
 SMALL_LOG = {"WAL_SEGMENT_BYTES": "65536"}
 kvorum = CommandLine("")

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 from werkzeug.wrappers import Request
 
-from tests.support.command_line import CommandLine, ended
+from tests.support.backup.fake_node import FakeNode, serving
+from tests.support.backup.s3_server import SECRET_KEY, Fault, S3Server, TestBucket
+from tests.support.cli.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
-from tests.support.s3_server import SECRET_KEY, Fault, S3Server, TestBucket
-from tests.unit.cli.backup.fake_node import FakeNode, serving
-from tests.unit.storage.logs import flipped
+from tests.support.storage.logs import flipped
 
 TOKEN = "a-token-of-kubernetes"
 

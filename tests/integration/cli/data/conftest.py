@@ -6,7 +6,7 @@ from uuid import uuid4
 
 import pytest
 
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 
 

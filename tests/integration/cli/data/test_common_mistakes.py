@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.command_line import CommandLine, ended
+from tests.support.cli.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
 from tests.support.tls_proxy import make_certificate, tls_proxy
 

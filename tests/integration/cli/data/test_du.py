@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 
 
 def test_du_lists_the_largest_first(kvorum: CommandLine, own: str) -> None:

@@ -15,7 +15,7 @@ import httpx
 import pytest
 
 from kvorum.bulk.importer import SUFFIX, Failure, ImportState, job_of, save_state
-from tests.support.command_line import CommandLine, ended
+from tests.support.cli.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually

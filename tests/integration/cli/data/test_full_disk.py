@@ -10,7 +10,7 @@ import pytest
 from msgspec import Struct
 
 from kvorum.bulk.importer import SUFFIX
-from tests.support.command_line import TIMEOUT_S, CommandLine
+from tests.support.cli.command_line import TIMEOUT_S, CommandLine
 
 pytestmark = pytest.mark.deploy
 

@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from tests.support.command_line import CommandLine, ended, line_of
+from tests.support.cli.command_line import CommandLine, ended, line_of
 
 
 @pytest.fixture

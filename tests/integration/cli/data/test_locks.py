@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.command_line import CommandLine, ended, line_of
+from tests.support.cli.command_line import CommandLine, ended, line_of
 from tests.support.wait import eventually
 
 SAY_ENVIRONMENT = (

@@ -10,7 +10,7 @@ from kvorum.bulk.errors import BulkError
 from kvorum.bulk.readers import Entry
 from kvorum.bulk.replacing import Replacement
 from kvorum.client import Client
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 
 Load = Callable[..., Any]

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 
 COUNTING = """
 import signal, sys, threading

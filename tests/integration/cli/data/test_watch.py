@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from tests.support.command_line import CommandLine, ended, line_of
+from tests.support.cli.command_line import CommandLine, ended, line_of
 
 
 def revision_of(kvorum: CommandLine, *words: str) -> int:

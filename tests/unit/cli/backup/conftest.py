@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.cli.test_snapshot import write_backup
-from tests.unit.restore.test_load import a_machine
+from tests.support.backup.sample_state import a_machine
+from tests.support.cli.snapshot_commands import write_backup
 
 
 @pytest.fixture(scope="session")

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.command_line import CommandLine
-from tests.unit.cli.backup.fake_node import FakeNode, serving
-from tests.unit.storage.logs import flipped
+from tests.support.backup.fake_node import FakeNode, serving
+from tests.support.cli.command_line import CommandLine
+from tests.support.storage.logs import flipped
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ import pytest
 from kvorum.cli.dev import find_env_files, generated_files, plan_nodes
 from kvorum.errors import ConfigurationError
 from kvorum.util.addresses import rest_url
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.unit.cli.dev.conftest import Directory
 
 # --- Generated clusters ----------------------------------------------------------------------

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.unit.cli.dev.conftest import FAKE_NODE, Directory, Supervised
 
 pytestmark = pytest.mark.system

@@ -35,7 +35,7 @@ from kvorum.cli.output import json_block
 from kvorum.client.errors import Full
 from kvorum.client.request import Response
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.dead_endpoint import dead_endpoint
 
 INFINITE = float("inf")

@@ -1,6 +1,5 @@
 """Sampling `GET /cluster/status` from one or several endpoints."""
 
-from pathlib import Path
 from typing import Any
 
 import msgspec
@@ -11,17 +10,9 @@ from kvorum.cli.members import ClusterStatus, status_call
 from kvorum.cli.status import Overview, plain
 from kvorum.client.request import Response
 from kvorum.client.retry import error_for
-from kvorum.rest.controllers.cluster import ClusterStatusResponse
 from kvorum.schemas.health_issues import Health, Kind
+from tests.support.cli.documented_status import documented
 from tests.unit.cli.health.samples import dead
-
-
-def documented() -> dict[str, Any]:
-    """Return a valid status response in which Node-1 leads and Node-3 does not respond."""
-    text = Path(__file__).with_name("cluster_status.json").read_bytes()
-    msgspec.json.decode(text, type=ClusterStatusResponse)
-    example: dict[str, Any] = msgspec.json.decode(text)
-    return example
 
 
 def documented_members() -> list[dict[str, Any]]:

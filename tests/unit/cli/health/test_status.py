@@ -14,7 +14,7 @@ from kvorum.cli.parsers.common import load
 from kvorum.cli.status import Overview, exit_of, fields, margin, plain, rich_overview, rows_of
 from kvorum.client.model import Member
 from kvorum.schemas.health_issues import Health, HealthIssue, Kind
-from tests.support.command_line import Terminal
+from tests.support.cli.command_line import Terminal
 from tests.unit.cli.health.samples import dead, member, node, three
 
 

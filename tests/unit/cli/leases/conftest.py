@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterator
 import httpx
 import pytest
 
-from tests.support.command_line import CommandLine
-from tests.unit.client.http_node import EchoServer, running_node
-from tests.unit.client.steps.fake_cluster import FakeCluster
+from tests.support.cli.command_line import CommandLine
+from tests.support.client.fake_cluster import FakeCluster
+from tests.support.client.http_node import EchoServer, running_node
 
 
 class InterceptedCluster(FakeCluster):

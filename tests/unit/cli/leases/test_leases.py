@@ -8,9 +8,9 @@ import pytest
 
 from kvorum.cli import leases
 from kvorum.client import leasing
-from tests.support.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine
+from tests.support.client.scripted import ok, problem_response
 from tests.unit.cli.leases.conftest import InterceptedCluster
-from tests.unit.client.scripted import ok, problem_response
 
 # --- lease keepalive -------------------------------------------------------------------------
 

@@ -13,7 +13,7 @@ from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import write_file
 from kvorum.storage.layout import Identity, read_identity
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.support.command_line import Terminal
+from tests.support.cli.command_line import Terminal
 
 DIRECTORY = Path("/data/Node-1")
 MEMBERS = ("localhost:8001", "localhost:8002", "localhost:8003")

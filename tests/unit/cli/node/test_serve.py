@@ -14,7 +14,7 @@ from kvorum.errors import ConfigurationError, StartError
 from kvorum.settings import Settings
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import IDENTITY, Identity, write_identity
-from tests.support.command_line import Terminal
+from tests.support.cli.command_line import Terminal
 
 ENV_FILE = Path(__file__).parents[4] / "1.env"
 

@@ -33,9 +33,9 @@ from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Term
 from kvorum.storage.fs import write_file
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.unit.storage.logs import flipped, state
-from tests.unit.storage.snaps import DATA, snaps
-from tests.unit.storage.test_open_storage import opened, segments, with_entries
+from tests.support.storage.logs import flipped, state
+from tests.support.storage.opening import opened, segments, with_entries
+from tests.support.storage.snaps import DATA, snaps
 
 PUT = Put("r-1", b"colour", b'"green"')
 

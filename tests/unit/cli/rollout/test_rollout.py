@@ -27,7 +27,7 @@ from kvorum.rollout.errors import RolloutError, Unavailable, UnknownOutcome
 from kvorum.rollout.loop import Limits, Plan, Rollout
 from kvorum.rollout.phases import NodeSet, may_exist, nothing_to_prepare
 from kvorum.rollout.plan import Step, View, next_after, next_before
-from tests.unit.cli.health.test_cluster_view import documented
+from tests.support.cli.documented_status import documented
 from tests.unit.cli.rollout.clusters import (
     ORDINALS,
     a_learner,

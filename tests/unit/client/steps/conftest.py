@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.client.steps.fake_cluster import FakeCluster
+from tests.support.client.fake_cluster import FakeCluster
 
 
 @pytest.fixture

@@ -13,8 +13,8 @@ from kvorum.client.errors import (
     LeaseNotFound,
     NotSignedIn,
 )
-from tests.unit.client.byte_node import ByteNode
-from tests.unit.client.scripted import (
+from tests.support.client.fake_cluster import FakeCluster, until
+from tests.support.client.scripted import (
     Log,
     client_of,
     entered,
@@ -25,7 +25,7 @@ from tests.unit.client.scripted import (
     problem_response,
     settled,
 )
-from tests.unit.client.steps.fake_cluster import FakeCluster, until
+from tests.unit.client.byte_node import ByteNode
 
 
 async def test_a_lease_lives_within_its_block(kind: str, cluster: FakeCluster) -> None:

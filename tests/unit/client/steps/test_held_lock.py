@@ -20,7 +20,8 @@ from kvorum.client.errors import (
     Unavailable,
 )
 from kvorum.client.leasing import lease_clock
-from tests.unit.client.scripted import (
+from tests.support.client.fake_cluster import FakeCluster, until
+from tests.support.client.scripted import (
     Handler,
     Log,
     entered,
@@ -29,7 +30,6 @@ from tests.unit.client.scripted import (
     problem_response,
     settled,
 )
-from tests.unit.client.steps.fake_cluster import FakeCluster, until
 
 
 async def test_a_lock_gives_a_token_and_is_released(kind: str, cluster: FakeCluster) -> None:

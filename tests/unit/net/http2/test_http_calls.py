@@ -8,8 +8,8 @@ import pytest
 from kvorum.net.http2 import frames, hpack
 from kvorum.net.http2.frames import ErrorCode
 from kvorum.net.http2.server_calls import BODY_S
+from tests.support.net.http2_wire import Frame, Wire, data, headers, message, resets, trailers
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.net.http2.wire import Frame, Wire, data, headers, message, resets, trailers
 
 
 def request(method: str, path: str = "/", *, end: bool = True) -> bytes:

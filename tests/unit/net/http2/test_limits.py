@@ -18,7 +18,7 @@ from kvorum.net.http2.calls import (
 )
 from kvorum.net.http2.frames import ConnectionFailed, ErrorCode, frame
 from kvorum.net.http2.stream import framed
-from tests.unit.net.http2.wire import (
+from tests.support.net.http2_wire import (
     Wire,
     data,
     echo,

@@ -4,7 +4,7 @@ import pytest
 
 from kvorum.net.http2 import frames, hpack
 from kvorum.net.http2.frames import ConnectionFailed, ErrorCode, frame
-from tests.unit.net.http2.wire import (
+from tests.support.net.http2_wire import (
     HEADERS,
     Wire,
     data,

@@ -15,7 +15,7 @@ from kvorum.net.http2.connection import Connection
 from kvorum.net.http2.frames import PREFACE, ConnectionFailed, ErrorCode, frame
 from kvorum.net.http2.server import KEPT_BYTES_MAX, FirstCall, Server
 from kvorum.net.http2.stream import framed, gunzip
-from tests.unit.net.http2.wire import (
+from tests.support.net.http2_wire import (
     HEADERS,
     Frame,
     Wire,

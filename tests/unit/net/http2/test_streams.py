@@ -10,8 +10,7 @@ from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall
 from kvorum.net.http2.frames import ErrorCode
 from kvorum.net.http2.server_calls import StreamServerCall
 from kvorum.net.http2.stream import framed
-from tests.support.wait import soon
-from tests.unit.net.http2.wire import (
+from tests.support.net.http2_wire import (
     Frame,
     Wire,
     data,
@@ -24,6 +23,7 @@ from tests.unit.net.http2.wire import (
     settings,
     trailers,
 )
+from tests.support.wait import soon
 
 
 def _wire(handler: Callable[[StreamCall], Awaitable[None]]) -> Wire:

@@ -15,7 +15,7 @@ from kvorum.node.auth.authenticator import (
     RateLimiter,
     UnauthenticatedClients,
 )
-from tests.unit.node.fakes import FakeClock
+from tests.support.node.fakes import FakeClock
 
 # --- Unauthenticated clients ------------------------------------------------------------------
 

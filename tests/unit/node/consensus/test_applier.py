@@ -8,7 +8,7 @@ from kvorum.node.consensus.applier import Applier
 from kvorum.node.consensus.log_time import LogTime
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryKind, Index, Term
-from tests.unit.node.fakes import (
+from tests.support.node.fakes import (
     SLICING,
     STAMP,
     Bench,

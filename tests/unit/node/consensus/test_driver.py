@@ -43,9 +43,7 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import ORIGIN, HardState, Index, Role, Term, Ticket
-from tests.support.virtual_time import in_virtual_time
-from tests.unit.node.driver_bench import DriverBench, append_from
-from tests.unit.node.fakes import (
+from tests.support.node.fakes import (
     OTHER,
     SELF,
     SLICING,
@@ -59,6 +57,8 @@ from tests.unit.node.fakes import (
     put_command,
     settle,
 )
+from tests.support.virtual_time import in_virtual_time
+from tests.unit.node.driver_bench import DriverBench, append_from
 
 # --- Driver ---------------------------------------------------------------------------
 

@@ -5,8 +5,8 @@ from kvorum.raft.core import Core
 from kvorum.raft.log import RaftLog
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, NodeId, Role, Term, Ticket
-from tests.support.raft_cores import log_of, make_core, time_out
-from tests.unit.node.fakes import OPTIONS, OTHER, SELF, THIRD, FakeClock
+from tests.support.node.fakes import OPTIONS, OTHER, SELF, THIRD, FakeClock
+from tests.support.raft.cores import log_of, make_core, time_out
 
 # --- Known leader ---------------------------------------------------------------------
 

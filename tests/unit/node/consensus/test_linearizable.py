@@ -15,7 +15,7 @@ from kvorum.node.consensus.linearizable import (
 )
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
-from tests.unit.node.fakes import OTHER, Bench, FakeTimers, options
+from tests.support.node.fakes import OTHER, Bench, FakeTimers, options
 
 # --- Reads ----------------------------------------------------------------------------
 

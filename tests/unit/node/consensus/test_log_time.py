@@ -17,7 +17,7 @@ from kvorum.node.consensus.log_time import (
 from kvorum.raft.types import Index
 from kvorum.testing.history import WrongAnswer
 from kvorum.testing.log_clock import Stamped, check_log_clock
-from tests.unit.node.fakes import OPTIONS, FakeClock, node_context
+from tests.support.node.fakes import OPTIONS, FakeClock, node_context
 
 # --- Log time -------------------------------------------------------------------------
 

@@ -21,8 +21,8 @@ from kvorum.raft.state import State
 from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.telemetry.metrics.raft import RaftMetrics, ReplicationMetrics
+from tests.support.node.fakes import OTHER, SELF, THIRD, FakeClock, entry
 from tests.unit.node.driver_bench import DriverBench, append_from
-from tests.unit.node.fakes import OTHER, SELF, THIRD, FakeClock, entry
 
 # --- Wait times -----------------------------------------------------------------------
 

@@ -19,7 +19,7 @@ from kvorum.node.consensus.proposals import (
 from kvorum.node.options import BATCH_WEIGHT_MAX
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Index, Ticket
-from tests.unit.node.fakes import (
+from tests.support.node.fakes import (
     STAMP,
     Bench,
     ascending,

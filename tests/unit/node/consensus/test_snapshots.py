@@ -43,10 +43,7 @@ from kvorum.raft.types import EntryId, HardState, Index, Term
 from kvorum.storage.datadir import Storage, open_storage
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
 from tests.support.memory_snapshots import MemorySnapshots, done, failed
-from tests.support.raft_cores import make_leader
-from tests.support.virtual_time import in_virtual_time
-from tests.unit.node.driver_bench import DriverBench
-from tests.unit.node.fakes import (
+from tests.support.node.fakes import (
     OPTIONS,
     OTHER,
     SELF,
@@ -57,10 +54,13 @@ from tests.unit.node.fakes import (
     node_context,
     settle,
 )
-from tests.unit.storage.inline_worker import InlineWorker
-from tests.unit.storage.logs import entry, flipped, state
-from tests.unit.storage.snaps import a_snapshot, at, snaps, taken
-from tests.unit.storage.test_open_storage import directory
+from tests.support.raft.cores import make_leader
+from tests.support.storage.inline_worker import InlineWorker
+from tests.support.storage.logs import entry, flipped, state
+from tests.support.storage.opening import directory
+from tests.support.storage.snaps import a_snapshot, at, snaps, taken
+from tests.support.virtual_time import in_virtual_time
+from tests.unit.node.driver_bench import DriverBench
 
 # --- Receiver ---------------------------------------------------------------------------------
 

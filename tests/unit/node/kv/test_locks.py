@@ -43,10 +43,10 @@ from kvorum.node.kv import locks
 from kvorum.node.kv.locks import PAGE_KEYS, LeaderWatch, LockService, QueueEntry, WaitQueues, revoke
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.types import KeyCount, KeyRead
+from tests.support.etcd.fake_calls import ask
+from tests.support.etcd.node_services import node_services
+from tests.support.rest.fake_service import FakeService
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.etcd.fake_calls import ask
-from tests.unit.etcd.node_services import node_services
-from tests.unit.rest.fake_service import FakeService
 
 # --- Listing and limits -----------------------------------------------------------------------
 

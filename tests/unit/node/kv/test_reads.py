@@ -8,17 +8,16 @@ import pytest
 
 from kvorum.errors import Compacted, FutureRevision, Overloaded
 from kvorum.mvcc import store
-from kvorum.mvcc.commands import Command, Compact, Delete, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.commands import Compact, Delete, Put
 from kvorum.mvcc.types import EVERYTHING, Record
 from kvorum.node.consensus import linearizable
 from kvorum.node.kv.reads import RecentReads
 from kvorum.node.types import KeyCount, ReadResult
-from tests.unit.node.fakes import entry
+from tests.unit.node.kv.applying import apply
 from tests.unit.node.service_bench import ServiceBench
 
 # --- Counts ---------------------------------------------------------------------------
 
-ROOMY = Stamp(1_000, 100_000, 3600, 100_000, 3600, 1 << 30, 1 << 30)
 STEPS = 20
 
 
@@ -31,11 +30,6 @@ async def bench(monkeypatch: pytest.MonkeyPatch) -> ServiceBench:
     apply(made, Delete("gone", b"a"))
     apply(made, *(Put(f"{place}", b"k%d" % place, b"1") for place in range(10 * STEPS)))
     return made
-
-
-def apply(bench: ServiceBench, *commands: Command) -> None:
-    data = encode_batch([encode_command(command) for command in commands], ROOMY)
-    bench.apply(entry(1, bench.machine.applied_index + 1, data))
 
 
 @pytest.mark.parametrize("stale", [False, True])

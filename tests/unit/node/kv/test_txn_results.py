@@ -34,7 +34,7 @@ from kvorum.node.kv.txn_results import (
     is_cheap_branch,
 )
 from kvorum.node.options import TXN_OPS_MAX
-from tests.unit.node.fakes import entry
+from tests.support.node.fakes import entry
 from tests.unit.node.service_bench import ServiceBench
 
 ROOMY = Stamp(1_000, 100_000, 3600, 100_000, 3600, 1 << 30, 1 << 30)

@@ -14,7 +14,7 @@ from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.kv import usage
 from kvorum.node.kv.usage import Usage, UsageReport
-from tests.unit.node.kv.test_reads import apply
+from tests.unit.node.kv.applying import apply
 from tests.unit.node.service_bench import ServiceBench
 
 

@@ -14,8 +14,8 @@ from kvorum.node.status.load.sampler import SAMPLES_PER_S
 from kvorum.node.status.load.slow_log import BURST_LINES, LINE_INTERVAL_S
 from kvorum.node.status.load.types import Operation, Served, displayed, range_of, source_of
 from kvorum.node.status.timeline import Path, Phases, Timeline
+from tests.support.node.fakes import FakeClock, node_context, options
 from tests.support.virtual_time import in_virtual_time
-from tests.unit.node.fakes import FakeClock, node_context, options
 
 MIB = 1 << 20
 

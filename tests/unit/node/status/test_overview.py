@@ -20,8 +20,8 @@ from kvorum.raft.state import State
 from kvorum.raft.types import NodeId, Role, Term
 from kvorum.schemas.health_issues import Kind
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
+from tests.support.node.fakes import OTHER, SELF, THIRD, FakeClock, settle
 from tests.unit.node.driver_bench import DriverBench
-from tests.unit.node.fakes import OTHER, SELF, THIRD, FakeClock, settle
 from tests.unit.node.service_bench import ServiceBench
 
 # --- Overview -------------------------------------------------------------------------

@@ -17,7 +17,7 @@ from kvorum.raft.messages import AppendEntries, VoteResponse
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots
-from tests.unit.node.fakes import (
+from tests.support.node.fakes import (
     OTHER,
     SELF,
     STAMP,

@@ -6,7 +6,7 @@ from kvorum.raft.log import ENTRY_OVERHEAD_BYTES
 from kvorum.raft.messages import AppendResponse
 from kvorum.raft.replication import SMALL_ENTRY_FRACTION
 from kvorum.raft.types import Ticket
-from tests.support.raft_cores import ack, append_entries, drain, eid, feed, make_core, make_leader
+from tests.support.raft.cores import ack, append_entries, drain, eid, feed, make_core, make_leader
 
 
 def test_a_leader_rejects_proposals_above_the_uncommitted_limit() -> None:

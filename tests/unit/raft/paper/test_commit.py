@@ -5,8 +5,8 @@ import pytest
 from kvorum.raft.core import COMMITTED_MAX
 from kvorum.raft.messages import AppendEntries, AppendResponse, Propose
 from kvorum.raft.types import EntryKind, HardState, Index, Term, Ticket
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ack,
     append_entries,
     drain,

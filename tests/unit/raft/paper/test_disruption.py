@@ -4,8 +4,8 @@ import pytest
 
 from kvorum.raft.messages import AppendResponse, EventKind, RequestVote, VoteResponse
 from kvorum.raft.types import Role
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     ELECTION_TICKS_MIN,
     ack,

@@ -4,8 +4,8 @@ import pytest
 
 from kvorum.raft.messages import AppendEntries, AppendResponse, RequestVote, VoteResponse
 from kvorum.raft.types import Role, Ticket
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ack,
     append_entries,
     drain,

@@ -6,7 +6,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.membership import AddLearner, Membership, encode_change
 from kvorum.raft.messages import AppendEntries, Propose, ReadIndex, ReadIndexResponse
 from kvorum.raft.types import EntryKind, Index, Term, Ticket
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     ack,
     append_entries,
     drain,

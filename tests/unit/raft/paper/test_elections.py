@@ -6,9 +6,9 @@ from msgspec.structs import replace
 from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendResponse, EventKind, Message, RequestVote, VoteResponse
 from kvorum.raft.types import EntryId, RandomTicks, Role, Term
-from tests.support.raft_chaos import seeded_ticks
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.chaos import seeded_ticks
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     ELECTION_TICKS_MIN,
     HEARTBEAT_TICKS,

@@ -2,7 +2,7 @@
 
 from kvorum.raft.messages import EventKind, RequestVote
 from kvorum.raft.types import Role
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     append_entries,
     drain,
     eid,

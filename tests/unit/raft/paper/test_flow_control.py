@@ -5,7 +5,7 @@ from kvorum.raft.log import ENTRY_OVERHEAD_BYTES
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.progress import Progress, ProgressState
 from kvorum.raft.types import Ticket
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     HEARTBEAT_TICKS,
     ack,
     append_rejection,

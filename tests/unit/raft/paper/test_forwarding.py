@@ -9,8 +9,8 @@ from kvorum.raft.messages import (
     Receipt,
 )
 from kvorum.raft.types import Index, Term, Ticket
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ack,
     append_entries,
     drain,
@@ -21,7 +21,7 @@ from tests.support.raft_cores import (
     node_id,
     time_out,
 )
-from tests.support.raft_trace import kind_of
+from tests.support.raft.trace import kind_of
 
 
 def test_a_follower_passes_proposals_on() -> None:

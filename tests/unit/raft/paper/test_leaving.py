@@ -8,7 +8,7 @@ from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership, Remove
 from kvorum.raft.messages import AppendEntries, EventKind, Receipt, RequestVote, TimeoutNow
 from kvorum.raft.reconfiguration import PROMOTE_LAG_MAX
 from kvorum.raft.types import NodeId, Role, Ticket
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     HEARTBEAT_TICKS,
     ack,
@@ -24,7 +24,7 @@ from tests.support.raft_cores import (
     vote_response,
     voters_up_to,
 )
-from tests.unit.raft.paper.test_membership import (
+from tests.unit.raft.paper.memberships import (
     ids,
     leader_of,
     membership_entry,

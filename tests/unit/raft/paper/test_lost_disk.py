@@ -6,8 +6,8 @@ from kvorum.raft.membership import Membership, Promote, encode_change
 from kvorum.raft.messages import EventKind, RequestVote, VoteResponse
 from kvorum.raft.progress import CONTRADICTIONS_MAX
 from kvorum.raft.types import ORIGIN, EntryKind, HardState, NodeId, Term, Ticket
-from tests.support.raft_cluster import Disk, RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.cluster import Disk, RaftCluster
+from tests.support.raft.cores import (
     HEARTBEAT_TICKS,
     ack,
     drain,

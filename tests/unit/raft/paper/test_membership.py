@@ -3,7 +3,6 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.raft.core import Core
 from kvorum.raft.membership import (
     AddLearner,
     Change,
@@ -12,8 +11,6 @@ from kvorum.raft.membership import (
     Remove,
     Replace,
     decode_membership,
-    encode_change,
-    encode_membership,
 )
 from kvorum.raft.messages import (
     AppendEntries,
@@ -31,11 +28,10 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.reconfiguration import PROMOTE_LAG_MAX
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Role, Term, Ticket
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     HEARTBEAT_TICKS,
-    Collected,
     ack,
     append_entries,
     drain,
@@ -52,44 +48,19 @@ from tests.support.raft_cores import (
     vote_response,
     voters_up_to,
 )
+from tests.unit.raft.paper.memberships import (
+    ids,
+    leader_of,
+    membership_entry,
+    pass_time,
+    propose,
+    role,
+)
 
 LEARNER = NodeId("4#2")
 
 
-def ids(*numbers: int) -> tuple[NodeId, ...]:
-    return tuple(map(node_id, numbers))
-
-
-def membership_entry(term: int, index: int, membership: Membership) -> Entry:
-    return Entry(Term(term), Index(index), EntryKind.MEMBERSHIP, encode_membership(membership))
-
-
 JOINT = Membership(ids(1, 4, 5), outgoing=ids(1, 2, 3))
-
-
-def leader_of(membership: Membership, *answering: int, term: int = 1) -> Core:
-    """Return a leader of ``membership`` whose no-op the ``answering`` nodes have acknowledged."""
-    core = make_core(term=term - 1, membership=membership)
-    elect(core)
-    feed(core, *(ack(number, term=term, match=1) for number in answering))
-    return core
-
-
-def role(core: Core) -> Role:
-    return core.state.role
-
-
-def propose(core: Core, change: Change, ticket: int = 1) -> tuple[Receipt, Collected]:
-    core.propose(Ticket(ticket), encode_change(change), EntryKind.MEMBERSHIP)
-    out = drain(core)
-    [receipt] = out.receipts
-    return receipt, out
-
-
-def pass_time(core: Core, ticks: int) -> None:
-    for _ in range(ticks):
-        core.tick()
-    drain(core)
 
 
 # --- the effective membership (§4.1) -----------------------------------------------------

@@ -5,8 +5,8 @@ import pytest
 from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendEntries, ReadIndex, ReadIndexResponse, ReadState
 from kvorum.raft.types import Index, Term, Ticket
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     HEARTBEAT_TICKS,
     ack,

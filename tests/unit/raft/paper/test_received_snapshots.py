@@ -6,7 +6,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import AppendResponse, Snapshot
 from kvorum.raft.types import Index, Role
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     append_entries,
     append_rejection,
@@ -20,7 +20,7 @@ from tests.support.raft_cores import (
     vote_response,
     voters_up_to,
 )
-from tests.unit.raft.paper.test_snapshots import SIZE_BYTES, chunk, snapshot
+from tests.unit.raft.paper.snapshots import SIZE_BYTES, chunk, snapshot
 
 
 def test_a_chunk_is_handed_on_and_shows_that_the_leader_lives() -> None:

@@ -7,8 +7,8 @@ import pytest
 from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendEntries, AppendResponse, EventKind
 from kvorum.raft.types import Entry, HardState, Index, Term, Ticket
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ack,
     append_entries,
     append_rejection,
@@ -22,8 +22,8 @@ from tests.support.raft_cores import (
     time_out,
     vote_response,
 )
-from tests.support.raft_invariants import log_matching
-from tests.support.raft_trace import kind_of
+from tests.support.raft.invariants import log_matching
+from tests.support.raft.trace import kind_of
 
 
 def past(term: int, *terms: int) -> tuple[HardState, Sequence[Entry]]:

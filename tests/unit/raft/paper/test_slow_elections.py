@@ -5,7 +5,7 @@ import pytest
 from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendResponse, RequestVote, VoteResponse
 from kvorum.raft.types import Delays, Role
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     append_entries,
     drain,

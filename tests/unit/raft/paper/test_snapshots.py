@@ -2,27 +2,22 @@
 
 from msgspec.structs import replace
 
-from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,
     AppendResponse,
     ChunkWanted,
     EventKind,
-    InstallSnapshot,
-    InstallSnapshotResponse,
     RequestVote,
-    Snapshot,
     VoteResponse,
 )
 from kvorum.raft.progress import ProgressState
-from kvorum.raft.types import ORIGIN, HardState, Index, Term, Ticket
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from kvorum.raft.types import ORIGIN, HardState, Index, Term
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     ELECTION_TICKS_MIN,
     HEARTBEAT_TICKS,
-    Collected,
     ack,
     append_entries,
     append_rejection,
@@ -32,41 +27,20 @@ from tests.support.raft_cores import (
     feed,
     log_of,
     make_core,
-    make_leader,
     node_id,
     time_out,
     vote_request,
     voters_up_to,
 )
-
-SIZE_BYTES = 100
-
-
-def snapshot(term: int, index: int, checksum: int = 7) -> Snapshot:
-    return Snapshot(eid(term, index), voters_up_to(3), SIZE_BYTES, checksum)
-
-
-def chunk(taken: Snapshot, offset: int = 0, *, term: int, sender: int = 2) -> InstallSnapshot:
-    return InstallSnapshot(
-        to=node_id(1),
-        sender=node_id(sender),
-        term=Term(term),
-        snapshot=taken,
-        offset=offset,
-        data=b".",
-    )
-
-
-def has(sender: int, taken: Snapshot, offset: int, *, term: int = 1) -> InstallSnapshotResponse:
-    return InstallSnapshotResponse(
-        to=node_id(1),
-        sender=node_id(sender),
-        term=Term(term),
-        last=taken.last,
-        checksum=taken.checksum,
-        offset=offset,
-    )
-
+from tests.unit.raft.paper.snapshots import (
+    SIZE_BYTES,
+    TAKEN,
+    beat,
+    has,
+    leader_that_compacted,
+    snapshot,
+    wanted,
+)
 
 # --- the start of the log (§5.1) ---------------------------------------------------------
 
@@ -155,34 +129,6 @@ def test_a_snapshot_may_be_ahead_of_the_term_on_disk() -> None:
 
 
 # --- sending (§5.3) ----------------------------------------------------------------------
-
-
-TAKEN = snapshot(1, 4)
-
-
-def leader_that_compacted(*, keep_from: int = 5) -> tuple[Core, Collected]:
-    """Return a leader with 6 entries, compacted before ``keep_from``, and its output.
-
-    Node 2 has all entries. Node 3 has never responded.
-    """
-    leader = make_leader()
-    feed(leader, ack(2, term=1, match=1))
-    for _ in range(5):
-        leader.propose(Ticket(1), b"x")
-    drain(leader)
-    feed(leader, ack(2, term=1, match=6))
-    leader.offer(TAKEN, Index(keep_from))
-    return leader, drain(leader)
-
-
-def beat(leader: Core, times: int = 1) -> Collected:
-    for _ in range(times * HEARTBEAT_TICKS):
-        leader.tick()
-    return drain(leader)
-
-
-def wanted(out: Collected) -> list[int]:
-    return [one.offset for one in out.chunks_wanted]
 
 
 def test_a_follower_that_needs_compacted_entries_gets_a_snapshot() -> None:

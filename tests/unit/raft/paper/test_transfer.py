@@ -14,8 +14,8 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import EntryKind, NodeId, Role, Term, Ticket
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import (
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     HEARTBEAT_TICKS,
     ack,

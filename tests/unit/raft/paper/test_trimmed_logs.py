@@ -9,7 +9,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.messages import AppendEntries, ChunkWanted
 from kvorum.raft.progress import CONTRADICTIONS_MAX
 from kvorum.raft.types import Index, Term, Ticket
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     ack,
     append_entries,
@@ -22,7 +22,7 @@ from tests.support.raft_cores import (
     make_leader,
     node_id,
 )
-from tests.unit.raft.paper.test_snapshots import leader_that_compacted, snapshot, wanted
+from tests.unit.raft.paper.snapshots import leader_that_compacted, snapshot, wanted
 
 
 def leader_with(*, behind: int) -> Core:

@@ -8,7 +8,7 @@ import pytest
 from kvorum.raft.messages import AppendEntries, ChunkWanted
 from kvorum.raft.progress import ProgressState
 from kvorum.raft.types import ORIGIN, EntryId, Index, Term
-from tests.support.raft_cores import (
+from tests.support.raft.cores import (
     ELECTION_TICKS_MAX,
     ack,
     append_rejection,
@@ -20,7 +20,7 @@ from tests.support.raft_cores import (
     make_core,
     node_id,
 )
-from tests.unit.raft.paper.test_snapshots import (
+from tests.unit.raft.paper.snapshots import (
     SIZE_BYTES,
     TAKEN,
     beat,

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.raft_script import SEPARATOR, ScriptError, run
+from tests.support.raft.script import SEPARATOR, ScriptError, run
 
 SCRIPTS = sorted(path for path in Path(__file__).parent.glob("*.txt"))
 

@@ -43,11 +43,14 @@ from kvorum.raft.membership import (
     leave_joint,
 )
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId, Ticket
+from kvorum.rest.types import RestOptions
 from kvorum.schemas.health_issues import HealthIssue
 from kvorum.schemas.member_status import MemberStatusItem, RoleChangeItem
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from tests.support.memory_snapshots import MemorySnapshots
-from tests.unit.node.fakes import FakeClock, RecordingPeers, options
+from tests.support.node.fakes import FakeClock, RecordingPeers, options
+
+OPTIONS = RestOptions(version="0.1.0", key_bytes_max=64, value_bytes_max=1000, log_bytes_max=2000)
 
 INTERNAL_KEY = b"_executed"
 _OPTIONS = {

@@ -21,7 +21,7 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Role, Term, Ticket
-from tests.support.raft_disk import Disk, Recovered
+from tests.support.raft.disk import Disk, Recovered
 
 
 class CheckedNode(Protocol):

@@ -8,8 +8,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import httpx
 
-from tests.unit.client.scripted import ok
-from tests.unit.client.steps.fake_cluster import FakeCluster
+from tests.support.client.fake_cluster import FakeCluster
+from tests.support.client.scripted import ok
 
 
 class EchoServer(ThreadingHTTPServer):

@@ -25,11 +25,11 @@ from kvorum.raft.types import (
     Role,
     Ticket,
 )
-from tests.support.raft_cores import ELECTION_TICKS_MIN, latest, node_id, options
-from tests.support.raft_disk import Disk
-from tests.support.raft_invariants import Invariants
-from tests.support.raft_member import Member, Shelf
-from tests.support.raft_network import Network, Selector, every
+from tests.support.raft.cores import ELECTION_TICKS_MIN, latest, node_id, options
+from tests.support.raft.disk import Disk
+from tests.support.raft.invariants import Invariants
+from tests.support.raft.member import Member, Shelf
+from tests.support.raft.network import Network, Selector, every
 
 __all__ = ["Disk", "Member", "Observer", "RaftCluster"]
 

@@ -3,7 +3,7 @@
 from hypothesis import strategies as st
 
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, NodeId, Term
-from tests.unit.storage.logs import Batch
+from tests.support.storage.logs import Batch
 
 _DATA = st.one_of(
     st.binary(max_size=40),

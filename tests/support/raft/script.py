@@ -6,10 +6,10 @@ from itertools import takewhile
 from kvorum.raft.membership import AddLearner, Change, Promote, Remove, Replace, address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Entry, HardState, NodeId, Term
-from tests.support.raft_cluster import RaftCluster
-from tests.support.raft_cores import log_of, options
-from tests.support.raft_network import Selector
-from tests.support.raft_trace import Trace, describe, kind_of, summary
+from tests.support.raft.cluster import RaftCluster
+from tests.support.raft.cores import log_of, options
+from tests.support.raft.network import Selector
+from tests.support.raft.trace import Trace, describe, kind_of, summary
 
 SEPARATOR = "----"
 

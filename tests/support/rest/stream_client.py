@@ -9,7 +9,7 @@ from typing import Any
 from litestar.types import ASGIApp, HTTPScope, Message, ReceiveMessage
 from msgspec import Struct
 
-from tests.unit.rest.asgi import http_scope
+from tests.support.rest.asgi import http_scope
 
 PATIENCE_S = 10.0
 

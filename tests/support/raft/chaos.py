@@ -9,10 +9,10 @@ from random import Random
 
 from kvorum.raft.messages import Ready
 from kvorum.raft.types import CoreOptions, NodeId, RandomTicks, Term
-from tests.support.raft_changes import Changes
-from tests.support.raft_cluster import Member, Observer, RaftCluster
-from tests.support.raft_cores import ELECTION_TICKS_MAX, options
-from tests.support.raft_invariants import log_matching
+from tests.support.raft.changes import Changes
+from tests.support.raft.cluster import Member, Observer, RaftCluster
+from tests.support.raft.cores import ELECTION_TICKS_MAX, options
+from tests.support.raft.invariants import log_matching
 
 Step = tuple[int, int, int]
 UNDER_WAY_MAX = 200  # older messages are lost, as in a bounded queue

@@ -7,7 +7,7 @@ from typing import Any
 
 import httpx
 
-from tests.unit.client.scripted import (
+from tests.support.client.scripted import (
     ok,
     problem_response,
 )

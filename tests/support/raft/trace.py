@@ -26,7 +26,7 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.state import State
 from kvorum.raft.types import Entry, EntryId, EntryKind
-from tests.support.raft_cluster import Member, Observer
+from tests.support.raft.cluster import Member, Observer
 
 
 def kind_of(message: Message) -> str:  # noqa: PLR0911 - one line per kind of message

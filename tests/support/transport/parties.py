@@ -9,7 +9,7 @@ from kvorum.raft.types import Index, NodeId
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import Hello, HelloReply, Rejection
 from kvorum.transport.options import TransportOptions
-from tests.unit.transport.fakes import FakeOwnFacts
+from tests.support.transport.fakes import FakeOwnFacts
 
 ONE, TWO, THREE, FOUR = (NodeId(f"localhost:800{number}") for number in (1, 2, 3, 4))
 FIRST = (ONE, TWO, THREE)

@@ -16,7 +16,7 @@ from kvorum.raft.membership import (
 )
 from kvorum.raft.messages import Propose
 from kvorum.raft.types import EntryKind, NodeId
-from tests.support.raft_cluster import RaftCluster
+from tests.support.raft.cluster import RaftCluster
 
 SPARE_ADDRESSES = 2
 

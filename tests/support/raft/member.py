@@ -14,7 +14,7 @@ from kvorum.raft.messages import (
     Snapshot,
 )
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Role, Ticket
-from tests.support.raft_disk import CHUNK_BYTES, SNAPSHOT_BYTES, Disk
+from tests.support.raft.disk import CHUNK_BYTES, SNAPSHOT_BYTES, Disk
 
 
 class Shelf:

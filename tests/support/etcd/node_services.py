@@ -6,7 +6,7 @@ from kvorum.etcd.txn import RequestLimits
 from kvorum.net.http2.calls import Handlers
 from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.service import KvService
-from tests.unit.rest.fake_auth import auth_disabled
+from tests.support.rest.fake_auth import auth_disabled
 
 CLUSTER_ID, MEMBER, ETCD_ADDRESS = "00000000000000ff", "localhost:8001", "localhost:2379"
 PROGRESS_S = 5.0

@@ -1,0 +1,30 @@
+"""A stall detector on a fake clock."""
+
+from prometheus_client import CollectorRegistry
+
+from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.node.consensus.latency import Latency, LatencyMonitor, StallDetector
+from kvorum.node.member import core_options
+from kvorum.raft.core import Core
+from kvorum.raft.membership import Membership
+from kvorum.raft.types import HardState
+from kvorum.telemetry.metrics.store import StateMetrics
+from tests.support.node.fakes import OPTIONS, FakeClock
+
+TIMEOUT_S = OPTIONS.election_timeout_s_max
+
+
+class StallBench:
+    def __init__(self) -> None:
+        self.clock, self.registry, self.able = FakeClock(), CollectorRegistry(), [True]
+        core = Core(core_options(OPTIONS), Membership((OPTIONS.member,)), max, HardState())
+        latency = Latency(OPTIONS, self.clock)
+        monitor = LatencyMonitor(OPTIONS, core.state, self.clock, latency, lambda: NEWEST_LEVEL)
+        metrics = StateMetrics(self.registry)
+        self.watch = StallDetector(
+            OPTIONS, self.clock, metrics, self.able.append, core=core, monitor=monitor
+        )
+
+    def stalls(self, cause: str) -> float:
+        name = "kvorum_stalls_total"
+        return self.registry.get_sample_value(name, {"cause": cause}) or 0.0

@@ -1,0 +1,75 @@
+"""A tracer that records its spans."""
+
+import threading
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from random import Random
+
+import msgspec
+from opentelemetry.sdk.trace.export import SpanExportResult
+
+from kvorum.telemetry.otel import (
+    SpanRecord,
+    Tracing,
+)
+from kvorum.telemetry.spans import (
+    SamplerName,
+    TracingOptions,
+)
+
+OPTIONS = TracingOptions(
+    endpoint="http://localhost:1",
+    sampler="parentbased_always_on",
+    ratio=0.25,
+    service_name="kvorum",
+    service_version="1.2.3",
+    instance_id="Node-1",
+    attributes={"k8s.pod.name": "kvorum-0"},
+)
+
+
+class Traced:
+    """A tracer that keeps its spans in memory. ``sent`` closes it and returns them."""
+
+    def __init__(self, sampler: SamplerName = "parentbased_always_on") -> None:
+        self._exporter = Collector()
+        options = msgspec.structs.replace(OPTIONS, sampler=sampler)
+        self.tracing = Tracing(options, self._exporter, random=Random(1))
+
+    def sent(self) -> Sequence[SpanRecord]:
+        self.tracing.close()
+        return self._exporter.spans
+
+
+@contextmanager
+def traced(sampler: SamplerName = "parentbased_always_on") -> Iterator[Traced]:
+    made = Traced(sampler)
+    try:
+        yield made
+    finally:
+        made.tracing.close()
+
+
+class Collector:
+    """An exporter that succeeds if ``works``, and blocks until shutdown if ``hangs``."""
+
+    def __init__(self) -> None:
+        self.batches: list[int] = []
+        self.spans: list[SpanRecord] = []
+        self.works = True
+        self.raises = False
+        self.hangs = False
+        self.freed = threading.Event()
+
+    def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
+        self.batches.append(len(spans))
+        self.spans += spans
+        if self.hangs:
+            self.freed.wait(30)
+            return SpanExportResult.FAILURE
+        if self.raises:
+            raise ValueError("no such span")
+        return SpanExportResult.SUCCESS if self.works else SpanExportResult.FAILURE
+
+    def shutdown(self) -> None:
+        self.freed.set()
