@@ -411,7 +411,7 @@ tls:
   requireClientCertificate: false
 
 certificates:
-  # -- Mount a certificate at /etc/kvorum/net/tls (tls.crt, tls.key, ca.crt) without enabling TLS. Not
+  # -- Mount a certificate at /etc/kvorum/tls (tls.crt, tls.key, ca.crt) without enabling TLS. Not
   # needed with tls.mode, which also mounts it.
   enabled: false
   # -- Name of an existing kubernetes.io/tls Secret. If empty, cert-manager issues the certificate.

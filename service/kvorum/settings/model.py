@@ -183,12 +183,12 @@ class Settings(BaseSettings):
     VALUE_BYTES_MAX also applies to each value."""
     etcd_progress_interval_s: int = Field(5, ge=1, le=3600)
     """Interval in seconds between progress notifications, for etcd watches that request them."""
-    tls_cert_file: OptionalPath = Field(None, examples=["/etc/kvorum/net/tls/tls.crt"])
+    tls_cert_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/tls.crt"])
     """PEM file with the server certificate for clients, including any intermediate CAs. Reloaded
     when it changes."""
-    tls_key_file: OptionalPath = Field(None, examples=["/etc/kvorum/net/tls/tls.key"])
+    tls_key_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/tls.key"])
     """PEM file with the private key for TLS_CERT_FILE."""
-    tls_client_ca_file: OptionalPath = Field(None, examples=["/etc/kvorum/net/tls/ca.crt"])
+    tls_client_ca_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/ca.crt"])
     """PEM file with the CAs that sign client certificates. If unset, client certificates are not
     requested."""
     tls_client_cert_required: bool = Field(False, examples=["true"])

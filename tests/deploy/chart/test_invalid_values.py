@@ -9,8 +9,8 @@ TLS_BY_SETTINGS: dict[str, object] = {
     "certificates.enabled": True,
     "certificates.existingSecret": "own",
     "config": {
-        "TLS_CERT_FILE": "/etc/kvorum/net/tls/tls.crt",
-        "TLS_KEY_FILE": "/etc/kvorum/net/tls/tls.key",
+        "TLS_CERT_FILE": "/etc/kvorum/tls/tls.crt",
+        "TLS_KEY_FILE": "/etc/kvorum/tls/tls.key",
     },
 }
 

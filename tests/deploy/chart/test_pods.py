@@ -154,7 +154,7 @@ def test_certificates_are_mounted_read_only(
     (mount,) = [m for m in spec["containers"][0]["volumeMounts"] if m["name"] == "tls"]
     (volume,) = [v for v in spec["volumes"] if v["name"] == "tls"]
 
-    assert mount == {"name": "tls", "mountPath": "/etc/kvorum/net/tls", "readOnly": True}
+    assert mount == {"name": "tls", "mountPath": "/etc/kvorum/tls", "readOnly": True}
     assert volume["secret"]["secretName"] == secret
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.deploy.chart.helm import CHART, Manifest, containers, notes, one, pod_templates, render
 
-CA = "/etc/kvorum/net/tls/ca.crt"
+CA = "/etc/kvorum/tls/ca.crt"
 ISSUED: dict[str, object] = {"tls.mode": "cert-manager", "certificates.issuerRef.name": "internal"}
 SCRAPED: dict[str, object] = {"monitoring.serviceMonitor.enabled": True}
 

@@ -2,7 +2,7 @@
 
 {{/* The mount path of the certificate and CA in all pods. */}}
 {{- define "kvorum.tlsDirectory" -}}
-/etc/kvorum/net/tls
+/etc/kvorum/tls
 {{- end -}}
 
 {{/* The client TLS mode: off, optional or required. */}}

@@ -552,7 +552,7 @@ spec:
               mountPath: /etc/kvorum/desired
               readOnly: true
             - name: tls
-              mountPath: /etc/kvorum/net/tls
+              mountPath: /etc/kvorum/tls
               readOnly: true
       volumes:
         - name: tmp
