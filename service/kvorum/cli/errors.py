@@ -19,7 +19,7 @@ from kvorum.client.errors import (
     PreconditionFailed,
     WrongCluster,
 )
-from kvorum.client.http import UNKNOWN_CA
+from kvorum.client.retry import Cause, causes_of
 
 
 class CommandFailed(Exception):
@@ -170,15 +170,19 @@ def _is_missing(error: ClientError) -> bool:
 
 
 def has_unknown_ca(error: ClientError) -> bool:
-    return any(reason.startswith(UNKNOWN_CA) for reason in error.reasons.values())
+    return Cause.UNKNOWN_CA in causes_of(error).values()
 
 
 def is_unreachable(error: ClientError) -> bool:
     """Return whether no endpoint sent a response or presented a certificate."""
-    return all(
-        why.startswith("cannot be reached") and "certificate" not in why
-        for why in error.reasons.values()
-    )
+    return all(cause is Cause.UNREACHABLE for cause in causes_of(error).values())
+
+
+def endpoint_failure(where: str, reason: str, cause: Cause) -> str:
+    """Describe one of a ``ClientError``'s reasons as a sentence about the endpoint ``where``."""
+    if cause is Cause.BUSY:  # The reason starts with the status code.
+        return f"{where} is temporarily unavailable: {reason.partition(' ')[2]}"
+    return f"request to {where} failed: {reason}" if cause is Cause.OTHER else f"{where} {reason}"
 
 
 def _text(error: ClientError) -> str:

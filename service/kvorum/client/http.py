@@ -36,7 +36,7 @@ from httptools import (
 
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.retry import NoResponse, Send
+from kvorum.client.retry import Cause, NoResponse, Send
 from kvorum.util.saved_text import with_home
 
 if TYPE_CHECKING:
@@ -54,8 +54,6 @@ _USER_AGENT = ("user-agent", "kvorum-client")
 NO_REST_PORT = "this port does not speak plain HTTP: use the node's REST_ADDRESS"
 
 UNKNOWN_CA = "cannot be reached: its certificate is signed by an unknown CA"
-"""The start of the reason for that failure."""
-
 _REJECTED = "the node rejected the client certificate"
 _CERTIFICATE_ERRORS = (
     ("unsupported certificate", f"{_REJECTED}: it is not valid for client authentication"),
@@ -80,15 +78,19 @@ def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = Fa
         message = "timed out"
     for fragment, reason in _CERTIFICATE_ERRORS:  # No request is read before the handshake.
         if fragment in message:
-            detail = reason + _missing_ca_file() if reason == UNKNOWN_CA else reason
-            return NoResponse(detail, was_sent=False, no_server=True, is_permanent=True)
+            cause = Cause.UNKNOWN_CA if reason is UNKNOWN_CA else Cause.OTHER
+            text = reason + _missing_ca_file() if cause is Cause.UNKNOWN_CA else reason
+            return NoResponse(text, was_sent=False, no_server=True, is_permanent=True, cause=cause)
     if was_sent:
         return NoResponse(message, was_sent=True)
     if _NO_TLS.search(message):
         reason = "this port does not use TLS: use http://"
         return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True)
     reason, is_permanent = f"cannot be reached: {message}", "certificate verify failed" in message
-    return NoResponse(reason, was_sent=False, no_server=no_server, is_permanent=is_permanent)
+    cause = Cause.OTHER if is_permanent else Cause.UNREACHABLE
+    return NoResponse(
+        reason, was_sent=False, no_server=no_server, is_permanent=is_permanent, cause=cause
+    )
 
 
 def _missing_ca_file() -> str:

@@ -21,6 +21,7 @@ rejection, and then retries at once.
 
 import json
 import math
+import re
 from collections import Counter
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
@@ -251,13 +252,16 @@ def error_for(response: Response, call: Call[Any]) -> ClientError:
 
 
 def parse_problem(response: Response) -> Problem:
-    """Parse an error response. If the body is not a JSON object, use its start as the detail."""
+    """Parse an error response. If the body is not a JSON object, summarize it as the detail."""
     try:
         fields = json.loads(response.body)
     except (ValueError, RecursionError):
         fields = None
     if not isinstance(fields, dict):
-        text = response.body[:500].decode(errors="replace").strip()
+        text = response.body[:500].decode("utf-8-sig", "replace").strip()
+        if text.startswith("<") or "html" in response.headers.get("content-type", ""):
+            title = re.search(r"<title[^>]*>\s*([^<\r\n]+)", text, re.IGNORECASE)
+            text = "a web page, probably from a proxy" + (f": {title[1]}" if title else "")
         return Problem(
             response.status, "", text or f"HTTP status {response.status}", response.endpoint
         )
@@ -356,6 +360,20 @@ class Pause:
     seconds: float
 
 
+class Cause(Enum):
+    """The kind of failure at an endpoint, for callers that give advice."""
+
+    UNREACHABLE = "no connection was established"
+    UNKNOWN_CA = "its certificate is signed by an unknown CA"
+    BUSY = "it returned 429 or 503"
+    OTHER = "any other failure"
+
+
+def causes_of(error: ClientError) -> Mapping[str, Cause]:
+    """Return the kind of each failure in ``error.reasons``."""
+    return error._causes  # noqa: SLF001  # hidden from applications
+
+
 @dataclass(frozen=True, slots=True)
 class NoResponse:
     """An attempt that failed without an HTTP response.
@@ -371,6 +389,7 @@ class NoResponse:
     was_sent: bool
     no_server: bool = False
     is_permanent: bool = False
+    cause: Cause = Cause.OTHER
 
 
 Reply = Response | NoResponse | None
@@ -397,6 +416,7 @@ class _RetryState(Generic[T]):
     attempts: int = 0
     faults: int = 0
     reasons: dict[str, str] = field(default_factory=dict)
+    causes: dict[str, Cause] = field(default_factory=dict)
     failures: Counter[str] = field(default_factory=Counter)
     failed_permanently: set[str] = field(default_factory=set)  # endpoints
     foreign: dict[str, int] = field(default_factory=dict)  # Responses from other clusters.
@@ -430,20 +450,34 @@ class _RetryState(Generic[T]):
         return all(self.foreign.get(endpoint, 0) >= times for endpoint in self.router.endpoints)
 
     def failed(
-        self, endpoint: str, reason: str, *, is_unknown: bool, retry_after_s: float = 0.0
+        self,
+        endpoint: str,
+        reason: str,
+        cause: Cause = Cause.OTHER,
+        *,
+        is_unknown: bool,
+        retry_after_s: float = 0.0,
     ) -> None:
         self.router.failed(endpoint, self.clock(), retry_after_s)
-        self.reasons[endpoint] = reason
+        self.reasons[endpoint], self.causes[endpoint] = reason, cause
         self.failures[endpoint] += 1
         if is_unknown and not self.is_unknown:
             self.is_unknown = True
             if self.call.is_write:
                 self.retry_until_s = self.sent_s + WRITE_RETRY_WINDOW_S
 
+    def rejected(self, endpoint: str, response: Response, *, is_unknown: bool) -> None:
+        """Record an error response after which the call is retried."""
+        detail = parse_problem(response).detail.removesuffix(_NOT_APPLIED_SUFFIX)
+        cause = Cause.BUSY if response.status in (429, 503) else Cause.OTHER
+        reason, wait_s = f"{response.status} {detail}", retry_after_s(response)
+        self.failed(endpoint, reason, cause, is_unknown=is_unknown, retry_after_s=wait_s)
+
     def timed_out(self) -> ClientError:
         took_s = self.clock() - self.started_s
         error = self._error(f"gave up after {took_s:.2g} s ({self._summary() or 'not tried'})")
         error.reasons = dict(self.reasons)
+        error._causes = dict(self.causes)  # noqa: SLF001  # hidden from applications
         return error
 
     def cut_off(self, closed: errors.ClientClosed) -> ClientError:
@@ -566,8 +600,7 @@ def _record_probe(state: _RetryState[Any], endpoint: str, response: Response) ->
         _is_own_cluster(state, endpoint, response, is_unknown=False)
     else:
         state.router.was_reached = True
-        reason = f"{response.status} {parse_problem(response).detail}"
-        state.failed(endpoint, reason, is_unknown=False, retry_after_s=retry_after_s(response))
+        state.rejected(endpoint, response, is_unknown=False)
 
 
 def _is_own_cluster(
@@ -623,9 +656,7 @@ def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> boo
         return True
     problem = parse_problem(response)
     is_unknown = verdict is Verdict.UNSURE
-    parsed = problem.detail.removesuffix(_NOT_APPLIED_SUFFIX)
-    reason = f"{response.status} {parsed}"
-    state.failed(endpoint, reason, is_unknown=is_unknown, retry_after_s=retry_after_s(response))
+    state.rejected(endpoint, response, is_unknown=is_unknown)
     if is_unknown and state.call.is_write and not state.call.is_repeatable:
         raise _unconfirmed(f"{endpoint} returned HTTP {response.status}: {problem.detail}", problem)
     if response.status == 500:
@@ -638,7 +669,7 @@ def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> boo
 
 
 def _record_failure(state: _RetryState[Any], endpoint: str, failure: NoResponse) -> None:
-    state.failed(endpoint, failure.reason, is_unknown=failure.was_sent)
+    state.failed(endpoint, failure.reason, failure.cause, is_unknown=failure.was_sent)
     if failure.is_permanent:
         state.failed_permanently.add(endpoint)
     if not failure.no_server:

@@ -8,6 +8,7 @@ from msgspec.structs import replace as replace_limits
 from kvorum.client import calls
 from kvorum.client.calls import Kind, write_call
 from kvorum.client.errors import (
+    ClientError,
     Conflict,
     DeadlineExceeded,
     InvalidRequest,
@@ -20,7 +21,15 @@ from kvorum.client.errors import (
 )
 from kvorum.client.model import UserChange
 from kvorum.client.request import Call, Response
-from kvorum.client.retry import BACKOFF_S_MAX, Reply, Router, Send, parse_endpoints
+from kvorum.client.retry import (
+    BACKOFF_S_MAX,
+    Cause,
+    Reply,
+    Router,
+    Send,
+    causes_of,
+    parse_endpoints,
+)
 from tests.unit.client.course import (
     BROKEN,
     DONE,
@@ -98,6 +107,23 @@ def test_a_write_is_repeated_after_a_status_of_a_proxy_s_own(status: int) -> Non
     assert course.run(calls.put("k", 1), in_turn(page, DONE)).revision == 1
     with pytest.raises(WriteUnconfirmed):
         course.run(calls.put("k", 1), in_turn(page))
+
+
+@pytest.mark.parametrize("status", [403, 404, 413, 502, 503])
+@pytest.mark.parametrize("start", [b"", b"\xef\xbb\xbf\n<!DOCTYPE html>"])
+def test_an_error_shows_only_the_title_of_a_proxy_page(status: int, start: bytes) -> None:
+    body = start + b"<html>\r\n<head><TITLE>Maintenance</TITLE></head><body><h1>Sorry</h1>"
+    with pytest.raises(ClientError) as caught:
+        Course().run(calls.members(), in_turn(Response(status, {}, body, "http://x")))
+    assert "a web page, probably from a proxy: Maintenance" in str(caught.value)
+    assert "<" not in str(caught.value)
+
+
+def test_the_cause_of_each_failure_is_kept() -> None:
+    refused = replace(REFUSED, cause=Cause.UNREACHABLE)
+    with pytest.raises(ClientError) as caught:
+        Course().run(calls.get("k"), by_endpoint(a=refused, b=NO_LEADER, c=BROKEN))
+    assert causes_of(caught.value) == {"a": Cause.UNREACHABLE, "b": Cause.BUSY, "c": Cause.OTHER}
 
 
 def test_the_endpoint_that_worked_is_kept() -> None:
