@@ -1,114 +1,8 @@
 info:
   title: kvorum
   version: 0.7.0-dev
-  description: 'A key-value store replicated with Raft. Every node accepts every request.
-
-
-    A write returns after it is **applied**. Reads are linearizable by default.
-
-
-    Every 4xx, 503 and 507 means that the write was **not applied**. After a 504, a 500 or a broken
-
-    connection its outcome is unknown. Look it up at `/command/{id}`, or retry with the same
-
-    `Idempotency-Key`, which applies it at most once.
-
-
-    Every response names its cluster in the header `Kvorum-Cluster`. Send that value as
-
-    `X-Kvorum-Cluster`, and any other cluster responds with 421.
-
-
-    An abandoned attempt can arrive after its outcome was evicted. To have it rejected, send
-
-    `X-Kvorum-After-Index` with the `Idempotency-Key`: 0 at first, and then the `Kvorum-Index` of the
-
-    last `attempt-too-old` error. Retry at once after that error.
-
-
-    Errors are RFC 9457 problem documents with an additional field `error`. An operation lists one
-
-    problem type for each status; these are all of them:
-
-
-    | status | type | meaning |
-
-    |---|---|---|
-
-    | 400 | `urn:kvorum:problem:invalid-request` | A parameter, a header or the body is invalid. |
-
-    | 400 | `urn:kvorum:problem:malformed-json` | The body is not JSON; see `position`. |
-
-    | 400 | `urn:kvorum:problem:future-revision` | The store has not reached this revision. |
-
-    | 400 | `urn:kvorum:problem:too-many-keys` | The request would delete or compare too many keys at
-    once. |
-
-    | 401 | `urn:kvorum:problem:unauthenticated` | Authentication is enabled, and the credentials are
-    missing or invalid. |
-
-    | 403 | `urn:kvorum:problem:permission-denied` | The caller lacks a required permission. |
-
-    | 403 | `urn:kvorum:problem:internal-key` | The key is reserved (EXECUTED_COMMANDS_KEY). |
-
-    | 403 | `urn:kvorum:problem:foreign-page` | The origin is not in ALLOWED_ORIGINS. |
-
-    | 403 | `urn:kvorum:problem:unknown-host` | The Host header is not in ALLOWED_HOSTS. |
-
-    | 404 | `urn:kvorum:problem:unknown-route` | No route matches the path. |
-
-    | 404 | `urn:kvorum:problem:key-not-found` | The key does not exist. |
-
-    | 404 | `urn:kvorum:problem:lease-not-found` | The lease does not exist or has expired. |
-
-    | 404 | `urn:kvorum:problem:unknown-member` | No member has this id, address or name. |
-
-    | 405 | `urn:kvorum:problem:method-not-allowed` | The route does not support the method. |
-
-    | 409 | `urn:kvorum:problem:conflict` | The request conflicts with the current state, or with an earlier
-    request that used its Idempotency-Key. |
-
-    | 409 | `urn:kvorum:problem:value-mismatch` | The key''s value is not `oldValue`. |
-
-    | 409 | `urn:kvorum:problem:user-change-refused` | The request conflicts with the current users, roles
-    or tokens. |
-
-    | 410 | `urn:kvorum:problem:compacted` | The revision has been compacted; see `oldestRevision`. |
-
-    | 412 | `urn:kvorum:problem:precondition-failed` | If-Match or If-None-Match is false. |
-
-    | 412 | `urn:kvorum:problem:attempt-too-old` | Outcomes after X-Kvorum-After-Index were evicted. Retry
-    with the response''s Kvorum-Index. |
-
-    | 413 | `urn:kvorum:problem:too-large` | A name, a key, a value or the body exceeds its limit. |
-
-    | 415 | `urn:kvorum:problem:unsupported-media-type` | The body''s Content-Type or Content-Encoding
-    is not supported. |
-
-    | 421 | `urn:kvorum:problem:wrong-cluster` | X-Kvorum-Cluster is not this node''s Kvorum-Cluster.
-    Try another node. |
-
-    | 429 | `urn:kvorum:problem:overloaded` | The node has reached a limit. It is safe to retry. |
-
-    | 500 | `urn:kvorum:problem:internal-error` | An unexpected error occurred; see the node''s log. |
-
-    | 501 | `urn:kvorum:problem:unknown-transfer-coding` | The Transfer-Encoding is not supported. |
-
-    | 503 | `urn:kvorum:problem:rejected` | This node cannot serve the request. Try another node. |
-
-    | 503 | `urn:kvorum:problem:no-leader` | The node cannot reach a leader. It is safe to retry. |
-
-    | 503 | `urn:kvorum:problem:not-ready` | The node should not receive traffic now. |
-
-    | 504 | `urn:kvorum:problem:outcome-unknown` | The write timed out and may still be applied. Look
-    it up at `/command/{id}`, or retry with the same Idempotency-Key. |
-
-    | 504 | `urn:kvorum:problem:change-unconfirmed` | The change timed out and may still take effect.
-    Check `/cluster/members` before retrying. |
-
-    | 507 | `urn:kvorum:problem:full` | The write would exceed the quota or the lease limit. |
-
-    '
+  description: A key-value store replicated with Raft. Every node accepts every request, and reads are
+    linearizable by default.
   license:
     name: Apache 2.0
     identifier: Apache-2.0
@@ -9665,3 +9559,102 @@ tags:
   description: Inspect the cluster and change its membership.
 - name: operations
   description: Probes, metrics, compaction and backups.
+- name: errors
+  description: 'Errors are RFC 9457 problem documents with an additional field `error`.
+
+
+    Every 4xx, 503 and 507 means that the write was **not applied**. After a 504, a 500 or a broken connection
+    its outcome is unknown. Look it up at `/command/{id}`, or retry with the same `Idempotency-Key`, which
+    applies it at most once.
+
+
+    An abandoned attempt can arrive after its outcome was evicted. To have it rejected, send `X-Kvorum-After-Index`
+    with the `Idempotency-Key`: 0 at first, and then the `Kvorum-Index` of the last `attempt-too-old`
+    error. Retry at once after that error.
+
+
+    Every response names its cluster in the header `Kvorum-Cluster`. Send that value as `X-Kvorum-Cluster`,
+    and any other cluster responds with 421.
+
+
+    An operation lists one problem type for each status; these are all of them:
+
+
+    | status | type | meaning |
+
+    |---|---|---|
+
+    | 400 | `urn:kvorum:problem:invalid-request` | A parameter, a header or the body is invalid. |
+
+    | 400 | `urn:kvorum:problem:malformed-json` | The body is not JSON; see `position`. |
+
+    | 400 | `urn:kvorum:problem:future-revision` | The store has not reached this revision. |
+
+    | 400 | `urn:kvorum:problem:too-many-keys` | The request would delete or compare too many keys at
+    once. |
+
+    | 401 | `urn:kvorum:problem:unauthenticated` | Authentication is enabled, and the credentials are
+    missing or invalid. |
+
+    | 403 | `urn:kvorum:problem:permission-denied` | The caller lacks a required permission. |
+
+    | 403 | `urn:kvorum:problem:internal-key` | The key is reserved (EXECUTED_COMMANDS_KEY). |
+
+    | 403 | `urn:kvorum:problem:foreign-page` | The origin is not in ALLOWED_ORIGINS. |
+
+    | 403 | `urn:kvorum:problem:unknown-host` | The Host header is not in ALLOWED_HOSTS. |
+
+    | 404 | `urn:kvorum:problem:unknown-route` | No route matches the path. |
+
+    | 404 | `urn:kvorum:problem:key-not-found` | The key does not exist. |
+
+    | 404 | `urn:kvorum:problem:lease-not-found` | The lease does not exist or has expired. |
+
+    | 404 | `urn:kvorum:problem:unknown-member` | No member has this id, address or name. |
+
+    | 405 | `urn:kvorum:problem:method-not-allowed` | The route does not support the method. |
+
+    | 409 | `urn:kvorum:problem:conflict` | The request conflicts with the current state, or with an earlier
+    request that used its Idempotency-Key. |
+
+    | 409 | `urn:kvorum:problem:value-mismatch` | The key''s value is not `oldValue`. |
+
+    | 409 | `urn:kvorum:problem:user-change-refused` | The request conflicts with the current users, roles
+    or tokens. |
+
+    | 410 | `urn:kvorum:problem:compacted` | The revision has been compacted; see `oldestRevision`. |
+
+    | 412 | `urn:kvorum:problem:precondition-failed` | If-Match or If-None-Match is false. |
+
+    | 412 | `urn:kvorum:problem:attempt-too-old` | Outcomes after X-Kvorum-After-Index were evicted. Retry
+    with the response''s Kvorum-Index. |
+
+    | 413 | `urn:kvorum:problem:too-large` | A name, a key, a value or the body exceeds its limit. |
+
+    | 415 | `urn:kvorum:problem:unsupported-media-type` | The body''s Content-Type or Content-Encoding
+    is not supported. |
+
+    | 421 | `urn:kvorum:problem:wrong-cluster` | X-Kvorum-Cluster is not this node''s Kvorum-Cluster.
+    Try another node. |
+
+    | 429 | `urn:kvorum:problem:overloaded` | The node has reached a limit. It is safe to retry. |
+
+    | 500 | `urn:kvorum:problem:internal-error` | An unexpected error occurred; see the node''s log. |
+
+    | 501 | `urn:kvorum:problem:unknown-transfer-coding` | The Transfer-Encoding is not supported. |
+
+    | 503 | `urn:kvorum:problem:rejected` | This node cannot serve the request. Try another node. |
+
+    | 503 | `urn:kvorum:problem:no-leader` | The node cannot reach a leader. It is safe to retry. |
+
+    | 503 | `urn:kvorum:problem:not-ready` | The node should not receive traffic now. |
+
+    | 504 | `urn:kvorum:problem:outcome-unknown` | The write timed out and may still be applied. Look
+    it up at `/command/{id}`, or retry with the same Idempotency-Key. |
+
+    | 504 | `urn:kvorum:problem:change-unconfirmed` | The change timed out and may still take effect.
+    Check `/cluster/members` before retrying. |
+
+    | 507 | `urn:kvorum:problem:full` | The write would exceed the quota or the lease limit. |
+
+    '

@@ -115,6 +115,8 @@ LINE_CHARS_MAX = 16 << 20
 
 _BLANK = re.compile(r"[ \t\r\n]*")
 _STRING = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"')
+_COMMENT_STARTS = ("//", "/*", "#")
+_COMMENT_ERROR = "JSON does not allow comments; remove them from the file"
 _BARE = frozenset({"key", "value"})
 _ONLY_PRINTED = {"createRevision", "valueBase64", "valueText", "keyBase64", "mod_revision"}
 """An exported entry with more than a key and a value has at least one of these fields."""
@@ -200,7 +202,7 @@ class Cursor:
     def expect(self, allowed: str) -> str:
         found = self.peek()
         if not found or found not in allowed:
-            raise Unreadable(self.line, f"expected {' or '.join(allowed)}, found {found or 'end'}")
+            raise self.error(f"expected {' or '.join(allowed)}, found {found or 'end'}")
         self._move_to(self._at + 1)
         return found
 
@@ -211,8 +213,8 @@ class Cursor:
             _, end = self._decoder.raw_decode(self._text, self._at)
             raw = json_text(self._text[self._at : end])
         except json.JSONDecodeError as error:
-            line = self.line + self._text.count("\n", self._counted_to, error.pos)
-            raise Unreadable(line, f"invalid JSON: {error.msg}") from error
+            self._move_to(error.pos)
+            raise self.error(f"invalid JSON: {error.msg}") from error
         except (ValueError, RecursionError) as error:
             raise Unreadable(self.line, f"invalid JSON: {error}") from error
         self._at = end
@@ -234,7 +236,12 @@ class Cursor:
 
     def end(self, what: str) -> None:
         if found := self.peek():
-            raise Unreadable(self.line, f"unexpected text after the {what}: {found}")
+            raise self.error(f"unexpected text after the {what}: {found}")
+
+    def error(self, reason: str) -> Unreadable:
+        """Return the error for the current position. A comment there replaces ``reason``."""
+        is_comment = self._text.startswith(_COMMENT_STARTS, self._at)
+        return Unreadable(self.line, _COMMENT_ERROR if is_comment else reason)
 
     def _move_to(self, place: int) -> None:
         self.line += self._text.count("\n", self._counted_to, place)
@@ -388,7 +395,9 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
     try:
         fields = _decode(text.encode())
     except (ValueError, RecursionError) as error:
-        return _other_entry(line, text) or InvalidEntry(line, f"invalid entry: {error}")
+        has_comment = any(start in _STRING.sub("", text) for start in _COMMENT_STARTS)
+        reason = _COMMENT_ERROR if has_comment else f"invalid entry: {error}"
+        return _other_entry(line, text) or InvalidEntry(line, reason)
     if fields.of_etcd is not None:
         return _entry_of_etcd(line, fields)
     if reason := _unsupported_reason(fields):
@@ -542,7 +551,7 @@ def _json_entries(text: str) -> Iterator[Entry | InvalidEntry]:
     cursor.expect("{")
     for line in cursor.parts("}"):
         if cursor.peek() != '"':
-            raise Unreadable(line, "expected a key in quotes")
+            raise cursor.error("expected a key in quotes")
         key = msgspec.json.decode(cursor.value(), type=str)
         cursor.expect(":")
         yield Entry(line, key, cursor.value())

@@ -202,9 +202,11 @@ def respond_to_vote(state: State, request: RequestVote, reason: str) -> None:
     """
     granted, what = not reason, "pre-vote" if request.pre else "vote"
     if granted:
-        state.emit(EventKind.VOTE, request.sender, what)
+        state.emit(EventKind.VOTE, request.sender, what, is_pre_vote=request.pre)
     else:
-        state.emit(EventKind.REFUSE_VOTE, request.sender, f"{what}: {reason}")
+        state.emit(
+            EventKind.REFUSE_VOTE, request.sender, f"{what}: {reason}", is_pre_vote=request.pre
+        )
     if granted and not request.pre:
         state.vote = request.sender
         state.role, state.votes = Role.FOLLOWER, {}  # Abandon our own campaign.

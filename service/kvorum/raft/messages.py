@@ -284,7 +284,8 @@ class Event(Struct, frozen=True, gc=False):
     """A notable step of the algorithm, which the driver logs and counts.
 
     ``node`` is the other member involved, and ``reason`` is a human-readable detail.
-    ``is_transfer`` marks a campaign that the leader requested (§3.10).
+    ``is_transfer`` marks a campaign that the leader requested (§3.10), and ``is_pre_vote``
+    the response to a pre-vote (§9.6).
     """
 
     kind: EventKind
@@ -292,6 +293,7 @@ class Event(Struct, frozen=True, gc=False):
     node: NodeId | None = None
     reason: str = ""
     is_transfer: bool = False
+    is_pre_vote: bool = False
 
 
 class ChunkWanted(Struct, frozen=True):

@@ -326,9 +326,10 @@ class State:
         reason: str = "",
         *,
         is_transfer: bool = False,
+        is_pre_vote: bool = False,
     ) -> None:
         """Queue an event, such as a vote or a leader change, for the driver to log."""
-        self.events.append(Event(kind, self.term, node, reason, is_transfer))
+        self.events.append(Event(kind, self.term, node, reason, is_transfer, is_pre_vote))
 
     # --- Election timer and roles -----------------------------------------------------
 

@@ -42,24 +42,25 @@ Json = dict[str, Any]
 
 _RESPONSES = "#/components/responses/"
 _SCHEMAS = "#/components/schemas/"
-_DESCRIPTION = """\
-A key-value store replicated with Raft. Every node accepts every request.
-
-A write returns after it is **applied**. Reads are linearizable by default.
+_DESCRIPTION = (
+    "A key-value store replicated with Raft. Every node accepts every request, and reads are "
+    "linearizable by default."
+)
+_ERRORS = """\
+Errors are RFC 9457 problem documents with an additional field `error`.
 
 Every 4xx, 503 and 507 means that the write was **not applied**. After a 504, a 500 or a broken
 connection its outcome is unknown. Look it up at `/command/{id}`, or retry with the same
 `Idempotency-Key`, which applies it at most once.
 
-Every response names its cluster in the header `Kvorum-Cluster`. Send that value as
-`X-Kvorum-Cluster`, and any other cluster responds with 421.
-
 An abandoned attempt can arrive after its outcome was evicted. To have it rejected, send
 `X-Kvorum-After-Index` with the `Idempotency-Key`: 0 at first, and then the `Kvorum-Index` of the
 last `attempt-too-old` error. Retry at once after that error.
 
-Errors are RFC 9457 problem documents with an additional field `error`. An operation lists one
-problem type for each status; these are all of them:
+Every response names its cluster in the header `Kvorum-Cluster`. Send that value as
+`X-Kvorum-Cluster`, and any other cluster responds with 421.
+
+An operation lists one problem type for each status; these are all of them:
 
 | status | type | meaning |
 |---|---|---|
@@ -183,13 +184,14 @@ class _NoPages(Router):
 def openapi_config() -> OpenAPIConfig:
     types = sorted(PROBLEM_TYPES, key=lambda each: each.status)
     rows = [f"| {each.status} | `{each.uri}` | {each.description} |\n" for each in types]
+    tags = _TAGS | {"errors": _unwrap(_ERRORS) + "".join(rows)}  # Shown below the operations.
     return OpenAPIConfig(
         title="kvorum",
         version=VERSION,
-        description=_DESCRIPTION + "".join(rows),
+        description=_DESCRIPTION,
         license=License("Apache 2.0", "Apache-2.0"),
         servers=[Server("..", "The node that serves this document.")],
-        tags=[Tag(name, description) for name, description in _TAGS.items()],
+        tags=[Tag(name, description) for name, description in tags.items()],
         security=[{}, {"token": []}, {"password": []}],
         use_handler_docstrings=True,
         openapi_router=_NoPages("/", route_handlers=[]),

@@ -266,6 +266,28 @@ class TestPrinted:
         assert content_of(text) is content
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        '\n// first\n{"a": 1}',
+        '{\n/* before a key */ "a": 1}',
+        '{"a":\n1 // after a value\n}',
+        '{"a": {"b": [1,\n# nested\n2]}}',
+        '{"a": 1}\n// last',
+        '[\n// in an array\n{"key": "a", "value": 1}]',
+    ],
+)
+def test_a_comment_in_json_is_named(text: str) -> None:
+    with pytest.raises(Unreadable, match="line 2: JSON does not allow comments"):
+        read(text, "json")
+
+
+def test_a_comment_in_json_lines_is_named_but_a_url_is_not() -> None:
+    comment, url = read('{"key": "a", "value": 1} // one\n{"key": "http://a"?}', "jsonl")
+    assert "comments" in comment[1]
+    assert "comments" not in url[1]
+
+
 def entries(found: list[Entry | InvalidEntry]) -> list[Entry]:
     assert not [one for one in found if isinstance(one, InvalidEntry)]
     return [one for one in found if isinstance(one, Entry)]

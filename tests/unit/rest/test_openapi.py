@@ -129,8 +129,9 @@ def test_the_cookie_of_a_login_is_documented(path: str) -> None:
     assert "Set-Cookie" in done["headers"]
 
 
-def test_every_kind_of_problem_is_listed() -> None:
-    description = openapi_document()["info"]["description"]
+def test_every_kind_of_problem_is_listed_below_the_operations() -> None:
+    assert "\n" not in openapi_document()["info"]["description"]
+    description = openapi_document()["tags"][-1]["description"]
     for kind in PROBLEM_TYPES:
         assert kind.uri in description
 

@@ -234,7 +234,7 @@ class NodeObserver:
 
     def _level(self, event: Event) -> int:
         kind = event.kind
-        if kind in _ROUTINE or event.reason.startswith("pre-vote"):
+        if kind in _ROUTINE or event.is_pre_vote:
             return logging.DEBUG
         if kind in _ALARMING:
             return logging.WARNING
