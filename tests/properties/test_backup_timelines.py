@@ -40,16 +40,36 @@ class Backups(RuleBasedStateMachine):
     # --- What happens ------------------------------------------------------------------------
 
     def run(self, *, maintains: bool = True) -> None:
-        """Let the processes work, and require that retention keeps what nothing continues."""
+        """Let the processes work, and check what they have deleted and merged."""
         world = self.world
         for _ in range(2):
             self.shown_ms.append(world.clock.unix_ms() + 300)
-            before = self.restorable()
+            before, files = self.restorable(), self.files()
             world.run(1, maintains=maintains)
             after = self.restorable()
-            ancestors = {parent for one in after for parent in ancestors_of(one)}
-            for cluster in before.keys() - ancestors:
-                assert after.get(cluster, -1) >= before[cluster], "retention lost a history's end"
+            for cluster, index in before.items():
+                assert after.get(cluster, -1) >= index, "retention lost a history's end"
+            for cluster in files.keys() - {one.cluster for one in world.addresses}:
+                fulls = {file for file in files[cluster] if file.is_full}
+                assert fulls <= set(world.target.files), "retention touched another history"
+            if not world.target.allows_deletes:
+                new = set(world.target.files).difference(*files.values())
+                assert not any(file.merge_token for file in new), "a merge only added a copy"
+
+    @rule(allows_deletes=st.booleans())
+    def change_permissions(self, *, allows_deletes: bool) -> None:
+        self.world.target.allows_deletes = allows_deletes
+
+    @rule(too_large=st.sampled_from([(".snapshot", ".merged"), ("",)]))
+    def fill_target(self, too_large: tuple[str, ...]) -> None:
+        """Reject large files, or all files, until the next full backup is overdue."""
+        world = self.world
+        world.target.too_large = too_large
+        for _ in range(3):
+            world.clock.now_ms += 2000
+            self.write(0, "a")
+        world.target.too_large = ()
+        self.run()
 
     @rule(address=ADDRESSES, key=st.sampled_from("ab"))
     def write(self, address: int, key: str) -> None:
@@ -121,7 +141,7 @@ class Backups(RuleBasedStateMachine):
         target, self.is_harmed = self.world.target, True
         name = pick(sorted(target.contents), number)
         if offset is None:
-            target.remove(name)
+            del target.contents[name]
             self.world.processes.clear()  # A process learns of this at its next listing.
         else:
             target.damage(name, offset)
@@ -217,10 +237,6 @@ class Backups(RuleBasedStateMachine):
             settled = [one.revision for one in states if one.since_ms < moment_ms - TOLERANCE_MS]
             allowed.update(earlier[max(0, len(settled) - 1) :])
         assert point.backup.machine.revision in allowed, "it is the state of another time"
-
-
-def ancestors_of(cluster: RecordingCluster) -> list[RecordingCluster]:
-    return [] if cluster.parent is None else [cluster.parent, *ancestors_of(cluster.parent)]
 
 
 # Shrinking takes minutes, and the runs are short enough to read as they are.

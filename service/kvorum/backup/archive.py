@@ -3,6 +3,9 @@
 A file that is lost does not fail a restore if others cover the same changes: those of a second
 process, a merged file, or an older full backup. A file that merely cannot be read at the moment is
 never reported as lost.
+
+A backup process may be merging and expiring files meanwhile. A segment that has vanished is read
+from its merged file, and a chain that has expired is no longer verified.
 """
 
 import hashlib
@@ -14,12 +17,13 @@ from contextlib import closing, contextmanager
 from enum import Enum
 from itertools import islice, pairwise
 from pathlib import Path
+from threading import Lock
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.backup.age import Keys, decrypted
-from kvorum.backup.catalog import read_origin
+from kvorum.backup.catalog import origins_among, read_origin
 from kvorum.backup.choice import (
     TOLERANCE_MS,
     Plan,
@@ -36,7 +40,6 @@ from kvorum.backup.files import (
     decode_merged,
     decode_segment,
     files_of,
-    origin_name,
     time_text,
 )
 from kvorum.backup.ports import Reporter
@@ -94,12 +97,15 @@ class Archive:
 
     def __init__(self, target: Target, identities: Keys, reporter: Reporter) -> None:
         self._target, self._identities, self._reporter = target, identities, reporter
-        names = target.names("")
+        # A listing is not atomic: during a merge, it can miss both a segment and its merged file.
+        names = {*target.names(""), *target.names("")}
         self.files = files_of(names)
         self._damaged_origins: list[str] = []
         self._intact: set[File] = set()  # the segments that were read without errors
+        self._unpacking = Lock()
+        self._unpacked: dict[File, bytes] = {}  # the segments of the last merged file searched
         origins: dict[str, Origin] = {}
-        for name in {origin_name(one.prefix, one.timeline) for one in self.files} & {*names}:
+        for name in origins_among(names, self.files):
             try:
                 origins[name] = read_origin(target, name)
             except FileLost as error:  # Its timeline then seems unrelated, which is safe.
@@ -130,7 +136,7 @@ class Archive:
                 )
                 raise uncertain(request, reason, (replay.revision, replay.possible_revision))
         for problem in (*problems, *errors):
-            if not isinstance(problem, FileMissing):  # It was merged or expired meanwhile.
+            if not isinstance(problem, FileMissing):  # It has expired meanwhile.
                 self._reporter.warn(f"{problem}. The other files have all keys of this point")
         if users is not Users.NONE:
             self._settle_users(plan.timeline, replay, use_latest=users is Users.LATEST)
@@ -176,7 +182,7 @@ class Archive:
     def _read(self, file: File) -> _Contents:
         shown, found = self._target.shown(file.name), _Contents([], [])
         try:
-            content = b"".join(self._target.read(file.name))
+            content = self._stored(file)
             members = decode_merged(file, content) if file.merge_token else [(file, content)]
             for member, stored in members:
                 try:
@@ -195,6 +201,24 @@ class Archive:
         if not found.errors:
             self._intact.add(file)
         return found
+
+    def _stored(self, file: File) -> bytes:
+        """Return a file's bytes, even if it was merged after the listing. Raises ValueError."""
+        try:
+            return b"".join(self._target.read(file.name))
+        except FileMissing:
+            with self._unpacking:
+                for merged in () if file in self._unpacked else self._listed():
+                    if merged != file and merged.covers(file) and file not in self._unpacked:
+                        content = b"".join(self._target.read(merged.name))
+                        self._unpacked = dict(decode_merged(merged, content))
+                if file not in self._unpacked:
+                    raise
+                return self._unpacked[file]
+
+    def _listed(self) -> list[File]:
+        """Return the files that the target has now."""
+        return files_of(self._target.names(""))
 
     def _read_ahead(self, files: Sequence[File]) -> Generator[tuple[File, _Contents]]:
         with ThreadPoolExecutor(_READ_AHEAD) as pool:
@@ -220,8 +244,6 @@ class Archive:
                         if index < file.index and not replay.is_done:
                             errors |= {str(error): error for error in contents.errors}
                             usable[file] = index
-                            if any(isinstance(one, FileMissing) for one in contents.errors):
-                                usable = dict.fromkeys(self._merged_files(file), -1) | usable
                         if index < file.index or replay.is_done:
                             break
         return index, list(errors.values())
@@ -235,11 +257,6 @@ class Archive:
                     raise BackupError(f"{self._target.shown(segment.name)}: {error}") from error
                 index = max(index, segment.index)
         return index
-
-    def _merged_files(self, missing: File) -> list[File]:
-        """Find the files into which a running backup process may have merged a segment."""
-        files = files_of(self._target.names(f"{missing.prefix}-"))
-        return [one for one in files if one.merge_token and one.series == missing.series]
 
     def _verify(self, replay: Replay, full: File) -> None:
         try:
@@ -378,12 +395,13 @@ class Archive:
                 try:
                     self._check_chain(Plan(timeline, [full], run.segments, following.index))
                 except BackupError as error:
-                    reported.add(str(error))
-                    yield f"{error}. {error.hint}".removesuffix(". ")
-            skipped = [one for one in run.segments if one not in self._intact]
-            for _, found in self._read_ahead(
-                [one for one in skipped if one.index > fulls[0].index]
-            ):
+                    if full in self._listed():
+                        reported.add(str(error))
+                        yield f"{error}. {error.hint}".removesuffix(". ")
+            listed = set(self._listed())
+            start = next((one.index for one in fulls if one in listed), run.end.index)
+            skipped = [one for one in run.segments if one not in self._intact and one.index > start]
+            for _, found in self._read_ahead(skipped):
                 yield from (text for text in map(str, found.errors) if text not in reported)
 
     def _check_chain(self, plan: Plan) -> None:

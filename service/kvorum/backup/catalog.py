@@ -12,6 +12,7 @@ from kvorum.backup.files import (
     encode_origin,
     files_of,
     origin_name,
+    origin_owner,
 )
 from kvorum.backup.ports import Clock, Reporter
 from kvorum.backup.targets import Target, Upload
@@ -30,6 +31,12 @@ def read_origin(target: Target, name: str) -> Origin:
         raise FileDamaged(f"{target.shown(name)}: {error}") from error
 
 
+def origins_among(names: Iterable[str], files: Iterable[File]) -> set[str]:
+    """Return the names of the origins and supplements of the timelines that have ``files``."""
+    owners = {(file.prefix, file.timeline) for file in files}
+    return {name for name in names if name.endswith(".origin") and origin_owner(name) in owners}
+
+
 class Catalog:
     """The files with one prefix: a listing, plus what this process has changed since.
 
@@ -43,6 +50,7 @@ class Catalog:
         self._added: set[File] = set()  # since the current listing started
         self._origins: dict[str, Origin] = {}  # by file name; some may not be stored yet
         self._stored_origins: set[str] = set()
+        self._unconfirmed: set[File] = set()
         self._stale_ms: int | None = None  # when the next listing is due
 
     @property
@@ -64,12 +72,11 @@ class Catalog:
                 self._added.clear()
             names = self._target.names(f"{self._prefix}-")
             files = self._parsed(names)
-            possible = {origin_name(self._prefix, file.timeline) for file in files}
-            stored = possible.intersection(names)
+            stored = origins_among(names, files)
             for name in sorted(stored - self._origins.keys()):
                 try:
                     self._origins[name] = read_origin(self._target, name)
-                except BackupError as error:  # Without an origin, nothing more is deleted.
+                except BackupError as error:  # Its timeline then seems unrelated, which is safe.
                     self._reporter.warn(f"cannot read what a restored cluster continues: {error}")
                     if isinstance(error, FileDamaged):
                         stored.remove(name)
@@ -79,40 +86,36 @@ class Catalog:
 
     def timelines(self, *unstored: File) -> list[Timeline]:
         with self._lock:
-            files = self._files.union(unstored)
-        return timelines_of(files, self._origins)
+            files = (self._files - self._unconfirmed).union(unstored)
+        return timelines_of(files, self._origins.copy())
+
+    def expect(self, file: File) -> None:
+        """Ignore a file in listings until it is added. A failed upload may leave it unverified."""
+        with self._lock:
+            self._unconfirmed.add(file)
 
     def add(self, file: File) -> None:
         """Note that a file was stored."""
         with self._lock:
             self._files.add(file)
             self._added.add(file)
+            self._unconfirmed.discard(file)
 
-    def forget(self, file: File) -> None:
+    def remove(self, file: File) -> None:
+        self._target.remove(file.name)
         with self._lock:
             self._files.discard(file)
             self._added.discard(file)
 
-    def remove(self, file: File) -> None:
-        self._target.remove(file.name)
-        self.forget(file)
-
-    def set_origin(self, timeline: str, origin: Origin) -> None:
-        self._origins[origin_name(self._prefix, timeline)] = origin
+    def set_origin(self, timeline: str, origin: Origin, supplement: str = "") -> None:
+        self._origins[origin_name(self._prefix, timeline, supplement)] = origin
 
     def store_origin(self, timeline: str) -> None:
-        """Store a timeline's origin, unless it has none or the target has it."""
-        name = origin_name(self._prefix, timeline)
-        if name in self._origins and name not in self._stored_origins:
-            content = encode_origin(name, self._origins[name])
-            self._target.keep(Upload([content]), name, lambda _done: None)
-            self._stored_origins.add(name)
-
-    def remove_origin(self, timeline: str) -> None:
-        name = origin_name(self._prefix, timeline)
-        if name in self._stored_origins:
-            self._target.remove(name)
-            self._stored_origins.discard(name)
+        """Store a timeline's origin and supplements, unless the target has them."""
+        for name, origin in self._origins.copy().items():
+            if name not in self._stored_origins and origin_owner(name) == (self._prefix, timeline):
+                self._target.keep(Upload([encode_origin(name, origin)]), name, lambda _done: None)
+                self._stored_origins.add(name)
 
     def _parsed(self, names: Iterable[str]) -> list[File]:
         return [file for file in files_of(names) if file.prefix == self._prefix]

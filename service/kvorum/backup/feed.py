@@ -15,7 +15,7 @@ from kvorum.backup.catalog import Catalog
 from kvorum.backup.choice import TOLERANCE_MS
 from kvorum.backup.cluster import MARKS, Cluster, read_marks
 from kvorum.backup.errors import BackupError
-from kvorum.backup.files import File, Start, series_name, time_text
+from kvorum.backup.files import File, Origin, Start, series_name, time_text
 from kvorum.backup.ports import Clock, Reporter
 from kvorum.backup.timelines import Timeline, identify, origin_of
 from kvorum.client.errors import ClientError, Compacted, FutureRevision
@@ -87,7 +87,11 @@ class Feed:
         try:
             fetched = self._fetch_after(last, self._users_index, position.offset_ms)
         except _Broken as broken:
-            return self._start_over({last.timeline} if broken.has_diverged else set())
+            file, batch = self._start_over({last.timeline} if broken.has_diverged else set())
+            if file.timeline != last.timeline:  # Another process may have recorded an earlier end.
+                supplement = Origin((), 0, {last.timeline: last.index})
+                self._catalog.set_origin(file.timeline, supplement, self._new_token())
+            return file, batch
         if abs(step_ms := fetched.offset_ms - position.offset_ms) <= TOLERANCE_MS:
             fetched = replace(fetched, asked_ms=max(fetched.asked_ms, last.time_ms))
             return self._advance(last, fetched, position.gap_index)

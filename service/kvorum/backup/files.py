@@ -24,6 +24,7 @@ _NAME = re.compile(
     r"(?:\.snapshot|-a(\d+)-t(\d+)(-u)?(?:\.changes|-m(\w+)\.merged))(\.age)?",
     re.ASCII,
 )
+_ORIGIN_NAME = re.compile(r"(.+)-timeline-(\w+\.[^\W_]+)(?:-\w+)?\.origin", re.ASCII)
 
 
 def time_text(time_ms: int) -> str:
@@ -102,6 +103,11 @@ class File(Struct, frozen=True, gc=False):
     def follows_gap(self) -> bool:
         """Whether this is the first segment after changes that were never stored."""
         return f"_{Start.GAP.value}{self.after_index}_" in self.series
+
+    def covers(self, segment: "File") -> bool:
+        """Return whether this is a merged file whose range includes a segment of its series."""
+        is_within = self.from_index <= segment.from_index and position(segment) <= position(self)
+        return bool(self.merge_token) and self.series == segment.series and is_within
 
 
 def position(file: File) -> tuple[int, int]:
@@ -197,6 +203,9 @@ class Origin(Struct, frozen=True):
     ``ancestors`` are the timelines that its first state descends from, oldest first. It has the
     last one's writes up to at least ``revision``. ``ends`` has the log index at which each other
     timeline in the target ended when this one started.
+
+    A process that had fetched further before it saw the restore adds a *supplement*: an origin that
+    has only that one end.
     """
 
     ancestors: tuple[str, ...]
@@ -204,8 +213,14 @@ class Origin(Struct, frozen=True):
     ends: dict[str, int]
 
 
-def origin_name(prefix: str, timeline: str) -> str:
-    return f"{prefix}-timeline-{timeline}.origin"
+def origin_name(prefix: str, timeline: str, supplement: str = "") -> str:
+    return f"{prefix}-timeline-{timeline}{'-' * bool(supplement)}{supplement}.origin"
+
+
+def origin_owner(name: str) -> tuple[str, str] | None:
+    """Return the prefix and the timeline of an origin or a supplement, or None for other files."""
+    found = _ORIGIN_NAME.fullmatch(name)
+    return (found[1], found[2]) if found else None
 
 
 def encode_origin(name: str, origin: Origin) -> bytes:

@@ -5,12 +5,13 @@ A node's history can be shorter than one upload, so the steps must not wait for 
 - ``poll`` queues the next batch of changes, and records the newest restorable point in the cluster.
 - ``store`` writes the queue as segments.
 - ``maintain`` checks that the target has a chain up to the last stored segment. It takes a full
-  backup if not, or if one is due, then deletes old chains and merges old segments.
+  backup if not, or if one is due. Then it deletes old chains, which makes room if that failed, and
+  merges old segments.
 
 All state is in the target and the cluster, so a process can be killed at any time.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -54,6 +55,10 @@ class _Coverage(Struct, frozen=True):
     abandoned_ms: int | None  # when the target's oldest other tip ended
 
 
+def _named(timelines: Iterable[Timeline], name: str) -> Timeline | None:
+    return next((one for one in timelines if name in one.ids), None)
+
+
 class Follower:
     """The steps of a continuous backup. Each returns whether it succeeded, and reports failures."""
 
@@ -81,6 +86,9 @@ class Follower:
             new_token=new_token,
         )
         self.writer = Writer(target, self._catalog, clock, options.recipients, options.max_lag_ms)
+        self.is_stopping = False
+        """Set this to make ``maintain`` return after its full backup."""
+        self._download: VerifyingStream | None = None
         self._coverage: _Coverage | None = None
         self._record_due_ms = 0
         self._marked_series = ""
@@ -97,6 +105,11 @@ class Follower:
             position.last.timeline,
             position.gap_index,
         )
+
+    @property
+    def is_finishing_full(self) -> bool:
+        """Whether a full backup is downloaded, and only needs to be made durable and verified."""
+        return self._download is not None and self._download.is_complete
 
     # --- Changes -----------------------------------------------------------------------------
 
@@ -137,21 +150,16 @@ class Follower:
 
     def maintain(self) -> bool:
         """Return False if a full backup is still needed."""
-        if not (self._attempt("the full backup", self._ensure_chain) and self.is_restorable):
-            return False
-        if self._options.keep is not None:
+        has_chain = self._attempt("the full backup", self._ensure_chain) and self.is_restorable
+        if not self.is_stopping:
             self._attempt("deleting old chains", self._remove_expired)
-        if self._options.merged_segments:
-            self._attempt("merging segments", self._merge)
-        return True
+            if self._options.merged_segments:
+                self._attempt("merging segments", self._merge)
+        return has_chain
 
     def check(self) -> None:
-        """Find out whether the changes are restorable, without a full backup if they are not.
-
-        It lists the target, because an interrupted step may have stored a file without noting it.
-        """
-        if self._attempt("listing the target", self._catalog.refresh):
-            self._attempt("storing the timeline's origin", self._newest_full)
+        """Find out whether the changes are restorable, without a full backup if they are not."""
+        self._attempt("listing the target", self._newest_full)
 
     def _newest_full(self) -> File | None:
         """Return the newest full backup that leads to the last stored segment, if there is one."""
@@ -160,7 +168,7 @@ class Follower:
         if self._catalog.is_stale:
             self._catalog.refresh()
         timelines, name = self._catalog.timelines(), position.last.timeline
-        own = next((one for one in timelines if name in one.ids), None)
+        own = _named(timelines, name)
         goal = max(position.gap_index, stored.index if stored and stored.timeline == name else 0)
         runs = [run for run in own.runs if run.fulls] if own else []
         if own is None or not runs or runs[-1].end.index < goal:
@@ -187,7 +195,10 @@ class Follower:
     def _ensure_chain(self) -> None:
         full = self._newest_full()
         if full is None or abs(self._clock.unix_ms() - full.time_ms) >= self._options.full_every_ms:
-            self._take_full()
+            try:
+                self._take_full()
+            finally:
+                self._download = None
             self._newest_full()
 
     def _take_full(self) -> None:
@@ -211,6 +222,8 @@ class Follower:
                 revision=head.revision,
                 index=head.applied_index,
             )
+            self._catalog.expect(full)
+            self._download = stream
             return full.name
 
         self._target.check_usable(Names(self._options.prefix), needs_names=True)
@@ -224,6 +237,18 @@ class Follower:
         self._attempt(f"writing {LAST_KEY}", lambda: self._cluster.put(LAST_KEY, record))
         size = f"{size_text(content.size_bytes)}, {content.keys} key{'s' * (content.keys != 1)}"
         self._reporter.event("full", f"stored {name}: {size} at revision {full.revision}", full)
+        self._report_replaced()
+
+    def _report_replaced(self) -> None:
+        """Name the timelines that retention leaves to the operator, because they use space."""
+        if self._options.keep is None or (own := self._own()) is None:
+            return
+        for other in self._catalog.timelines():
+            if own.supersedes(other):
+                self._reporter.warn(
+                    f"--keep does not delete {described(other)}, which is from before a restore. "
+                    f"When you no longer need it, delete the files *-{other.end.timeline}*"
+                )
 
     def _position(self) -> Position:
         assert self._feed.position is not None, "the follower has started"
@@ -231,36 +256,30 @@ class Follower:
 
     # --- Old files ---------------------------------------------------------------------------
 
-    def _own(self, timelines: list[Timeline]) -> Timeline | None:
-        name = self._position().last.timeline
-        return next((one for one in timelines if name in one.ids and self.is_restorable), None)
+    def _own(self) -> Timeline | None:
+        return _named(self._catalog.timelines(), self._position().last.timeline)
 
     def _expired(self) -> list[File]:
-        timelines, keep = self._catalog.timelines(), self._options.keep
-        if keep is None or (own := self._own(timelines)) is None:
+        keep, now_ms = self._options.keep, self._clock.unix_ms()
+        if keep is None or (own := self._own()) is None:
             return []
-        now_ms = self._clock.unix_ms()
         since_ms = now_ms - (keep - 1) * self._options.full_every_ms
-        return expired(timelines, own, keep, since_ms, now_ms + IDLE_MS)
+        return expired(own, keep, since_ms, now_ms + IDLE_MS)
 
     def _remove_expired(self) -> None:
         if not self._expired():
             return
         self._catalog.refresh()  # The files that are to remain may have been lost since.
-        self._newest_full()
-        files = self._expired()
-        for file in files:
-            if not self.is_restorable:
+        was_restorable = self.is_restorable
+        for file in self._expired():
+            if was_restorable and not self.is_restorable:
                 return  # A full backup is more urgent.
             self._catalog.remove(file)
             if file.is_full:
                 self._reporter.event("removed", f"removing the chain of {file.name}", file)
-        left = {name for timeline in self._catalog.timelines() for name in timeline.ids}
-        for name in {file.timeline for file in files} - left:
-            self._catalog.remove_origin(name)
 
     def _merge(self) -> None:
-        own, started_ms = self._own(self._catalog.timelines()), self._clock.monotonic_ms()
+        own, started_ms = self._own(), self._clock.monotonic_ms()
         for group in mergeable(own, self._options.merged_segments) if own else ():
             if not self.is_restorable or self._clock.monotonic_ms() > started_ms + _MERGING_MS:
                 return

@@ -51,9 +51,13 @@ class FollowProcess:
         return writer.stored is not None and is_recent and self._follower.is_restorable
 
     def interrupt(self, reason: KeyboardInterrupt) -> None:
-        """Raise ``reason`` from a signal handler. Python drops it if a finalizer is running."""
-        self._end = reason
-        raise reason
+        """Raise ``reason`` from a signal handler. Python drops it if a finalizer is running.
+
+        Only a second signal interrupts a full backup that is complete but not yet verified.
+        """
+        is_first, self._end, self._follower.is_stopping = self._end is None, reason, True
+        if not (is_first and self._follower.is_finishing_full):
+            raise reason
 
     def run(self) -> File:
         """Follow until interrupted, store what is queued, and return the last segment.

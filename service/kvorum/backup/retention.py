@@ -4,37 +4,28 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from itertools import takewhile
 
-from kvorum.backup.files import File
+from kvorum.backup.files import File, position
 from kvorum.backup.timelines import Timeline
 
 MERGED_SEGMENTS = 240
 """The segments in a merged file: 20 minutes at the default lag, or 2 hours without writes."""
 
 
-def expired(
-    timelines: Sequence[Timeline], own: Timeline, keep: int, since_ms: int, now_ms: int
-) -> list[File]:
+def expired(timeline: Timeline, keep: int, since_ms: int, now_ms: int) -> list[File]:
     """Return the files to delete, full backups first, so that no chain is left with a hole.
 
-    Only ``own``, which must be restorable to its end, and the timelines that it supersedes lose
-    files. Their ``keep`` newest chains remain, and as many more as it takes to reach back to
-    ``since_ms``: a burst of unscheduled full backups must not displace the history. The last chain
-    of a timeline that nothing continues always remains.
+    The ``keep`` newest chains remain, and as many more as it takes to reach back to ``since_ms``:
+    a burst of unscheduled full backups must not displace the history.
+
+    A process deletes only from its own timeline. It cannot know whether its cluster has replaced
+    the one that it was restored from, or is a copy of it, or was restored to the wrong point.
     """
-    pool = [*(one for one in timelines if own.supersedes(one)), own]
-    fulls = [full for timeline in pool for full in timeline.fulls]
-    old = takewhile(lambda full: not since_ms < full.time_ms <= now_ms, fulls)
-    gone = set(fulls[: max(0, min(len(fulls) - keep, len(list(old)) - 1))])
-    segments = []
-    for timeline in pool:
-        is_continued = any(other.continues(timeline) for other in timelines)
-        if not is_continued:
-            gone.difference_update(timeline.fulls[-1:])
-        if kept := [full for full in timeline.fulls if full not in gone]:
-            segments += [one for one in timeline.segments if one.index < kept[0].index]
-        elif is_continued:
-            segments += timeline.segments
-    return [full for full in fulls if full in gone] + segments
+    fulls = timeline.fulls
+    if not fulls:
+        return []
+    old = list(takewhile(lambda full: not since_ms < full.time_ms <= now_ms, fulls))
+    count = max(0, min(len(fulls) - keep, len(old) - 1))
+    return fulls[:count] + [one for one in timeline.segments if one.index < fulls[count].index]
 
 
 def mergeable(timeline: Timeline, size: int = MERGED_SEGMENTS) -> Iterator[list[File]]:
@@ -49,15 +40,24 @@ def mergeable(timeline: Timeline, size: int = MERGED_SEGMENTS) -> Iterator[list[
     settled_index = timeline.segments[-size].index if len(timeline.segments) >= size else 0
     for segments in by_series.values():
         group: list[File] = []
-        for segment in segments[1:-1]:
-            if segment.merge_token:
-                continue
+        for segment in _unmerged(segments[1:-1]):
             if group and (len(group) == size or not _follows(segment, group[-1])):
                 yield from [group] * (len(group) > 1)
                 group = []
             group.append(segment)
         if len(group) == size or (len(group) > 1 and segments[-1].index < settled_index):
             yield group
+
+
+def _unmerged(files: Sequence[File]) -> list[File]:
+    """Return the segments of a series that no merged file contains, even if they still exist."""
+    segments, merged = [], None
+    for file in sorted(files, key=lambda one: (position(one), one.merge_token), reverse=True):
+        if file.merge_token:
+            merged = file
+        elif merged is None or not merged.covers(file):
+            segments.append(file)
+    return segments[::-1]
 
 
 def _follows(segment: File, previous: File) -> bool:

@@ -8,12 +8,12 @@ import hashlib
 import re
 import signal
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from threading import current_thread, main_thread
 from types import FrameType
 
-from kvorum.backup.errors import BackupError
+from kvorum.backup.errors import BackupError, FileMissing
 from kvorum.backup.location import Names
 from kvorum.backup.ports import Progress
 from kvorum.backup.s3 import PART_BYTES, Bucket, ObjectStoreError
@@ -70,7 +70,8 @@ class S3Target:
         return self._bucket.read(name)
 
     def remove(self, name: str) -> None:
-        self._bucket.remove(name)
+        with suppress(FileMissing):  # Unlike S3, some stores report that as an error.
+            self._bucket.remove(name)
 
     def shown(self, name: str) -> str:
         return self._bucket.shown(name)
@@ -122,7 +123,7 @@ class _Upload:
 
     def read(self, size_bytes: int, /) -> bytes:
         if self._deferred is not None:
-            raise _Stop
+            raise BackupError("the upload was interrupted")
         part = self._stream.read(size_bytes)
         if self.etag is not None:
             self.etag.add(part)
@@ -152,10 +153,6 @@ class _Upload:
                 signal.signal(number, handler)
             if self._deferred is not None:
                 self._deferred()
-
-
-class _Stop(Exception):
-    """The exception that aborts an upload after a signal."""
 
 
 class _Etag:

@@ -99,6 +99,10 @@ class VerifyingStream:
         self.cluster_id = self._loading.cluster_id
 
     @property
+    def is_complete(self) -> bool:
+        return self._content is not None
+
+    @property
     def content(self) -> Content:
         assert self._content is not None, "read it to its end first"
         return self._content

@@ -24,8 +24,9 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from kvorum.backup.files import File, Origin, Start, origin_name, position
+from kvorum.backup.files import File, Origin, Start, origin_name, origin_owner, position
 from kvorum.mvcc.changes import BatchHead
 
 _RESTORED_REVISION_MIN = 10**9
@@ -97,10 +98,6 @@ class Timeline:
             return False
         return any(self.origin.ends.get(one, -1) >= other.end.index for one in other.ids)
 
-    def continues(self, other: "Timeline") -> bool:
-        """Return whether this timeline supersedes ``other``, descends from it and is restorable."""
-        return self.supersedes(other) and bool(self.fulls and self.ancestry & other.ids)
-
 
 def timelines_of(files: Iterable[File], origins: Mapping[str, Origin]) -> list[Timeline]:
     """Group files into timelines. ``origins`` are keyed by their file names."""
@@ -113,9 +110,18 @@ def timelines_of(files: Iterable[File], origins: Mapping[str, Origin]) -> list[T
         inferred = _inferred([one for one in found if one.has_format_1])
         for timeline in (*inferred, *(one for one in found if not one.has_format_1)):
             stored = (origins.get(origin_name(prefix, one)) for one in sorted(timeline.ids))
-            timeline.origin = next(filter(None, stored), timeline.origin)
+            if origin := next(filter(None, stored), timeline.origin):
+                timeline.origin = _supplemented(origin, timeline, origins)
             timelines.append(timeline)
     return sorted(timelines, key=lambda one: (one.end.prefix, one.end.revision))
+
+
+def _supplemented(origin: Origin, timeline: Timeline, origins: Mapping[str, Origin]) -> Origin:
+    """Return a timeline's origin, with each end as far as any process had fetched."""
+    owners = {(timeline.end.prefix, one) for one in timeline.ids}
+    parts = [origin, *(one for name, one in origins.items() if origin_owner(name) in owners)]
+    ends = {other: max(part.ends.get(other, 0) for part in parts) for other in origin.ends}
+    return replace(origin, ends=ends)
 
 
 def _inferred(series: Sequence[Timeline]) -> list[Timeline]:

@@ -112,6 +112,9 @@ class Writer:
 
     def merge(self, group: Sequence[File], token: str) -> None:
         """Replace consecutive segments with one file, or several if they are large."""
+        # Where deleting is forbidden, a merged file would only be a second copy. So first delete
+        # a file that does not exist.
+        self._target.remove(replace(_joined(group), merge_token=token).name)
         members: list[tuple[File, bytes]] = []
         size_bytes = 0
         for file in group:

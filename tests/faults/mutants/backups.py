@@ -1,8 +1,9 @@
 """Mutants of continuous backups: timelines, the choice of a point, retention and merging."""
 
-from kvorum.backup import choice, retention, timelines
+from kvorum.backup import choice, timelines
 from kvorum.backup.archive import Archive
 from kvorum.backup.feed import Feed
+from kvorum.backup.follower import Follower
 from kvorum.backup.timelines import Timeline
 from kvorum.backup.writer import Writer
 from kvorum.restore import load as restore_backup
@@ -28,13 +29,18 @@ BACKUPS = (
     ),
     _mutant(
         "retention-of-any-history",
-        "retention deletes the last chain of a history that nothing continues",
+        "a restored cluster deletes the chains of the one that it came from",
         Edit(
-            retention,
-            "expired",
-            "any(other.continues(timeline) for other in timelines)",
-            "timeline is not own",
+            Follower,
+            "_expired",
+            "return expired(own,",
+            "return expired(Timeline(sum((t.files for t in self._catalog.timelines()), [])),",
         ),
+    ),
+    _mutant(
+        "merge-without-deletes",
+        "segments are merged in a target that rejects deletes",
+        Edit(Writer, "merge", "self._target.remove(", "str("),
     ),
     _mutant(
         "recreated-cluster-continued",

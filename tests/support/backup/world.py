@@ -65,13 +65,18 @@ class Clock:
 
 
 class Target:
-    """Files in a dict. ``unreadable`` files fail as if the store were overloaded."""
+    """Files in a dict. ``unreadable`` files fail as if the store were overloaded.
+
+    It rejects files whose names end with one of ``too_large``, as if it were nearly full.
+    """
 
     doubt = ""
 
     def __init__(self) -> None:
         self.contents: dict[str, bytes] = {}
         self.unreadable: set[str] = set()
+        self.too_large: tuple[str, ...] = ()
+        self.allows_deletes = True
         self.listed = self.reads = 0  # names, and files
 
     @property
@@ -82,6 +87,8 @@ class Target:
         pass
 
     def keep(self, stream: Upload | VerifyingStream, name: str, _progress: object) -> None:
+        if name.endswith(self.too_large):
+            raise BackupError(f"{name} cannot be written: the target is full")
         self.contents[name] = b"".join(iter(lambda: stream.read(1 << 20), b""))
 
     def names(self, prefix: str, after: str = "") -> list[str]:
@@ -98,6 +105,8 @@ class Target:
         yield self.contents[name]
 
     def remove(self, name: str) -> None:
+        if not self.allows_deletes:
+            raise BackupError(f"{name} cannot be removed: access denied")
         self.contents.pop(name, None)
 
     def shown(self, name: str) -> str:
@@ -288,8 +297,8 @@ class World:
             self.clock.now_ms += pause_ms
             for follower in self.processes.values():
                 assert follower.poll(), self.log
-                assert follower.store(), self.log
-                assert not maintains or follower.maintain(), self.log
+                assert follower.store() or self.target.too_large, self.log
+                assert not maintains or follower.maintain() or self.target.too_large, self.log
 
     def write(self, value: object) -> int:
         """Write the key ``k``, let the processes store it, and return its revision."""

@@ -1,6 +1,7 @@
 """What a continuous backup writes, records and deletes, in virtual time."""
 
 import json
+from contextlib import nullcontext
 
 import pyrage
 import pytest
@@ -12,6 +13,7 @@ from kvorum.backup.choice import Request
 from kvorum.backup.cluster import MARKS, RESTORABLE_KEY
 from kvorum.backup.errors import BackupError, InvalidOption
 from kvorum.backup.files import File
+from kvorum.backup.process import FollowProcess
 from kvorum.backup.retention import mergeable
 from kvorum.backup.timelines import Timeline, timelines_of, tips_of
 from kvorum.backup.writer import IDLE_MS
@@ -41,7 +43,6 @@ def test_an_emptied_cluster_keeps_the_alert_firing_until_the_data_is_restored() 
     world.restore(Request(chain=lost.label))
     assert recorded_lag_s(world) < 70
     assert (world.read(), world.archive().problems("", reads_files=True)) == ("precious", [])
-    assert lost.label not in {one.label for one in world.archive().timelines}, "it is continued"
 
 
 def test_a_copy_that_runs_beside_its_original_makes_the_newest_state_ambiguous() -> None:
@@ -52,6 +53,21 @@ def test_a_copy_that_runs_beside_its_original_makes_the_newest_state_ambiguous()
     world.write("later")
     with pytest.raises(InvalidOption, match="several clusters"):
         world.read()
+
+
+def test_a_restore_supersedes_changes_that_a_second_process_stores_late() -> None:
+    world = started()
+    world.start(1)
+    point = world.write("restored")
+    world.cluster.write("k", "the old cluster's last write")
+    paused = world.processes.pop(1)
+    paused.poll()
+    world.restore(Request(point))
+    world.run()
+    world.processes[1] = paused
+    world.run()
+    assert (world.read(), world.archive().problems("", reads_files=True)) == ("restored", [])
+    assert recorded_lag_s(world) < 70
 
 
 def test_a_gap_stays_on_the_timeline_and_its_old_chain_expires() -> None:
@@ -119,6 +135,34 @@ def test_unscheduled_full_backups_do_not_displace_the_history() -> None:
     assert sum(file.is_full for file in world.target.files) == 2
 
 
+@pytest.mark.parametrize("address", [0, 1], ids=["in place", "a copy"])
+def test_a_restored_cluster_deletes_nothing_of_the_one_that_it_came_from(address: int) -> None:
+    world = started(keep=1, full_every_ms=60_000)
+    too_early, wanted = world.write("too early"), world.write("wanted")
+    before = set(world.target.contents)
+    world.restore(Request(too_early), address)
+    world.start(0, address)
+    world.run(10, pause_ms=60_000)
+    assert before <= set(world.target.contents)
+    assert world.read(revision=wanted) == "wanted"
+    assert [len(one.fulls) for one in world.archive().timelines] == [1, 1]
+    assert f"--keep does not delete {world.archive().timelines[0].label}" in world.log[-1]
+
+
+@pytest.mark.parametrize("too_large", [".snapshot", ""], ids=["nearly full", "full"])
+@pytest.mark.parametrize("has_gap", [False, True])
+def test_a_lower_keep_makes_room_while_full_backups_fail(too_large: str, has_gap: bool) -> None:
+    world = started(keep=5, full_every_ms=60_000)
+    world.run(5, pause_ms=60_000)
+    world.target.too_large = (too_large,)
+    world.options = replace(world.options, keep=2)
+    world.start()
+    if has_gap:
+        make_gap(world)
+    world.run(1, pause_ms=60_000)
+    assert sum(file.is_full for file in world.target.files) == 2
+
+
 def test_retention_lists_the_target_before_it_relies_on_a_full_backup() -> None:
     world = started(keep=2, full_every_ms=10_000)
     world.write("kept")
@@ -137,26 +181,49 @@ def test_a_lost_full_backup_is_replaced() -> None:
     assert world.read() == "kept"
 
 
-@pytest.mark.parametrize("is_stored", [True, False])
-def test_the_target_decides_whether_an_interrupted_full_backup_counts(
-    monkeypatch: pytest.MonkeyPatch, is_stored: bool
-) -> None:
+def test_a_full_backup_that_was_left_unverified_does_not_count() -> None:
     world = World()
     world.start()
     world.run(maintains=False)
     follower, keep = world.processes[0], world.target.keep
 
-    def interrupted(*arguments: object) -> None:
-        if is_stored:
-            keep(*arguments)
-        raise KeyboardInterrupt
+    def keep_and_fail(*arguments: object) -> None:
+        keep(*arguments)
+        raise BackupError("an unverified object may remain")
 
-    with monkeypatch.context() as patch:
-        patch.setattr(world.target, "keep", interrupted)
-        with pytest.raises(KeyboardInterrupt):
-            follower.maintain()
+    world.target.keep = keep_and_fail
+    assert not follower.maintain()
+    world.clock.now_ms += LIST_MS
     follower.check()
-    assert follower.is_restorable == is_stored
+    assert any(file.is_full for file in world.target.files)
+    assert not follower.is_restorable
+
+
+@pytest.mark.parametrize(
+    ("is_downloaded", "signals", "is_finished"),
+    [(False, 1, False), (True, 1, True), (True, 2, False)],
+)
+def test_only_a_second_signal_interrupts_the_verification_of_a_full_backup(
+    is_downloaded: bool, signals: int, is_finished: bool
+) -> None:
+    world = World()
+    world.start()
+    world.run(maintains=False)
+    follower, keep = world.processes[0], world.target.keep
+    process = FollowProcess(follower, world.options, world.clock, world.log)
+
+    def keep_and_signal(*arguments: object) -> None:
+        if is_downloaded:
+            keep(*arguments)
+        for _ in range(signals):
+            process.interrupt(KeyboardInterrupt())
+
+    world.target.keep = keep_and_signal
+    with nullcontext() if is_finished else pytest.raises(KeyboardInterrupt):
+        follower.maintain()
+    world.clock.now_ms += LIST_MS
+    follower.check()
+    assert follower.is_restorable == is_finished
 
 
 # --- Work that follows what is new -----------------------------------------------------------
@@ -196,28 +263,70 @@ def test_a_start_lists_only_the_newest_files_before_it_stores() -> None:
     assert 0 < world.target.listed <= 10
 
 
-def test_a_restore_finds_segments_that_were_merged_after_its_listing() -> None:
+def test_a_reader_finds_segments_that_were_merged_after_its_listing() -> None:
     world = started(merged_segments=6)
-    revision = [world.write(value) for value in range(3)][-1]
-    archive, listed = world.archive(), set(world.target.files)
+    world.cluster.toggle_user("ann")
+    revision = [world.write(value) for value in range(2)][-1]
+    restoring, verifying, listed = world.archive(), world.archive(), set(world.target.files)
     for value in range(6):
         world.write(value)
-    assert listed - set(world.target.files)
+    assert any(file.has_users for file in listed - set(world.target.files))
     world.log.clear()
-    assert archive.restore(Request(revision), Users.NONE).backup.machine.revision == revision
-    assert world.log == []
+    machine = restoring.restore(Request(revision), Users.LATEST).backup.machine
+    assert (machine.revision, set(machine.users.users)) == (revision, {"ann"})
+    assert (verifying.problems("", reads_files=True), world.log) == ([], [])
+
+
+def test_a_listing_that_misses_both_sides_of_a_merge_is_no_hole() -> None:
+    world = started(merged_segments=3)
+    for value in range(6):
+        world.write(value)
+    names = world.target.names
+    listings = [[name for name in names("") if not name.endswith(".merged")]]
+    world.target.names = lambda prefix: listings.pop() if listings else names(prefix)
+    assert world.archive().problems("", reads_files=True) == []
+
+
+def test_a_chain_that_expires_during_its_verification_is_no_problem() -> None:
+    world = started(keep=2, full_every_ms=60_000)
+    world.run(2, pause_ms=60_000)
+    archive = world.archive()
+    world.run(1, pause_ms=60_000)
+    assert archive.timelines[0].fulls[0] not in world.target.files
+    assert archive.problems("", reads_files=True) == []
 
 
 def test_segments_stay_if_their_merged_file_cannot_be_stored() -> None:
     world = started(merged_segments=3)
-    keep = world.target.keep
-
-    def reject_merged(stream: object, name: str, progress: object) -> None:
-        if name.endswith(".merged"):
-            raise BackupError("the store is full")
-        keep(stream, name, progress)
-
-    world.target.keep = reject_merged
+    world.target.too_large = (".merged",)
     revisions = [world.write(value) for value in range(6)]
     assert "merging segments failed" in world.log[-1]
     assert [world.read(revision=one) for one in revisions] == list(range(6))
+
+
+def test_nothing_is_merged_until_the_target_allows_deletes() -> None:
+    world = started(merged_segments=3)
+    world.target.allows_deletes = False
+    for value in range(6):
+        world.write(value)
+    count = len(world.target.files)
+    assert not any(file.merge_token for file in world.target.files)
+    world.target.allows_deletes = True
+    world.run(1)
+    assert len(world.target.files) < count
+
+
+def test_segments_that_cannot_be_deleted_are_merged_only_once() -> None:
+    world = started(merged_segments=3)
+
+    def remove(name: str) -> None:
+        if name in world.target.contents:
+            raise BackupError("the object is locked")
+
+    world.target.remove = remove
+    for value in range(10):
+        world.write(value)
+        if value == 5:
+            world.start()
+    merged = [(file.from_index, file.index) for file in world.target.files if file.merge_token]
+    assert len(merged) == len(set(merged)) > 1
