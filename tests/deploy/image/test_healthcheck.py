@@ -37,10 +37,10 @@ def serving_once(host: str, answer: bytes) -> Iterator[tuple[int, list[bytes]]]:
             thread.join()
 
 
-def check(rest_address: str) -> subprocess.CompletedProcess[str]:
+def check(rest_address: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     environ = {"REST_ADDRESS": rest_address, "PATH": "/usr/bin:/bin"}
     return subprocess.run(
-        [SCRIPT], env=environ, capture_output=True, text=True, check=False, timeout=20
+        [SCRIPT, *arguments], env=environ, capture_output=True, text=True, check=False, timeout=20
     )
 
 
@@ -77,6 +77,13 @@ def test_a_node_that_requires_https_is_healthy() -> None:
     with serving_once("127.0.0.1", b"HTTP/1.1 400 Bad Request\r\n\r\n") as (port, _):
         done = check(f"0.0.0.0:{port}")
     assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize(("status", "code"), [(200, 0), (400, 1), (503, 1)])
+def test_only_200_means_ready(status: int, code: int) -> None:
+    with serving_once("127.0.0.1", b"HTTP/1.1 %d Any\r\n\r\n" % status) as (port, asked):
+        assert check(f"0.0.0.0:{port}", "/readyz").returncode == code
+    assert asked[0].startswith(b"GET /readyz HTTP/1.1\r\n")
 
 
 def test_a_connection_closed_without_a_response_is_unhealthy() -> None:
