@@ -1,10 +1,8 @@
 """Translation of the settings into each component's options, and tracing set-up."""
 
-import hashlib
 import logging
 import secrets
 import socket
-from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from kvorum.node.consensus.log_time import RETRY_WINDOW_MS
@@ -27,15 +25,6 @@ _TICKS_PER_HEARTBEAT = 10
 _RECONNECT_MS = (100, 1000)
 _PROGRESS_INTERVAL_S = 1.0
 _YEAR_S = 366 * 86_400
-
-
-def bootstrap_cluster_id(members: Sequence[str]) -> str:
-    """Derive a cluster id of 16 hex digits from the initial members.
-
-    Nodes with the same initial members agree on it without communicating. Nodes with different ones
-    reject each other in the handshake.
-    """
-    return hashlib.sha256("\n".join(sorted(members)).encode()).hexdigest()[:16]
 
 
 def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool) -> NodeOptions:

@@ -28,7 +28,6 @@ from kvorum.app.connected_node import Node
 from kvorum.app.etcd import EtcdServer
 from kvorum.app.formation import hold_formation
 from kvorum.app.options import (
-    bootstrap_cluster_id,
     machine_name,
     node_options,
     open_tracing,
@@ -38,7 +37,6 @@ from kvorum.app.options import (
 from kvorum.app.repair import archive_data, fail_if_alone, open_repair_files, scratch_directory
 from kvorum.app.security import (
     NodeTls,
-    read_users,
     serve_admin_socket,
     set_up_users,
     warn_of_anonymous_access,
@@ -60,8 +58,10 @@ from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
 from kvorum.restore.agent import NodeState, RestoreAgent
 from kvorum.settings import Settings, split_address
+from kvorum.settings.credentials import read_users
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.layout import bootstrap_cluster_id
 from kvorum.storage.snapshot_store import snapshot_path
 from kvorum.storage.worker import SpaceReclaimer, ThreadWorker
 from kvorum.telemetry.audit import AuditLog

@@ -9,7 +9,6 @@
 import asyncio
 import logging
 import os
-import re
 import socket
 import ssl
 import time
@@ -21,41 +20,32 @@ from typing import Final, Literal
 from kvorum.app.http_limits import error_response, probes_only
 from kvorum.errors import (
     Conflict,
-    InvalidRequest,
     OutcomeUnknown,
     Rejected,
-    StartError,
     UserChangeRefused,
 )
-from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT, change_users
 from kvorum.mvcc.commands import (
-    Access,
-    AddRole,
-    AddUser,
-    Change,
-    GrantPermission,
-    GrantRole,
     Mode,
-    Permission,
-    SetMode,
-    SetPassword,
 )
-from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import prefix_range
 from kvorum.net.asgi import ASGIApp
-from kvorum.net.tls.certificates import Certificates, Credentials, Files, load
+from kvorum.net.tls.certificates import Certificates, Files
 from kvorum.net.tls.connection import Gate, Handshakes, Rules
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.authenticator import Authenticator
-from kvorum.node.auth.login import Passwords
-from kvorum.node.auth.security import PASSWORD_CHARACTERS_MIN, check_password, check_user_name
+from kvorum.node.auth.security import PASSWORD_CHARACTERS_MIN
 from kvorum.schemas.health_issues import ANONYMOUS_ACCESS
 from kvorum.settings import Settings
+from kvorum.settings.credentials import (
+    SELFTEST,
+    SELFTEST_PERMISSION,
+    client_files,
+    cluster_secrets,
+    peer_files,
+)
 from kvorum.telemetry.metrics.process import CertificateSample, TlsMetrics
 from kvorum.transport.connections import PeerConnector, PeerTls
-from kvorum.transport.hello import WITHOUT_SECRET, PeerAuthenticator
-from kvorum.util.addresses import ADMIN_SOCKET, socket_path, split_address
+from kvorum.transport.hello import PeerAuthenticator
+from kvorum.util.addresses import ADMIN_SOCKET, socket_path
 
 # --- TLS ------------------------------------------------------------------------------------------
 
@@ -68,7 +58,6 @@ _REQUIRES_HTTPS = error_response(
 _REQUIRES_TLS = error_response(
     HTTPStatus.BAD_REQUEST, "This port is for cluster peers and requires TLS with a certificate."
 )
-_SECRET: Final = re.compile(r"[!-~]{16,4096}")
 _NO_CERTIFICATE: Final = (
     b'{"type":"urn:kvorum:problem:permission-denied","title":"Permission denied","status":403,'
     b'"detail":"this node requires a client certificate; send one, for example with --cert and '
@@ -85,10 +74,10 @@ class NodeTls:
         self.certificates: list[Certificates] = []
         self._clients = self._peers = None
         if settings.tls_mode != "off":
-            self._clients = self._load("clients", _client_files(settings), _REST, _ETCD)
+            self._clients = self._load("clients", client_files(settings), _REST, _ETCD)
         if settings.peer_tls_mode != "off":
-            self._peers = self._load("peers", _peer_files(settings), _PEERS)
-        self._secrets = _secrets(settings.cluster_secret_file)
+            self._peers = self._load("peers", peer_files(settings), _PEERS)
+        self._secrets = cluster_secrets(settings.cluster_secret_file)
         self._handshakes: Handshakes | None = None
 
     def _load(self, use: str, files: Files, *protocols: Sequence[str]) -> Certificates:
@@ -144,13 +133,6 @@ class NodeTls:
         return PeerAuthenticator(self._secrets, needs_certificate=is_required)
 
 
-def peer_access(settings: Settings) -> tuple[Credentials | None, PeerAuthenticator]:
-    """Load the peer credentials for HTTP between nodes. Raises UnusableFiles or StartError."""
-    has_tls = settings.peer_tls_mode != "off"
-    tls = load(_peer_files(settings), [_REST]) if has_tls else None
-    return tls, PeerAuthenticator(_secrets(settings.cluster_secret_file), needs_certificate=has_tls)
-
-
 def without_certificate(app: ASGIApp) -> ASGIApp:
     """Restrict ``app`` to probes and metrics, for a client that lacks the required certificate."""
     return probes_only(app, 403, _NO_CERTIFICATE)
@@ -160,87 +142,14 @@ def _handshakes() -> Handshakes:
     return Handshakes(asyncio.get_running_loop().call_later, time.perf_counter)
 
 
-def _client_files(settings: Settings) -> Files:
-    pair = _required(settings.tls_cert_file), _required(settings.tls_key_file)
-    return Files("TLS", *pair, settings.tls_client_ca_file, "TLS_CLIENT_CA_FILE")
-
-
-def _peer_files(settings: Settings) -> Files:
-    pair = _required(settings.peer_tls_cert_file), _required(settings.peer_tls_key_file)
-    ca_file, host = _required(settings.peer_tls_ca_file), split_address(settings.self_address)[0]
-    return Files("PEER_TLS", *pair, ca_file, "PEER_TLS_CA_FILE", mutual=True, host=host)
-
-
-def _required(path: Path | None) -> Path:
-    assert path is not None, "validated by the settings"
-    return path
-
-
-def _secrets(path: Path | None) -> tuple[str, ...]:
-    if path is None:
-        return ()
-    name = f"CLUSTER_SECRET_FILE {path}"
-    try:
-        lines = [line.strip() for line in path.read_text(encoding="ascii").splitlines()]
-    except OSError as error:
-        raise StartError(f"{name} cannot be read: {error.strerror}") from error
-    except UnicodeDecodeError:
-        lines = [""]
-    if not lines or any(not _SECRET.fullmatch(x) for x in lines if x != WITHOUT_SECRET):
-        raise StartError(
-            f"{name} must contain one secret of at least 16 characters per line; generate one with "
-            "`openssl rand -hex 32`"
-        )
-    return tuple(lines)
-
-
 # --- Initial users --------------------------------------------------------------------------------
 
-JOBS = "jobs"
-"""The user for the cluster's own jobs: backups, membership changes and self-tests."""
-_SELFTEST = "selftest"
 _PAUSE_S = 0.2
 _POLL_S = 1.0
 _WARN_AFTER_S = 60.0
 """How long set-up may be blocked without a warning, to allow for restarts and upgrades."""
-_ROLES = {ROOT: (ROOT,), JOBS: (OPERATOR, BACKUP, _SELFTEST)}
-_PERMISSION = GrantPermission(_SELFTEST, Permission(Access.BOTH, prefix_range(b"_selftest/")))
 
 _log = logging.getLogger("kvorum.node")
-
-
-def read_users(directory: Path) -> tuple[NewUser, ...]:
-    """Read one user per file: the file name and, on the first line, the password.
-
-    Raises ``StartError`` if a file is invalid or ``root`` is missing.
-    """
-    try:
-        files = [one for one in sorted(directory.iterdir()) if not one.name.startswith(".")]
-        passwords = {one.name: _password_in(one) for one in files}
-    except OSError as error:
-        raise StartError(f"AUTH_SETUP_DIR {directory} cannot be read: {error}") from error
-    if not passwords.get(ROOT):
-        raise StartError(
-            f"AUTH_SETUP_DIR {directory} must contain a file named {ROOT} with that user's password"
-        )
-    return tuple(
-        NewUser(name, password, _ROLES.get(name, ())) for name, password in passwords.items()
-    )
-
-
-def _password_in(file: Path) -> str:
-    """Return the password in ``file``. Raises ``OSError``, or ``StartError`` if it is invalid."""
-    try:
-        text = file.read_text(encoding="utf-8-sig").strip("\r\n")
-        password = text.partition("\n")[0].rstrip("\r")
-        check_user_name(file.name)
-        check_password(password, characters_min=0)
-    except (UnicodeDecodeError, InvalidRequest) as error:
-        raise StartError(
-            f"AUTH_SETUP_DIR {file.parent}: the file {file.name!r} is invalid: {error}. Its name "
-            "must be a user name and its first line the password. Correct or remove it"
-        ) from error
-    return password
 
 
 async def warn_of_open_peers(auth: Authenticator, *, requires_certificate: bool) -> None:
@@ -290,7 +199,7 @@ async def set_up_users(auth: Authenticator, read: Callable[[], Sequence[NewUser]
                     )
                 return
             users = users or read()
-            await auth.bootstrap.users.set_up(users, (_SELFTEST,), (_PERMISSION,))
+            await auth.bootstrap.users.set_up(users, (SELFTEST,), (SELFTEST_PERMISSION,))
         except UserChangeRefused as error:  # another node was first
             _log.debug("users were set up already: %s", error)
             return
@@ -305,28 +214,6 @@ async def set_up_users(auth: Authenticator, read: Callable[[], Sequence[NewUser]
             _log_set_up(auth, users)
             return
         await asyncio.sleep(_PAUSE_S)
-
-
-async def reset_initial_users(machine: StateMachine, users: Sequence[NewUser]) -> None:
-    """Give a restored state the initial users with their passwords, and require authentication.
-
-    Other users are kept. This counts as one more log entry. Raises ``AuthChangeRejected``.
-    """
-    table, passwords, index = machine.users, Passwords(), machine.applied_index + 1
-    changes: list[Change] = [] if _SELFTEST in table.roles else [AddRole(_SELFTEST)]
-    changes.append(_PERMISSION)
-    for user in users:
-        known = table.users.get(user.name)
-        password_hash = await passwords.hash(user.password) if user.password else ""
-        if known is None:
-            changes.append(AddUser(user.name, password_hash, user.roles))
-            continue
-        changes += [GrantRole(user.name, role) for role in user.roles if role not in known.roles]
-        if not await passwords.verify(user.password, known.password_hash):  # keeps its tokens
-            changes.append(SetPassword(user.name, password_hash))
-    machine.apply_level(index, USERS_LEVEL)
-    for change in (*changes, SetMode(Mode.ON)):
-        change_users(table, change, index, machine.time_ms, has_keys=True)
 
 
 def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:

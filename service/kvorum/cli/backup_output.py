@@ -10,8 +10,9 @@ from kvorum.backup.ports import Clock
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import Progress, json_line, progress
+from kvorum.restore.errors import RestoreError
 
-_CODES: dict[type[BackupError], Exit] = {
+_CODES: dict[type, Exit] = {
     InvalidOption: Exit.USAGE,
     InProgress: Exit.CONFLICT,
     NodesLagging: Exit.UNAVAILABLE,
@@ -20,10 +21,10 @@ _CODES: dict[type[BackupError], Exit] = {
 
 @contextmanager
 def translating_errors() -> Iterator[None]:
-    """Convert a BackupError to a CommandFailed with the exit code for its type."""
+    """Convert a backup's or restore's error to a CommandFailed with the exit code for its type."""
     try:
         yield
-    except BackupError as error:
+    except (BackupError, RestoreError) as error:
         code = _CODES.get(type(error), Exit.FAILED)
         raise CommandFailed(code, str(error), hint=error.hint) from error
 

@@ -5,12 +5,11 @@ import secrets
 import shlex
 import time
 from argparse import Namespace
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 
-from msgspec.structs import replace
-
 from kvorum.backup.archive import Users
+from kvorum.cli.backup_output import translating_errors
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.node_setup import node_settings
@@ -18,8 +17,9 @@ from kvorum.cli.output import counted, json_block, progress
 from kvorum.cli.parsers.node import BUMP
 from kvorum.cli.point_in_time import Loaded, load
 from kvorum.cli.session import reports_errors
-from kvorum.errors import ConfigurationError, DataDirectoryError, KvorumError, StartError
+from kvorum.errors import ConfigurationError, DataDirectoryError, KvorumError
 from kvorum.mvcc.commands import Mode
+from kvorum.restore import checks
 from kvorum.restore.load import (
     Backup,
     Restored,
@@ -29,22 +29,11 @@ from kvorum.restore.load import (
     restore_backup,
 )
 from kvorum.settings import Settings
-from kvorum.storage.datadir import check_empty
 from kvorum.storage.fs import ChownFileSystem, FileSystem
-from kvorum.storage.layout import (
-    IDENTITY,
-    FormerIdentity,
-    Identity,
-    lock_directory,
-    read_diverged_index,
-    read_identity,
-)
 from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
 
 # --- snapshot restore ------------------------------------------------------------------------
 
-_SAME_RESTORE_US = 3600 * 1_000_000
-"""The age above which a restore ID is probably being reused by mistake."""
 _OPTIONS = ("SELF_ID", "SELF_ADDRESS", "OTHER_NODES")
 _USERS = """\
 Restored {}. Passwords and tokens that were revoked since the backup are valid again.
@@ -52,6 +41,7 @@ Once the cluster is running, you can revoke all tokens with `kvorum token revoke
 
 
 @reports_errors
+@translating_errors()
 def run_restore(arguments: Namespace, console: Console) -> int:
     now_us = time.time_ns() // 1000
     try:
@@ -59,39 +49,22 @@ def run_restore(arguments: Namespace, console: Console) -> int:
         restore_id: RestoreId = arguments.restore_id or new_restore_id(now_us, secrets.randbits(32))
     except (ConfigurationError, ValueError) as error:
         raise usage_error(str(error)) from error
-    age_us = now_us - restore_id.time_us
-    if age_us > _SAME_RESTORE_US:
-        console.warn(
-            f"kvorum: restore ID {restore_id.text} is {age_us // 60_000_000} minutes old. Use it "
-            "only for the other nodes of the same restore. To restore the backup again, run the "
-            "first node without --restore-id; otherwise revision numbers repeat"
-        )
-    scratch = _check_data_dir(settings.data_dir)
+    _warn(console, checks.age_warnings(restore_id, now_us))
+    scratch = checks.check_data_dir(settings.data_dir)
     users = Users.LATEST if arguments.latest_users else Users.AT_POINT
     users = Users.NONE if arguments.without_users else users
     loaded = load(arguments, console, users, scratch=scratch, default_revision=restore_id.revision)
-    backup, restore_id = loaded.backup, _pinned(restore_id, loaded, arguments)
+    backup, bump = loaded.backup, arguments.bump_revision
+    fingerprint = fingerprint_of(backup, bump_revision=bump, with_users=users is not Users.NONE)
+    if arguments.restore_id is None:
+        restore_id = restore_id.pinned(fingerprint, loaded.revisions)
+    else:
+        restore_id = checks.check_pin(restore_id, fingerprint, loaded.revisions)
     was_secured = backup.machine.users.mode is Mode.ON
     restored = _restored(backup, settings, arguments, restore_id, console)
-    warn_of_limits(backup, settings, console)
-    if was_secured and restored.is_open:
-        console.warn(
-            "kvorum: the backup has authentication enabled, but --without-users disables it. All "
-            "clients have full access"
-        )
-    highest = max(restored.former_revision, restore_id.highest_revision)
-    if restored.revision == highest + arguments.bump_revision:
-        console.warn(
-            f"kvorum: the backup's revision {highest} plus {arguments.bump_revision} exceeds the "
-            "revision derived from the restore time. If you restore this backup again"
-            f"{' before the new cluster is backed up to it' * bool(loaded.revisions)}, use a "
-            "different --bump-revision; otherwise revision numbers repeat"
-        )
-    if restored.user_count and restored.is_open:
-        console.warn(
-            "kvorum: authentication is not enforced, as it was not when the backup was taken. "
-            "All clients have full access until you run `kvorum auth enable`"
-        )
+    _warn(console, checks.limit_warnings(backup, settings))
+    _warn(console, checks.access_warnings(restored, was_secured=was_secured))
+    _warn(console, checks.revision_warnings(restored, restore_id, bump))
     if arguments.output == "json":
         console.say(json_block({**_fields(restored, settings), **loaded.fields}))
     else:
@@ -100,25 +73,9 @@ def run_restore(arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
-def _pinned(restore_id: RestoreId, loaded: Loaded, arguments: Namespace) -> RestoreId:
-    """Pin a new restore ID to the loaded state, or check that another node's is pinned to it."""
-    fingerprint = fingerprint_of(
-        loaded.backup, bump_revision=arguments.bump_revision, with_users=not arguments.without_users
-    )
-    if arguments.restore_id is None:
-        return restore_id.pinned(fingerprint, loaded.revisions)
-    if not restore_id.fingerprint:  # from an earlier release, or written by hand
-        return replace(restore_id, highest_revision=loaded.revisions[1] if loaded.revisions else 0)
-    if restore_id.fingerprint != fingerprint:
-        point = (
-            "" if restore_id.revision is None else f" It restored revision {restore_id.revision}."
-        )
-        raise failed(
-            f"restore ID {restore_id.text} is for another backup, another point in it, or other "
-            "options. Nothing was restored",
-            hint=f"Run the command that the first node's restore printed.{point}",
-        )
-    return restore_id
+def _warn(console: Console, warnings: Iterable[str]) -> None:
+    for warning in warnings:
+        console.warn(f"kvorum: {warning}")
 
 
 def _environ(arguments: Namespace, environ: Mapping[str, str]) -> dict[str, str]:
@@ -128,20 +85,6 @@ def _environ(arguments: Namespace, environ: Mapping[str, str]) -> dict[str, str]
     if arguments.data_dir is not None:
         given["DATA_DIR"] = str(arguments.data_dir.absolute())
     return {**environ, **given}
-
-
-def _check_data_dir(data_dir: Path) -> Path:
-    """Reject an unusable data directory before the backup is loaded, which is slow.
-
-    Return the nearest existing directory. Its volume has room for the data, unlike a small /tmp.
-    """
-    try:
-        check_empty(ChownFileSystem(), data_dir)
-        return next(path for path in (data_dir, *data_dir.absolute().parents) if path.exists())
-    except DataDirectoryError as error:
-        raise failed(str(error)) from error
-    except OSError as error:
-        raise failed(f"{data_dir}: {error.strerror}") from error
 
 
 def _restored(
@@ -170,23 +113,6 @@ def _restored(
             )
     except DataDirectoryError as error:
         raise failed(str(error)) from error
-
-
-def warn_of_limits(backup: Backup, settings: Settings, console: Console) -> None:
-    """Name the settings that would make the node reject writes to the restored data."""
-    key_bytes = value_bytes = 0
-    for key, record in backup.machine.store:
-        key_bytes, value_bytes = max(key_bytes, len(key)), max(value_bytes, len(record.value))
-    for what, size_bytes, name, limit_bytes in (
-        ("the longest key", key_bytes, "KEY_BYTES_MAX", settings.key_bytes_max),
-        ("the largest value", value_bytes, "VALUE_BYTES_MAX", settings.value_bytes_max),
-        ("the store", backup.machine.size_bytes, "QUOTA_BYTES", settings.quota_bytes),
-    ):
-        if 0 < limit_bytes < size_bytes:
-            console.warn(
-                f"kvorum: {what} has {size_bytes} bytes, but {name} is {limit_bytes}. Everything "
-                "was restored; raise this setting on all nodes, or writes will be rejected"
-            )
 
 
 def _command(loaded: Loaded, arguments: Namespace, restore_id: RestoreId) -> str:
@@ -276,12 +202,11 @@ def run_recover(arguments: Namespace, console: Console) -> int:
 def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console) -> int:
     """Turn a data directory into a single-node cluster. Return 0, 1 (failed) or 2 (declined)."""
     try:
-        identity = _identity(fs, data_dir)
-        lock_directory(fs, data_dir).close()  # fail before prompting if the node is running
+        identity = checks.check_stopped(fs, data_dir)
         console.warn(
             _WARNING.format(node=identity.node_id, directory=data_dir, cluster=identity.cluster_id)
         )
-        _warn_of_divergence(fs, data_dir, identity, console)
+        _warn(console, checks.survivor_warnings(fs, data_dir))
         if not confirmed and not _confirms(identity.node_id, console):
             return Exit.USAGE
         report = force_new_cluster(
@@ -296,32 +221,9 @@ def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console
             f"kvorum: {file} cannot be used: {error.strerror}. Fix that and run the command again."
         )
         return Exit.FAILED
-    for warning in report.warnings:
-        console.warn(f"kvorum: {warning}")
+    _warn(console, report.warnings)
     console.say(f"{_described(identity.node_id, report)}\n{_AFTERWARDS}")
     return Exit.DONE
-
-
-def _identity(fs: FileSystem, data_dir: Path) -> Identity | FormerIdentity:
-    try:
-        return read_identity(fs, data_dir)
-    except OSError as error:
-        raise StartError(
-            f"{data_dir} is not a kvorum data directory: {IDENTITY}: {error.strerror}"
-        ) from error
-
-
-def _warn_of_divergence(
-    fs: FileSystem, data_dir: Path, identity: Identity | FormerIdentity, console: Console
-) -> None:
-    if not isinstance(identity, Identity):
-        return
-    wrong_at = read_diverged_index(fs, data_dir, identity.member_id)
-    if wrong_at is not None:
-        console.warn(
-            f"kvorum: WRONG DATA: the state of {identity.node_id} differed from the majority's at "
-            f"entry {wrong_at}. Use another node's data if you can.\n"
-        )
 
 
 def _confirms(name: str, console: Console) -> bool:

@@ -4,18 +4,18 @@ import os
 from argparse import Namespace
 
 from kvorum.backup.archive import Users
-from kvorum.backup.errors import BackupError
 from kvorum.cli.backup_output import translating_errors
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, usage_error
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.parsers.node import BUMP
 from kvorum.cli.point_in_time import load
-from kvorum.cli.recovery import warn_of_limits
 from kvorum.cli.rollout import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
 from kvorum.errors import ConfigurationError
 from kvorum.restore.agent import RestoreRequest
+from kvorum.restore.checks import limit_warnings
+from kvorum.restore.errors import RestoreError
 from kvorum.restore.job import RestoreJob, RestoreOptions
 from kvorum.restore.load import Backup
 from kvorum.rollout.plan import short_name
@@ -77,8 +77,9 @@ def _load(arguments: Namespace, settings: Settings, console: Console) -> tuple[B
     try:
         loaded = load(arguments, console, _USERS[arguments.users], scratch=settings.data_dir)
     except CommandFailed as error:
-        raise BackupError(_in_values(str(error)), hint=_in_values(error.hint)) from error
-    warn_of_limits(loaded.backup, settings, console)
+        raise RestoreError(_in_values(str(error)), hint=_in_values(error.hint)) from error
+    for warning in limit_warnings(loaded.backup, settings):
+        console.warn(f"kvorum: {warning}")
     return loaded.backup, loaded.revisions[1] if loaded.revisions else 0
 
 

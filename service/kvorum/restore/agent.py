@@ -34,12 +34,12 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.app.security import peer_access
 from kvorum.errors import DataDirectoryError, KvorumError, StartError
 from kvorum.net.listen import bind
 from kvorum.net.tls.peer_certificate import verified
 from kvorum.restore.load import Download, load_survivor, write_snapshot
 from kvorum.settings import Settings
+from kvorum.settings.credentials import peer_access
 from kvorum.storage import staging
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import OsFileSystem

@@ -1,4 +1,4 @@
-"""The coordinator of a restore of a whole cluster, which carries out ``restore_plan``."""
+"""The coordinator of a restore of a whole cluster, which carries out :mod:`.plan`."""
 
 import asyncio
 import time
@@ -14,14 +14,13 @@ import httpx
 import msgspec
 from msgspec import Struct
 
-from kvorum.app.security import peer_access, read_users, reset_initial_users
-from kvorum.backup.errors import BackupError
 from kvorum.errors import KvorumError
 from kvorum.mvcc.auth import AuthChangeRejected
 from kvorum.mvcc.commands import Mode
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.agent import NodeState, RestoreRequest
+from kvorum.restore.errors import RestoreError
 from kvorum.restore.load import (
     Backup,
     first_revision,
@@ -41,7 +40,9 @@ from kvorum.restore.plan import (
     is_committed,
     next_step,
 )
+from kvorum.restore.users import reset_initial_users
 from kvorum.settings import Settings
+from kvorum.settings.credentials import peer_access, read_users
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.snapshot_file import Head
 from kvorum.util.addresses import split_address
@@ -91,7 +92,7 @@ class RestoreJob:
         self._reported = ""
 
     def run(self, load: Callable[[], tuple[Backup, int]]) -> None:
-        """Restore the cluster, unless that was done before. Raises BackupError.
+        """Restore the cluster, unless that was done before. Raises RestoreError.
 
         ``load`` returns the backup and the highest revision in its target. It is called only if the
         restore is still to be done, and there is no survivor.
@@ -103,25 +104,25 @@ class RestoreJob:
                         self._take(step, load, Path(scratch))
                     except _Unreachable as error:
                         self._wait(str(error))
-        except BackupError as error:
+        except RestoreError as error:
             if not (self._has_switched or is_committed(self._options.request, self._survey)):
                 error.hint = f"{error.hint} No data was changed.".strip()
             self._announce(error)
             raise
 
     def wait(self) -> None:
-        """Return when the restore is complete. Raises BackupError if the attempt has failed."""
+        """Return when the restore is complete. Raises RestoreError if the attempt has failed."""
         with _explained():
             for step in self._steps():
                 for state in self._survey.states.values():
                     if state.failed_attempt == self._options.attempt:
-                        raise BackupError(state.failure)
+                        raise RestoreError(state.failure)
                 self._wait(step.why if isinstance(step, Wait) else "the restore is in progress")
 
     def _steps(self) -> Iterator[Load | Stage | Switch | Wait]:
         while not isinstance(step := self._next_step(), Finished):
             if isinstance(step, Abort):
-                raise BackupError(step.why)
+                raise RestoreError(step.why)
             yield step
         self._report(step.message)
 
@@ -167,17 +168,17 @@ class RestoreJob:
 
     def _wait(self, why: str) -> None:
         if time.monotonic() >= self._end_s:
-            raise BackupError(f"the restore did not finish in time; waiting for {why}")
+            raise RestoreError(f"the restore did not finish in time; waiting for {why}")
         if why != self._reported:
             self._reported = why
             self._report(f"waiting: {why}")
         Event().wait(_PAUSE_S)
 
-    def _announce(self, error: BackupError) -> None:
+    def _announce(self, error: RestoreError) -> None:
         why = f"{error}\n  {error.hint}".strip()[:_FAILURE_CHARACTERS_MAX]
         query = {"attempt": self._options.attempt, "why": why}
         for node in self._survey.states:
-            with suppress(_Unreachable, BackupError), self._call(node, "POST", "/failure", query):
+            with suppress(_Unreachable, RestoreError), self._call(node, "POST", "/failure", query):
                 pass  # The caller reports the error in any case.
 
     # --- The new cluster's first snapshot -----------------------------------------------------
@@ -201,7 +202,7 @@ class RestoreJob:
         if (directory := self._settings.auth_setup_dir) is not None:
             asyncio.run(reset_initial_users(machine, read_users(directory)))
         elif machine.users.mode is Mode.ON:
-            raise BackupError(
+            raise RestoreError(
                 "the backup requires authentication, so the chart's Jobs could not log in",
                 hint="Set auth.enabled=true, or restore.users=none to drop the users.",
             )
@@ -223,7 +224,7 @@ class RestoreJob:
         query: dict[str, str] | None = None,
         content: BinaryIO | None = None,
     ) -> Iterator[httpx.Response]:
-        """Call a node's agent. Raises _Unreachable, or BackupError if repeating would not help."""
+        """Call a node's agent. Raises _Unreachable, or RestoreError if repeating would not help."""
         tls, authenticator = peer_access(self._settings)
         host, port = split_address(node)[0], self._settings.restore_port
         is_long = path in ("/backup", "/staged")
@@ -246,7 +247,7 @@ class RestoreJob:
             raise _Unreachable(f"it is down, or has not seen the request yet ({error})") from error
         if response.status_code == HTTPStatus.SERVICE_UNAVAILABLE:
             raise _Unreachable(why)
-        raise BackupError(f"{node}: {why}")
+        raise RestoreError(f"{node}: {why}")
 
 
 @contextmanager
@@ -254,4 +255,4 @@ def _explained() -> Iterator[None]:
     try:
         yield
     except (OSError, KvorumError, AuthChangeRejected) as error:
-        raise BackupError(str(error)) from error
+        raise RestoreError(str(error)) from error

@@ -26,7 +26,6 @@ from typing import IO, BinaryIO
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.app.options import bootstrap_cluster_id
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.etcd.snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.mvcc.commands import Mode
@@ -37,7 +36,7 @@ from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import EntryId, EntryKind, Index, NodeId, Term
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
-from kvorum.storage.layout import Identity, format_at
+from kvorum.storage.layout import Identity, bootstrap_cluster_id, format_at
 from kvorum.storage.recover_cluster import surviving_data
 from kvorum.storage.snapshot_file import BackupScan, Head, SnapshotWriter
 

@@ -1,7 +1,9 @@
 """The layout of the data directory, and its small files: lock, identity and mismatch mark."""
 
+import hashlib
 import os
 from asyncio import Future
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
@@ -68,6 +70,15 @@ class PendingArchive(Struct, frozen=True, gc=False):
     member_id: str
     is_done: bool = False
     is_repair: bool = False
+
+
+def bootstrap_cluster_id(members: Sequence[str]) -> str:
+    """Derive a cluster id of 16 hex digits from the initial members.
+
+    Nodes with the same initial members agree on it without communicating. Nodes with different ones
+    reject each other in the handshake.
+    """
+    return hashlib.sha256("\n".join(sorted(members)).encode()).hexdigest()[:16]
 
 
 class Identity(

@@ -6,7 +6,6 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from kvorum.app.options import bootstrap_cluster_id
 from kvorum.errors import CorruptLog
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.snapshots import load_state
@@ -14,7 +13,7 @@ from kvorum.node.ports import Origin, origin_of
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import ORIGIN
 from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory, open_storage
-from kvorum.storage.layout import Identity
+from kvorum.storage.layout import Identity, bootstrap_cluster_id
 from kvorum.storage.recovery import recover
 from kvorum.storage.repair import RepairFiles, damage_text
 from kvorum.storage.snapshot_store import SnapshotFiles

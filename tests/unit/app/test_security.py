@@ -5,11 +5,12 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.app.security import read_users, set_up_users
+from kvorum.app.security import set_up_users
 from kvorum.errors import StartError
 from kvorum.mvcc.commands import Mode, SetMode
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.node.auth.admin import NewUser
+from kvorum.settings.credentials import read_users
 from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
 

@@ -1,0 +1,127 @@
+"""The checks before a restore or a recovery, and the warnings that an operator must see."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from kvorum.errors import DataDirectoryError, StartError
+from kvorum.restore.errors import RestoreError
+from kvorum.restore.load import Backup, Restored, RestoreId
+from kvorum.settings import Settings
+from kvorum.storage.datadir import check_empty
+from kvorum.storage.fs import ChownFileSystem, FileSystem
+from kvorum.storage.layout import (
+    IDENTITY,
+    FormerIdentity,
+    Identity,
+    lock_directory,
+    read_diverged_index,
+    read_identity,
+)
+
+_SAME_RESTORE_US = 3600 * 1_000_000
+"""The age above which a restore ID is probably being reused by mistake."""
+
+
+def check_data_dir(data_dir: Path) -> Path:
+    """Reject an unusable data directory before the backup is loaded, which is slow.
+
+    Return the nearest existing directory. Its volume has room for the data, unlike a small /tmp.
+    """
+    try:
+        check_empty(ChownFileSystem(), data_dir)
+        return next(path for path in (data_dir, *data_dir.absolute().parents) if path.exists())
+    except DataDirectoryError as error:
+        raise RestoreError(str(error)) from error
+    except OSError as error:
+        raise RestoreError(f"{data_dir}: {error.strerror}") from error
+
+
+def check_pin(restore_id: RestoreId, fingerprint: str, point: tuple[int, int] | None) -> RestoreId:
+    """Check that another node's restore ID is pinned to the loaded state, and return the ID."""
+    if not restore_id.fingerprint:  # from an earlier release, or written by hand
+        return replace(restore_id, highest_revision=point[1] if point else 0)
+    if restore_id.fingerprint != fingerprint:
+        its = "" if restore_id.revision is None else f" It restored revision {restore_id.revision}."
+        raise RestoreError(
+            f"restore ID {restore_id.text} is for another backup, another point in it, or other "
+            "options. Nothing was restored",
+            hint=f"Run the command that the first node's restore printed.{its}",
+        )
+    return restore_id
+
+
+def check_stopped(fs: FileSystem, data_dir: Path) -> Identity | FormerIdentity:
+    """Return the identity of a data directory. Raises StartError if it has none, or is in use."""
+    try:
+        identity = read_identity(fs, data_dir)
+    except OSError as error:
+        raise StartError(
+            f"{data_dir} is not a kvorum data directory: {IDENTITY}: {error.strerror}"
+        ) from error
+    lock_directory(fs, data_dir).close()
+    return identity
+
+
+def survivor_warnings(fs: FileSystem, data_dir: Path) -> Iterator[str]:
+    """Say why a cluster should not be recovered from this data directory."""
+    identity = read_identity(fs, data_dir)
+    if not isinstance(identity, Identity):
+        return
+    wrong_at = read_diverged_index(fs, data_dir, identity.member_id)
+    if wrong_at is not None:
+        yield (
+            f"WRONG DATA: the state of {identity.node_id} differed from the majority's at "
+            f"entry {wrong_at}. Use another node's data if you can.\n"
+        )
+
+
+def age_warnings(restore_id: RestoreId, now_us: int) -> Iterator[str]:
+    if (age_us := now_us - restore_id.time_us) > _SAME_RESTORE_US:
+        yield (
+            f"restore ID {restore_id.text} is {age_us // 60_000_000} minutes old. Use it "
+            "only for the other nodes of the same restore. To restore the backup again, run the "
+            "first node without --restore-id; otherwise revision numbers repeat"
+        )
+
+
+def limit_warnings(backup: Backup, settings: Settings) -> Iterator[str]:
+    """Name the settings that would make the node reject writes to the restored data."""
+    key_bytes = value_bytes = 0
+    for key, record in backup.machine.store:
+        key_bytes, value_bytes = max(key_bytes, len(key)), max(value_bytes, len(record.value))
+    for what, size_bytes, name, limit_bytes in (
+        ("the longest key", key_bytes, "KEY_BYTES_MAX", settings.key_bytes_max),
+        ("the largest value", value_bytes, "VALUE_BYTES_MAX", settings.value_bytes_max),
+        ("the store", backup.machine.size_bytes, "QUOTA_BYTES", settings.quota_bytes),
+    ):
+        if 0 < limit_bytes < size_bytes:
+            yield (
+                f"{what} has {size_bytes} bytes, but {name} is {limit_bytes}. Everything "
+                "was restored; raise this setting on all nodes, or writes will be rejected"
+            )
+
+
+def access_warnings(restored: Restored, *, was_secured: bool) -> Iterator[str]:
+    if was_secured and restored.is_open:
+        yield (
+            "the backup has authentication enabled, but --without-users disables it. All "
+            "clients have full access"
+        )
+    if restored.user_count and restored.is_open:
+        yield (
+            "authentication is not enforced, as it was not when the backup was taken. "
+            "All clients have full access until you run `kvorum auth enable`"
+        )
+
+
+def revision_warnings(restored: Restored, restore_id: RestoreId, bump: int) -> Iterator[str]:
+    highest = max(restored.former_revision, restore_id.highest_revision)
+    if restored.revision == highest + bump:
+        when = " before the new cluster is backed up to it" if restore_id.highest_revision else ""
+        yield (
+            f"the backup's revision {highest} plus {bump} exceeds the revision derived from the "
+            f"restore time. If you restore this backup again{when}, use a different "
+            "--bump-revision; otherwise revision numbers repeat"
+        )
