@@ -15,7 +15,6 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError, Compacted, WrongCluster
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.request import Call
-from kvorum.client.sync.shell import shell_of
 from kvorum.mvcc.changes import END, BatchHead, decode_frame
 
 RESTORABLE_KEY = "_backups/continuous"
@@ -95,7 +94,7 @@ class RemoteCluster:
                 holder, self._endpoint = self._endpoint, ""
                 if not holder or error.problem is None or error.problem.endpoint == holder:
                     raise
-            shell_of(self._client).router.served(holder)  # It may have been slow, and holds them.
+            self._client._shell.router.served(holder)  # It may have been slow, and holds them.
             return self._fetch(after, users_index)
 
     def backup(self) -> AbstractContextManager[Offer]:
@@ -134,7 +133,7 @@ class RemoteCluster:
             read_timeout_s=_POLL_TIMEOUT_S,
             prefers_leader=False,
         )
-        stream = shell_of(self._client).open(call, _POLL_TIMEOUT_S)
+        stream = self._client._shell.open(call, _POLL_TIMEOUT_S)
         try:
             with closing(stream.response):
                 content = b"".join(iter(stream.next_part, b""))

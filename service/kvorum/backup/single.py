@@ -16,7 +16,6 @@ from kvorum.client import Client
 from kvorum.client.calls import Range
 from kvorum.client.errors import ClientError
 from kvorum.client.sync.backup import Backup
-from kvorum.client.sync.shell import shell_of
 
 LAST_KEY = "_backups/last"
 """The key with the last backup's time, revision, size and name, which nodes export as metrics."""
@@ -34,7 +33,7 @@ def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
     first (thesis §6.4), and reject older backups. Raises ClientError, or NodesLagging if every
     node tried is lagging.
     """
-    present = shell_of(client).run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
+    present = client._shell.run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
     revision, endpoint = 0, ""
     for _ in range(_TRIES):
         with client.cluster.snapshot(timeout_s=timeout_s) as backup:
@@ -42,7 +41,7 @@ def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
             if revision >= present:
                 yield backup
                 return
-        shell_of(client).router.failed(endpoint, shell_of(client).clock(), _REST_S)
+        client._shell.router.failed(endpoint, client._shell.clock(), _REST_S)
     raise NodesLagging(
         f"{endpoint} offers a backup at revision {revision}, but the cluster was at {present} "
         "when the backup started: the node is lagging (see `kvorum status`). To accept such a "

@@ -23,7 +23,6 @@ from kvorum.cli.session import UNREACHED_S, access_of, reports_errors, timeout_o
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.client import Client
 from kvorum.client.environment import reread_token
-from kvorum.client.sync.shell import shell_of
 
 
 @reports_errors
@@ -74,7 +73,7 @@ def _cluster_of(arguments: Namespace) -> RemoteCluster:
     def connect() -> Client:
         client = Client(arguments.endpoint, timeout_s=timeout_of(arguments), **access)
         if arguments.timeout is None:
-            shell_of(client).limits = replace(shell_of(client).limits, unreached_s=UNREACHED_S)
+            client._shell.limits = replace(client._shell.limits, unreached_s=UNREACHED_S)
         return client
 
     return RemoteCluster(connect, password, arguments.timeout)

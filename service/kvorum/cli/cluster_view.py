@@ -14,7 +14,6 @@ from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.model import Member, Members, NodeStatus
 from kvorum.client.request import Call, Response
 from kvorum.client.retry import Router
-from kvorum.client.sync.shell import shell_of
 from kvorum.schemas.health_issues import LIMIT_KINDS, HealthIssue, Kind
 from kvorum.schemas.member_status import MemberStatusItem
 
@@ -182,10 +181,10 @@ def take_sample(
         return NodeSample(endpoint, error=why, former_name=names.get(endpoint, ""))
 
     def ask(endpoint: str) -> list[NodeSample]:
-        router = shell_of(client).status_router(endpoint)
+        router = client._shell.status_router(endpoint)
         try:
             if not with_metrics:
-                status = shell_of(client).run(status_call(), timeout_s, router=router)
+                status = client._shell.run(status_call(), timeout_s, router=router)
                 if status is not None:
                     return samples_of(status, endpoint)
             return [_sample_with_metrics(client, timeout_s, router)]
@@ -196,7 +195,7 @@ def take_sample(
         except ValueError as error:
             return [silent(endpoint, f"not a kvorum node: {error}")]
 
-    results = shell_of(client).each(ask, shell_of(client).router.endpoints)
+    results = client._shell.each(ask, client._shell.router.endpoints)
     sample = ClusterSample(tuple(unique_samples(node for nodes in results for node in nodes)))
     if auth_errors and not sample.reachable:
         raise auth_errors[0]
@@ -204,10 +203,10 @@ def take_sample(
 
 
 def _sample_with_metrics(client: Client, timeout_s: float, router: Router) -> NodeSample:
-    status = shell_of(client).run(calls.node_status(), timeout_s, router=router)
-    members = shell_of(client).run(calls.members(), timeout_s, router=router)
+    status = client._shell.run(calls.node_status(), timeout_s, router=router)
+    members = client._shell.run(calls.members(), timeout_s, router=router)
     call = Call("metrics", "GET", "/metrics", parse_metrics, prefers_leader=False)
-    metrics = shell_of(client).run(call, timeout_s, router=router)
+    metrics = client._shell.run(call, timeout_s, router=router)
     process = Process(
         release=metrics.version,
         uptime_s=metrics.uptime_s,

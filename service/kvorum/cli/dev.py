@@ -27,7 +27,6 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import Credentials, first_line
 from kvorum.cli.output import counted
 from kvorum.client import AsyncClient
-from kvorum.client.aio.shell import shell_of
 from kvorum.client.model import NodeStatus
 from kvorum.errors import ConfigurationError
 from kvorum.settings import Settings, load_settings, split_address
@@ -383,7 +382,7 @@ class Leadership:
         client = self._clients.get(way)
         if client is None:
             client = _client(node, by_socket=way[1])
-            shell_of(client).limits = replace(shell_of(client).limits, one_round=True)
+            client._shell.limits = replace(client._shell.limits, one_round=True)
             self._clients[way] = await self._stack.enter_async_context(client)
         (status,) = await client.cluster.status(timeout_s=STATUS_TIMEOUT_S)
         return status

@@ -40,7 +40,6 @@ from kvorum.client.errors import (
 )
 from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import WireKeyValue, decoded
-from kvorum.client.sync.shell import shell_of
 
 # --- put, cas and del ------------------------------------------------------------------------
 
@@ -311,9 +310,7 @@ def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
     while True:
         query = (("delimiter", "/"), ("keysOnly", "true"), begin)
         read = partial(decoded, shape=_Level)
-        level = shell_of(client).run(
-            read_call("range", "/keys", read, query, stale=arguments.stale)
-        )
+        level = client._shell.run(read_call("range", "/keys", read, query, stale=arguments.stale))
         keys = ((item.key, as_fields(item.item())) for item in level.items)
         folders = ((one.prefix, {"prefix": one.prefix, "keys": one.keys}) for one in level.folders)
         yield from merge(keys, folders, key=itemgetter(0))

@@ -26,7 +26,6 @@ from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, P
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, process_name, semaphore_queue
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
-from kvorum.client.sync.shell import shell_of
 
 
 def reason_of(lost: Lost) -> str:
@@ -154,7 +153,7 @@ def _keep_alive(client: Client, arguments: Namespace, console: Console) -> None:
     _show_renewed(lease, arguments, console)
     while not never.wait(keeper.pause_s(lease_clock()) or _OVERDUE_S):
         sent_s = lease_clock()
-        timeout_s = min(shell_of(client).limits.timeout_s, keeper.remaining_s(sent_s) or math.inf)
+        timeout_s = min(client._shell.limits.timeout_s, keeper.remaining_s(sent_s) or math.inf)
         try:
             lease = client.leases.keep_alive(arguments.id, timeout_s=timeout_s)
         except ClientError as error:

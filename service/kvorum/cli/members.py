@@ -20,7 +20,6 @@ from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
 from kvorum.client.model import Member, Members
 from kvorum.client.request import Call, Response, decoded
 from kvorum.client.retry import single_endpoint_router
-from kvorum.client.sync.shell import shell_of
 from kvorum.schemas.health_issues import Kind
 from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.addresses import split_address
@@ -63,21 +62,21 @@ class Cluster:
     def ask(self, call: Call[T]) -> tuple[bytes, T]:
         """Send a request and return the first successful response, both raw and decoded."""
         with self._client(_CHANGE_S if call.is_write else _READ_S) as client:
-            return shell_of(client).run(_with_body(call))
+            return client._shell.run(_with_body(call))
 
     def members(self) -> tuple[bytes, Members]:
         """Return the member list from the leader if it is an endpoint, else the first response."""
         call = _with_body(calls.members())
         with self._client(_READ_S) as client:
-            first = shell_of(client).run(call)
+            first = client._shell.run(call)
             if first[1].is_leader:
                 return first
-            router = shell_of(client).router
+            router = client._shell.router
             endpoints, current = router.endpoints, router.endpoints.index(router.current)
             for endpoint in endpoints[current + 1 :]:  # the earlier ones have failed
                 with suppress(ClientError):
                     only = single_endpoint_router(endpoint, router.cluster)
-                    other = shell_of(client).run(call, router=only)
+                    other = client._shell.run(call, router=only)
                     if other[1].is_leader:
                         return other
         return first
@@ -93,8 +92,8 @@ class Cluster:
                 attempt_timeout_s=limit_s,
                 **self.access,
             ) as client:
-                shell_of(client).limits = structs.replace(shell_of(client).limits, one_round=True)
-                router = shell_of(client).router
+                client._shell.limits = structs.replace(client._shell.limits, one_round=True)
+                router = client._shell.router
                 router.cluster = self.known = self.known or router.cluster
                 yield client
         except ClientError as error:

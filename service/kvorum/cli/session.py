@@ -12,7 +12,6 @@ from kvorum.cli.errors import CommandFailed, report, usage_error
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.model import RangeDeleted, TxnResult, Written
-from kvorum.client.sync.shell import shell_of
 
 TIMEOUT_S = 10.0
 """The default timeout of a request, including retries."""
@@ -31,7 +30,7 @@ def with_client(work: Callable[[Client, Namespace, Console], int]) -> Run:
         timeout_s, access = timeout_of(arguments), access_of(arguments)
         with Client(arguments.endpoint, timeout_s=timeout_s, **access) as client:
             if arguments.timeout is None:
-                shell_of(client).limits = replace(shell_of(client).limits, unreached_s=UNREACHED_S)
+                client._shell.limits = replace(client._shell.limits, unreached_s=UNREACHED_S)
             return work(client, arguments, console)
 
     return reports_errors(run)

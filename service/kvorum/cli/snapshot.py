@@ -24,7 +24,6 @@ from kvorum.client.errors import ClientError, DeadlineExceeded
 from kvorum.client.feeds import BACKUP_START_TIMEOUT_S
 from kvorum.client.retry import single_endpoint_router
 from kvorum.client.sync.backup import Backup as SavedBackup
-from kvorum.client.sync.shell import shell_of
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.restore.load import Backup, reporting
@@ -115,7 +114,7 @@ def _avoid_unresponsive(client: Client, timeout_s: float) -> None:
     A backup can take minutes to start, so a frozen node would otherwise block for that long. If
     none responds, wait for one as long as for the backup.
     """
-    shell, probe_s = shell_of(client), min(timeout_s, _PROBE_S)
+    shell, probe_s = client._shell, min(timeout_s, _PROBE_S)
 
     def is_silent(endpoint: str) -> bool:
         try:

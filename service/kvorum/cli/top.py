@@ -22,7 +22,6 @@ from kvorum.cli.session import with_client
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Call, decoded
-from kvorum.client.sync.shell import shell_of
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
 from kvorum.util.sizes import size_text
 
@@ -57,7 +56,7 @@ def _fetch(client: Client, arguments: Namespace) -> ClusterLoad:
     call = Call(
         "load", "GET", "/cluster/load", read, query, prefers_leader=False, on_error=on_error
     )
-    load = shell_of(client).run(call)
+    load = client._shell.run(call)
     lists = (
         sorted(rows, key=_ORDERS[arguments.sort], reverse=True)[: arguments.limit]
         for rows in (load.clients, load.prefixes, load.keys)

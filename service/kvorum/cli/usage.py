@@ -17,7 +17,6 @@ from kvorum.client import Client
 from kvorum.client.calls import read_call
 from kvorum.client.errors import ClientError, PermissionDenied
 from kvorum.client.request import decoded
-from kvorum.client.sync.shell import shell_of
 from kvorum.util.sizes import size_text
 
 SCAN_S = 300.0
@@ -62,7 +61,7 @@ def _measure(client: Client, arguments: Namespace, **selection: str | None) -> _
     call = read_call("du", "/usage", partial(decoded, shape=_Usage), query, stale=arguments.stale)
     scan_s = SCAN_S if arguments.timeout is None else float(arguments.timeout)
     call = replace(call, first_byte_s=scan_s, prefers_leader=False, on_error=_explain)
-    return shell_of(client).run(call)
+    return client._shell.run(call)
 
 
 def _explain(error: ClientError) -> NoReturn:

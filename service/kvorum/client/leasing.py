@@ -21,7 +21,7 @@ from collections.abc import Callable, Generator, Hashable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from threading import RLock
-from typing import Any, Protocol, TypeVar
+from typing import Any, ClassVar, Protocol, TypeVar
 from uuid import uuid4
 from weakref import WeakValueDictionary
 
@@ -29,10 +29,10 @@ from msgspec import Struct
 
 from kvorum.client import calls, errors
 from kvorum.client.calls import Kind
-from kvorum.client.completion import HidesInternals
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Unavailable
 from kvorum.client.feeds import Pager, WatchFeed, WatchOptions
 from kvorum.client.model import Claim, Duration, Json, KeyValue, LeaseInfo
+from kvorum.client.old_names import KeepsOldNames
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.retry import Pause
 from kvorum.client.txn import Comparison, key, put
@@ -486,9 +486,14 @@ class Flag(Protocol):
     def is_set(self) -> bool: ...
 
 
-class Holding(HidesInternals):
+class Holding(KeepsOldNames):
     """The local state of a lock or leadership, whether or not it is currently held."""
 
+    _OLD_NAMES: ClassVar = {
+        "has_lost_lease": "_has_lost_lease",
+        "is_over": "_is_over",
+        "waits": "_warn_of_wait",
+    }
     lost: Flag
     _limit = 1
 
@@ -552,7 +557,7 @@ class Holding(HidesInternals):
         return self._claim is not None and not self.lost.is_set()
 
     @property
-    def has_lost_lease(self) -> bool:
+    def _has_lost_lease(self) -> bool:
         """Whether the holder's lease has or may have expired.
 
         False in a forked child, which may reuse the parent's lease.
@@ -560,16 +565,16 @@ class Holding(HidesInternals):
         return self.lost.is_set() and not self.lost.validity.is_inherited
 
     @property
-    def is_over(self) -> bool:
+    def _is_over(self) -> bool:
         """Whether the lease expired or was revoked while the lock was still held."""
         is_revoked = self.lost.validity.is_released
-        return self._claim is not None and (is_revoked or self.has_lost_lease)
+        return self._claim is not None and (is_revoked or self._has_lost_lease)
 
     def _place(self, lease_id: str) -> tuple[Kind, str, str]:
         """Return the key that identifies this lease's entry in the queue."""
         return self._kind, self.name, lease_id
 
-    def waits(self, glances: int) -> None:
+    def _warn_of_wait(self, glances: int) -> None:
         """Warn that this client is waiting for a lock that it already holds with the same lease.
 
         ``glances`` is the number of polls so far. The warning is logged once, after a fixed number.
@@ -620,9 +625,9 @@ class Places:
         """
         with self._lock:
             owner = self._holders.setdefault(place, holder)
-            if owner.is_over:  # Its lease is gone, and a new one reuses the ID.
+            if owner._is_over:  # Its lease is gone, and a new one reuses the ID.
                 owner = self._holders[place] = holder
-        return owner is holder or holder.has_lost_lease
+        return owner is holder or holder._has_lost_lease
 
     def is_displaced(self, place: Hashable, holder: Holding) -> bool:
         """Return whether another holder in this client owns the lock queue entry ``place``."""

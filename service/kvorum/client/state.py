@@ -6,7 +6,6 @@ from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from kvorum.client.cluster_tag import KnownCluster
-from kvorum.client.completion import HidesInternals
 from kvorum.client.errors import ClientClosed
 from kvorum.client.http import FileContext, FileName, Identity, span_maker
 from kvorum.client.leasing import lease_clock
@@ -44,8 +43,8 @@ class Config(NamedTuple):
     cluster_uid: str = ""
 
 
-class ClientState(HidesInternals):
-    """The base class of both clients."""
+class ClientState:
+    """The base class of both shells."""
 
     def __init__(self, config: Config) -> None:
         self._config = config

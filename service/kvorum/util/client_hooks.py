@@ -4,9 +4,9 @@ from collections.abc import Callable
 from typing import Any
 
 on_created: list[Callable[[Any, bool], None]] = []
-"""Called with each new client and False, and again with True if ``from_env`` chose its cluster."""
+"""Called with a new client's shell and False; again with True if ``from_env`` chose its cluster."""
 
 
-def created(client: object, *, is_from_env: bool) -> None:
+def created(shell: object, *, is_from_env: bool) -> None:
     for callback in on_created:
-        callback(client, is_from_env)
+        callback(shell, is_from_env)

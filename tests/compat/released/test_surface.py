@@ -11,7 +11,7 @@ import yaml
 from kvorum.rest.api import openapi_document
 from tests.compat.released.kept import COMMITS, read, unpack_documents
 from tests.compat.released.surface.names import lost_commands, lost_metrics, lost_names
-from tests.compat.released.surface.record import surface
+from tests.compat.released.surface.record import look_up, surface
 from tests.compat.released.surface.routes import lost_routes
 from tests.compat.released.surface.schemas import Comparison
 from tests.deploy.chart.helm import CHART
@@ -43,8 +43,28 @@ def documents(commit: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return unpack_documents(commit, tmp_path_factory.mktemp("documents"))
 
 
-def test_no_python_name_or_parameter_is_removed(then: Surface, now: Surface) -> None:
-    assert not list(lost_names(then["python"], now["python"]))
+def test_no_python_name_or_parameter_is_removed(then: Surface) -> None:
+    assert not list(lost_names(then["python"], look_up(then["python"])))
+
+
+def test_only_stable_names_are_recorded(now: Surface) -> None:
+    stable = {
+        "kvorum.client.Client.put",
+        "kvorum.client.AsyncLease.lost",
+        "kvorum.client.settings.KvorumSettingsSource",
+        "kvorum.client.txn.key",
+        "kvorum.testing.cluster.LocalCluster.kill_leader",
+        "kvorum.testing.pytest_plugin.kvorum_client",
+    }
+    frozen = {
+        "kvorum.client.Client.router",
+        "kvorum.client.sync.lease.Lease",
+        "kvorum.client.txn.wire_operation",
+        "kvorum.testing.simulation.run_seed",
+    }
+    assert (stable | frozen) & now["python"].keys() == stable
+    removed = {"kvorum.client.Client.gone", "kvorum.client.Tick.gone", "kvorum.gone.Client"}
+    assert look_up(stable | frozen | removed).keys() == stable | frozen
 
 
 def test_no_command_or_option_is_removed(then: Surface, now: Surface) -> None:

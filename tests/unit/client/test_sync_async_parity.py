@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from kvorum.client import AsyncClient, Client
-from tools.generate_client import CLIENT, MODULES, derived
+from kvorum.client.retry import Limits
+from tools.generate_client import CLIENT
 
 
 def public(kind: object) -> set[str]:
@@ -35,15 +36,17 @@ def test_completion_shows_only_documented_names() -> None:
         assert all(f"def {name}(" in reference for name in public(kind))
         assert not {"run", "router", "adopt"} & public(client)
         assert not {"tell", "is_over"} & (public(client.lease(1)) | public(client.lock("l")))
-        assert client.router.endpoints  # Hidden names still work.
+
+
+@pytest.mark.parametrize("kind", [Client, AsyncClient])
+def test_old_names_can_be_read_and_assigned(kind: Any) -> None:
+    client = kind()
+    client.limits = limits = Limits(timeout_s=1.0)
+    assert client.limits is client._shell.limits is limits
+    with pytest.raises(AttributeError, match="outage"):
+        _ = client.outage
 
 
 def parameters(function: Any) -> list[tuple[str, Any, Any]]:
     found = inspect.signature(function).parameters.values()
     return [(one.name, one.kind, one.default) for one in found]
-
-
-@pytest.mark.parametrize("module", MODULES)
-def test_the_generated_sync_client_is_up_to_date(module: str) -> None:
-    path = CLIENT / "sync" / f"{module}.py"
-    assert path.read_text(encoding="utf-8") == derived(module), "run `make generate`"

@@ -6,7 +6,7 @@ from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from types import UnionType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar, Unpack, overload
 
 from kvorum.client import calls
 from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks, Semaphore
@@ -15,7 +15,7 @@ from kvorum.client.aio.connections import Job, leader_job, resolve
 from kvorum.client.aio.lease import Lease, OnLost
 from kvorum.client.aio.leases import Leases
 from kvorum.client.aio.recipes import Campaign, LeaderJob, Mirror, Registration
-from kvorum.client.aio.shell import BaseClient, Shell, shell_of
+from kvorum.client.aio.shell import Shell
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.aio.users import Users
 from kvorum.client.calls import Range
@@ -34,6 +34,7 @@ from kvorum.client.model import (
     TxnResult,
     Written,
 )
+from kvorum.client.old_names import KeepsOldNames
 from kvorum.client.recipes import AlreadyDecided, MirrorState, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
@@ -43,7 +44,7 @@ from kvorum.client.values import decode
 from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
-    from typing import _SpecialForm
+    from typing import ClassVar, _SpecialForm
 
     import httpx
     from opentelemetry.trace import TracerProvider
@@ -51,7 +52,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class AsyncClient(BaseClient):
+class AsyncClient(KeepsOldNames):
     """A client for a kvorum cluster, which several asyncio event loops can share.
 
     ::
@@ -99,6 +100,14 @@ class AsyncClient(BaseClient):
         users: Authentication, users, roles and tokens.
     """
 
+    _OLD_NAMES: ClassVar = {
+        name: f"_shell.{name}"
+        for name in (
+            *("adopt", "check_open", "clock", "disown", "each", "enter", "finish", "follow"),
+            *("follow_last", "limits", "open", "places", "router", "run", "run_or_undo", "settled"),
+        )
+    }
+
     def __init__(
         self,
         endpoints: str | Sequence[str] = DEFAULT_ENDPOINT,
@@ -127,8 +136,7 @@ class AsyncClient(BaseClient):
         config = Config(
             urls, limits, identity, tls, transport, socket_file, tracer_provider, cluster_uid
         )
-        self._shell = shell_of(self)
-        Shell.__init__(self._shell, config)
+        self._shell = Shell(config)
         self.leases = Leases(self._shell)
         self.locks = Locks(self._shell)
         self.elections = Elections(self._shell)
@@ -146,8 +154,26 @@ class AsyncClient(BaseClient):
         """
         client = cls(**Environment(os.environ).options(options))
         if "endpoints" not in options:
-            client_hooks.created(client, is_from_env=True)
+            client_hooks.created(client._shell, is_from_env=True)
         return client
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the client has been closed."""
+        return self._shell.is_closed
+
+    async def close(self) -> None:
+        """Stop the started recipes, then close all connections and abort calls in progress.
+
+        Other leases and locks are no longer renewed, and expire after their TTL.
+        """
+        await self._shell.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
+        await self.close()
 
     async def get(
         self,
@@ -394,7 +420,7 @@ class AsyncClient(BaseClient):
             value = await resolve(function(await self._shell.run(update.read(), timeout_s)))
             if await self._shell.run(update.write(value), timeout_s):
                 return value
-            await self._shell._pause(update.backoff_s())  # noqa: SLF001  # the same object
+            await self._shell._pause(update.backoff_s())
 
     async def outcome(self, request_id: str, *, timeout_s: Duration | None = None) -> Outcome:
         """Look up the result of the write with this request ID, after an ``OutcomeUnknown``.

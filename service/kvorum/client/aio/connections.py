@@ -237,7 +237,7 @@ async def _close_at_loop_shutdown(state: _State) -> AsyncGenerator[None, None]:
 
 
 class Connections(ClientState):
-    """The base class of the async client, which keeps one connection pool per event loop."""
+    """The base class of the async shell, which keeps one connection pool per event loop."""
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)
@@ -325,7 +325,7 @@ class Connections(ClientState):
                     await self.settled(place)
                     if self._state.places.take(place, holder):
                         return True
-                    holder.waits(polls)
+                    holder._warn_of_wait(polls)
                     await asyncio.sleep(QUEUE_POLL_S)
         except TimeoutError:
             pass

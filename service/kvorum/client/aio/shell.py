@@ -3,7 +3,7 @@
 import asyncio
 import logging
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from kvorum.client.aio.connections import Connections
 from kvorum.client.aio.runtime import started
@@ -41,10 +41,7 @@ _log = logging.getLogger("kvorum.client")
 
 
 class Shell(Connections):
-    """The base class of the client. It executes calls for the client and the objects it returns.
-
-    Apart from ``close`` and ``is_closed``, its methods are internal.
-    """
+    """Executes calls for a client and for the objects that it returns."""
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)
@@ -214,25 +211,16 @@ class Shell(Connections):
         return await self._adapter.exchange(step, headers, streams)
 
     async def close(self) -> None:
-        """Stop the started recipes, then close all connections and abort calls in progress.
-
-        Other leases and locks are no longer renewed, and expire after their TTL.
-        """
-        recipes = [one for one in reversed(tuple(started)) if one._is_running_for(self)]  # noqa: SLF001
+        """Stop the started recipes, then close all connections and abort calls in progress."""
+        recipes = [one for one in reversed(tuple(started)) if one._is_running_for(self)]
         since_s = lease_clock()
         try:
             for recipe in recipes:
-                recipe._interrupt()  # noqa: SLF001 - not for applications
+                recipe._interrupt()
             for recipe in recipes:
-                await recipe._stop(since_s)  # noqa: SLF001
+                await recipe._stop(since_s)
         finally:
             await super().close()
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
-        await self.close()
 
 
 class Namespace:
@@ -241,27 +229,3 @@ class Namespace:
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
         self._run = shell.run
-
-
-if TYPE_CHECKING:
-
-    class BaseClient:
-        """The public part of ``Shell``, so that editors do not complete its internal names."""
-
-        @property
-        def is_closed(self) -> bool:
-            """Whether the client has been closed."""
-
-        async def close(self) -> None:
-            """Stop the started recipes and close all connections. Other leases expire later."""
-
-        async def __aenter__(self) -> Self: ...
-        async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None: ...
-
-else:
-    BaseClient = globals()["Shell"]  # A lookup that editors cannot follow.
-
-
-def shell_of(client: BaseClient) -> Shell:
-    """Return the same client, typed with its internal methods."""
-    return cast("Shell", client)

@@ -46,7 +46,7 @@ class _Unreleased(Holding):
         self._late_s = lease_clock() + WRITE_RETRY_WINDOW_S  # No release is in flight after this.
 
     @property
-    def is_over(self) -> bool:
+    def _is_over(self) -> bool:
         if self.lost.validity.is_inherited:  # A forked child does not retry the release.
             return lease_clock() >= self._late_s
         return self.lost.validity.is_released or self.lost.is_set()
@@ -112,7 +112,7 @@ class _Held(Holding):
                 self.lost.validity.start()
             if plan.keeper is not None:
                 own = Lease(self._shell, self._ttl_s, on_lost=self._on_lost, lost=self.lost)
-                self._own = own.keep(plan.keeper)
+                self._own = own._keep(plan.keeper)
         except BaseException as error:
             self._claim = None
             never_reached = isinstance(error, ClientError) and not self._shell.router.was_reached
@@ -122,7 +122,7 @@ class _Held(Holding):
                 self._leave(place, partial(self._withdraw, plan))
             raise
         if self._shared_lease is not None and self._on_lost is not None:
-            self._shared_lease.tell(self._on_lost)
+            self._shared_lease._add_listener(self._on_lost)
         if self.lost.is_set():  # Lost before on_lost could be registered.
             self.release()
             raise LeaseNotFound(f"the lease {plan.lease} was lost during the wait")
@@ -176,7 +176,7 @@ class _Held(Holding):
         if self._shared_lease is not None and is_transient(error):
             pending = _Unreleased(self._shell, plan, self._shared_lease.lost)
             self._shell.places.leave(self._place(plan.lease), self, pending)
-            self._shared_lease._retry_later(pending.retry_release)  # noqa: SLF001
+            self._shared_lease._retry_later(pending.retry_release)
 
     def release(self) -> None:
         """Release the lock, or resign the leadership.
@@ -191,12 +191,12 @@ class _Held(Holding):
             return
         own, self._own, self._claim = self._own, None, None
         if self._shared_lease is not None and self._on_lost is not None:
-            self._shared_lease.tell_no_more(self._on_lost)
+            self._shared_lease._remove_listener(self._on_lost)
         if self._given_lease_id:
             release = partial(self._release, self._acquired, is_exit)
             self._leave(self._place(self._lease_id), release)
         elif own is not None and not own.lost.is_set():
-            revoke = own._revoke_on_exit if is_exit else own._revoke  # noqa: SLF001 - it owns it
+            revoke = own._revoke_on_exit if is_exit else own._revoke
             self._shell.finish(revoke, own.id)
 
     def __enter__(self) -> Self:

@@ -7,7 +7,7 @@ from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from types import UnionType
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar, Unpack, overload
 
 from kvorum.client import calls
 from kvorum.client.calls import Range
@@ -26,6 +26,7 @@ from kvorum.client.model import (
     TxnResult,
     Written,
 )
+from kvorum.client.old_names import KeepsOldNames
 from kvorum.client.recipes import AlreadyDecided, MirrorState, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
@@ -36,7 +37,7 @@ from kvorum.client.sync.connections import Job, leader_job, resolve
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
 from kvorum.client.sync.recipes import Campaign, LeaderJob, Mirror, Registration
-from kvorum.client.sync.shell import BaseClient, Shell, shell_of
+from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
@@ -44,7 +45,7 @@ from kvorum.client.values import decode
 from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
-    from typing import _SpecialForm
+    from typing import ClassVar, _SpecialForm
 
     import httpx
     from opentelemetry.trace import TracerProvider
@@ -52,7 +53,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class Client(BaseClient):
+class Client(KeepsOldNames):
     """A client for a kvorum cluster, which several threads can share.
 
     ::
@@ -100,6 +101,14 @@ class Client(BaseClient):
         users: Authentication, users, roles and tokens.
     """
 
+    _OLD_NAMES: ClassVar = {
+        name: f"_shell.{name}"
+        for name in (
+            *("adopt", "check_open", "clock", "disown", "each", "enter", "finish", "follow"),
+            *("follow_last", "limits", "open", "places", "router", "run", "run_or_undo", "settled"),
+        )
+    }
+
     def __init__(
         self,
         endpoints: str | Sequence[str] = DEFAULT_ENDPOINT,
@@ -128,8 +137,7 @@ class Client(BaseClient):
         config = Config(
             urls, limits, identity, tls, transport, socket_file, tracer_provider, cluster_uid
         )
-        self._shell = shell_of(self)
-        Shell.__init__(self._shell, config)
+        self._shell = Shell(config)
         self.leases = Leases(self._shell)
         self.locks = Locks(self._shell)
         self.elections = Elections(self._shell)
@@ -147,8 +155,26 @@ class Client(BaseClient):
         """
         client = cls(**Environment(os.environ).options(options))
         if "endpoints" not in options:
-            client_hooks.created(client, is_from_env=True)
+            client_hooks.created(client._shell, is_from_env=True)
         return client
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the client has been closed."""
+        return self._shell.is_closed
+
+    def close(self) -> None:
+        """Stop the started recipes, then close all connections and abort calls in progress.
+
+        Other leases and locks are no longer renewed, and expire after their TTL.
+        """
+        self._shell.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
+        self.close()
 
     def get(
         self,
@@ -395,7 +421,7 @@ class Client(BaseClient):
             value = resolve(function(self._shell.run(update.read(), timeout_s)))
             if self._shell.run(update.write(value), timeout_s):
                 return value
-            self._shell._pause(update.backoff_s())  # noqa: SLF001  # the same object
+            self._shell._pause(update.backoff_s())
 
     def outcome(self, request_id: str, *, timeout_s: Duration | None = None) -> Outcome:
         """Look up the result of the write with this request ID, after an ``OutcomeUnknown``.

@@ -170,7 +170,7 @@ class _State:
 
 
 class Connections(ClientState):
-    """The base class of the sync client, which keeps one connection pool per process."""
+    """The base class of the sync shell, which keeps one connection pool per process."""
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)
@@ -242,7 +242,7 @@ class Connections(ClientState):
                 return True
             if (left_s := over_s - monotonic()) <= 0:
                 break
-            holder.waits(polls)
+            holder._warn_of_wait(polls)
             state.closed.wait(min(left_s, QUEUE_POLL_S))
         return False
 

@@ -5,13 +5,13 @@ import logging
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import Protocol, Self
+from typing import ClassVar, Protocol, Self
 
 from kvorum.client import calls
-from kvorum.client.completion import HidesInternals
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
 from kvorum.client.model import Duration, LeaseInfo
+from kvorum.client.old_names import KeepsOldNames
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.sync.connections import Background, Lost
 from kvorum.client.sync.shell import Shell
@@ -22,7 +22,7 @@ _log = logging.getLogger("kvorum.client")
 
 
 class Debt(Protocol):
-    """The argument of :meth:`Lease.owe`, which is kept for compatibility."""
+    """The argument of ``Lease.owe``, which is kept for compatibility."""
 
     def is_paid(self, due_s: float) -> bool:
         """Retry the lock release until the time ``due_s``, and return whether it is complete."""
@@ -58,7 +58,7 @@ def revoke_on_exit(shell: Shell, lease_id: str, *, retry_s: float) -> None:
         raise
 
 
-class Lease(HidesInternals):
+class Lease(KeepsOldNames):
     """A lease that ``with`` grants, keeps alive in the background, and revokes on exit.
 
     Attributes:
@@ -67,6 +67,13 @@ class Lease(HidesInternals):
             gone, or no keep-alive succeeded for a whole TTL. ``on_lost`` is then called once, in
             the keep-alive thread.
     """
+
+    _OLD_NAMES: ClassVar = {
+        "keep": "_keep",
+        "owe": "_owe",
+        "tell": "_add_listener",
+        "tell_no_more": "_remove_listener",
+    }
 
     def __init__(
         self,
@@ -114,7 +121,7 @@ class Lease(HidesInternals):
                 keeper = self._shell.run_or_undo(
                     partial(self._granted, call), partial(self._undo_grant, call), self.id
                 )
-                return self.keep(keeper)
+                return self._keep(keeper)
 
     def _granted(self, grant: Call[LeaseInfo]) -> Keeper:
         """Grant the lease, and renew it at once if the grant was slow.
@@ -135,8 +142,8 @@ class Lease(HidesInternals):
         self._shell.run(grant)
         self._shell.run(calls.revoke_lease(self.id))
 
-    def keep(self, keeper: Keeper) -> Self:
-        """Start the keep-alives for a lease that is already granted. For internal use."""
+    def _keep(self, keeper: Keeper) -> Self:
+        """Start the keep-alives for a lease that is already granted."""
         self.id, self._keeper = keeper.lease, keeper
         self.lost.refusal = None
         self.lost.validity.start(lambda: keeper.remaining_s(lease_clock()))
@@ -158,16 +165,13 @@ class Lease(HidesInternals):
         if not self._renewing.stopped.is_set():
             self._renewing.notify(tuple(self._listeners))
 
-    def tell(self, on_lost: OnLost) -> None:
-        """Register an additional callback for the loss of the lease."""
+    def _add_listener(self, on_lost: OnLost) -> None:
         self._listeners.append(on_lost)
 
-    def tell_no_more(self, on_lost: OnLost) -> None:
-        """Unregister a callback that was registered with :meth:`tell`."""
+    def _remove_listener(self, on_lost: OnLost) -> None:
         self._listeners.remove(on_lost)
 
-    def owe(self, debt: Debt) -> None:
-        """Retry a failed release. This name is kept for compatibility."""
+    def _owe(self, debt: Debt) -> None:
         self._retry_later(debt.is_paid)
 
     def _retry_later(self, release: Callable[[float], bool]) -> None:

@@ -190,7 +190,7 @@ class Mirror(Recipe[_Follower], Generic[T]):
     def _new_worker(self, parent: _Follower | None) -> _Follower:
         if self in started and parent is None:
             self._state.fall_back()
-        _ = self._shell._adapter  # noqa: SLF001 - a fork must not interrupt its import of httpx
+        _ = self._shell._adapter  # A fork must not interrupt its import of httpx.
         return _Follower(self._shell, self._state)
 
     def _resume_if_forked(self) -> None:

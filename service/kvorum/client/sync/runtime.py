@@ -130,7 +130,7 @@ def _resume_all() -> None:
     recipe: Started
     for recipe in tuple(started):
         with suppress(RuntimeError):  # No thread can start while the interpreter exits.
-            recipe._resume()  # noqa: SLF001 - not for applications
+            recipe._resume()
 
 
 def _stop_all() -> None:
@@ -138,9 +138,9 @@ def _stop_all() -> None:
     recipes: tuple[Started, ...] = tuple(reversed(started))
     since_s = lease_clock()
     for recipe in recipes:
-        recipe._interrupt()  # noqa: SLF001 - not for applications
+        recipe._interrupt()
     for recipe in recipes:
-        recipe._stop(since_s)  # noqa: SLF001
+        recipe._stop(since_s)
 
 
 atexit.register(_stop_all)

@@ -4,7 +4,7 @@
 import logging
 import threading
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from kvorum.client.errors import (
     ClientClosed,
@@ -42,10 +42,7 @@ _log = logging.getLogger("kvorum.client")
 
 
 class Shell(Connections):
-    """The base class of the client. It executes calls for the client and the objects it returns.
-
-    Apart from ``close`` and ``is_closed``, its methods are internal.
-    """
+    """Executes calls for a client and for the objects that it returns."""
 
     def __init__(self, config: Config) -> None:
         super().__init__(config)
@@ -215,25 +212,16 @@ class Shell(Connections):
         return self._adapter.exchange(step, headers, streams)
 
     def close(self) -> None:
-        """Stop the started recipes, then close all connections and abort calls in progress.
-
-        Other leases and locks are no longer renewed, and expire after their TTL.
-        """
-        recipes = [one for one in reversed(tuple(started)) if one._is_running_for(self)]  # noqa: SLF001
+        """Stop the started recipes, then close all connections and abort calls in progress."""
+        recipes = [one for one in reversed(tuple(started)) if one._is_running_for(self)]
         since_s = lease_clock()
         try:
             for recipe in recipes:
-                recipe._interrupt()  # noqa: SLF001 - not for applications
+                recipe._interrupt()
             for recipe in recipes:
-                recipe._stop(since_s)  # noqa: SLF001
+                recipe._stop(since_s)
         finally:
             super().close()
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
-        self.close()
 
 
 class Namespace:
@@ -242,27 +230,3 @@ class Namespace:
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
         self._run = shell.run
-
-
-if TYPE_CHECKING:
-
-    class BaseClient:
-        """The public part of ``Shell``, so that editors do not complete its internal names."""
-
-        @property
-        def is_closed(self) -> bool:
-            """Whether the client has been closed."""
-
-        def close(self) -> None:
-            """Stop the started recipes and close all connections. Other leases expire later."""
-
-        def __enter__(self) -> Self: ...
-        def __exit__(self, _kind: object, _error: object, _trace: object) -> None: ...
-
-else:
-    BaseClient = globals()["Shell"]  # A lookup that editors cannot follow.
-
-
-def shell_of(client: BaseClient) -> Shell:
-    """Return the same client, typed with its internal methods."""
-    return cast("Shell", client)

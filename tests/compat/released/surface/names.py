@@ -11,6 +11,9 @@ Described = Mapping[str, Any]
 WIDER: Mapping[object, str] = {None: "?+*", "?": "*", "+": "*"}
 """The wider argparse ``nargs`` values that are compatible with each released one."""
 
+INTERNAL_BASES = frozenset({"Shell", "Connections", "ClientState", "HidesInternals"})
+"""Base classes in early records that no public module has ever exported."""
+
 
 def lost_names(then: Described, now: Described) -> Iterator[str]:
     """Yield the incompatible changes to a module's names, signatures and base classes."""
@@ -22,7 +25,7 @@ def lost_names(then: Described, now: Described) -> Iterator[str]:
         if described.get("parameters") is not None and not is_enum:
             yield from lost_calls(name, described["parameters"], now[name].get("parameters", ()))
         for base in described.get("bases", ()):
-            if base not in now[name].get("bases", ()):
+            if base not in (*now[name].get("bases", ()), *INTERNAL_BASES):
                 yield f"{name} is no {base} any more"
 
 

@@ -1,16 +1,21 @@
 """Record the public surface: modules, commands, variables and metrics.
 
-``python -m tests.compat.released.surface.record FILE.xz`` writes it to a file. To record a release,
-set ``PYTHONPATH`` to its program.
+``python -m tests.compat.released.surface.record FILE.xz [MODULE...]`` writes it to a file. Its
+Python names are the stable ones of docs/reference/compatibility.md, and those of each MODULE.
 """
 
 import ast
+import asyncio
+import builtins
 import inspect
 import json
 import pkgutil
+import re
 import sys
 from argparse import SUPPRESS, Action, ArgumentParser, _SubParsersAction
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from functools import cache
 from importlib import import_module
 from pathlib import Path
 from textwrap import dedent
@@ -21,25 +26,15 @@ from msgspec import Struct
 from prometheus_client import CollectorRegistry
 
 import kvorum.client
-import kvorum.testing
 from kvorum.cli.arguments import make_parser
 from kvorum.settings import Settings
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.compat.released.kept import compress
+from tests.compat.released.surface.names import INTERNAL_BASES
 
 Surface = dict[str, dict[str, Any]]
 
-MODULES = (
-    "kvorum.cli.main",
-    "kvorum.client",
-    "kvorum.client.errors",
-    "kvorum.client.model",
-    "kvorum.client.txn",
-    "kvorum.errors",
-    "kvorum.testing",
-)
-OF_CLIENTS = ("client", "lease", "leases", "claims", "cluster", "backup", "streams")
-"""The modules in ``sync`` and ``aio`` that define the objects that a client returns."""
+REFERENCE = Path(__file__).parents[4] / "docs" / "reference"
 PROTOCOLS = frozenset(
     f"__{name}__"
     for name in (
@@ -49,10 +44,16 @@ PROTOCOLS = frozenset(
 )
 
 
-def surface() -> Surface:
-    """Return the description of every public name, grouped by topic."""
+def surface(*modules: str) -> Surface:
+    """Return the description of everything that is stable, grouped by topic."""
+    names = {*_stable_names(), *(name for module in modules for name in _names_in(module))}
+    described = look_up(names | {member for name in names for member in _members(name)})
+    classes = {name.rpartition(".")[2] for name in names} | set(dir(builtins))
+    for one in described.values():
+        if "bases" in one:  # A base class is stable only if it is itself.
+            one["bases"] = [base for base in one["bases"] if base in classes]
     return {
-        "python": dict(_names()),
+        "python": described,
         "commands": dict(_commands(make_parser())),
         "variables": Settings.model_json_schema(),
         "metrics": dict(_metrics()),
@@ -62,16 +63,57 @@ def surface() -> Surface:
 # --- modules -------------------------------------------------------------------------------
 
 
-def _names() -> Iterator[tuple[str, Any]]:
-    clients = [f"kvorum.client.{kind}.{name}" for kind in ("sync", "aio") for name in OF_CLIENTS]
-    worlds = [
-        f"kvorum.testing.{each.name}" for each in pkgutil.iter_modules(kvorum.testing.__path__)
-    ]
-    for name in (*MODULES, *clients, *worlds):
-        module = import_module(name)
-        yield name, {}
-        for own in _own_names(module):
-            yield from _described(f"{name}.{own}", getattr(module, own))
+def look_up(names: Iterable[str]) -> dict[str, Any]:
+    """Describe those of the dotted names that a program can use, wherever they are defined."""
+    found = {}
+    for name in names:
+        with suppress(ImportError, AttributeError):
+            found[name] = _described(_resolve(name))
+    return found
+
+
+def _resolve(name: str) -> object:
+    """Return what ``getattr`` finds on the module, on the class or else on an instance."""
+    try:
+        return pkgutil.resolve_name(name)
+    except AttributeError:
+        owner, _, member = name.rpartition(".")
+        kind = pkgutil.resolve_name(owner)
+        if not inspect.isclass(kind):
+            raise
+        if member in _attributes(kind):
+            return None
+        return asyncio.run(_in_loop(_instances().get(kind), member))
+
+
+async def _in_loop(instance: object, member: str) -> object:
+    return getattr(instance, member)
+
+
+@cache
+def _instances() -> dict[type, object]:
+    """Return an instance of each class that forwards old names."""
+    found: list[object] = []
+    for client in (kvorum.client.Client(), kvorum.client.AsyncClient()):
+        found += [client, client.lease(1), client.lock("a"), client.campaign("a")]
+        found.append(client.semaphore("a"))
+    return {type(one): one for one in found}
+
+
+def _stable_names() -> Iterator[str]:
+    """Yield the names in the page's table. The Python API page selects those of the client."""
+    page = (REFERENCE / "compatibility.md").read_text(encoding="utf-8")
+    documented = set(re.findall(r"\w+", (REFERENCE / "python-api.md").read_text(encoding="utf-8")))
+    for name, extent in re.findall(r"^\| `(kvorum\.[\w.]+)` \|(.*)", page, re.MULTILINE):
+        yield name
+        if inspect.ismodule(pkgutil.resolve_name(name)):
+            for own in _names_in(name):
+                if "python-api.md" not in extent or own.rpartition(".")[2] in documented:
+                    yield own
+
+
+def _names_in(module: str) -> list[str]:
+    return [module, *(f"{module}.{name}" for name in _own_names(import_module(module)))]
 
 
 def _own_names(module: ModuleType) -> list[str]:
@@ -88,46 +130,45 @@ def _own_names(module: ModuleType) -> list[str]:
     return sorted(name for name in names if not name.startswith("_"))
 
 
-def _described(name: str, thing: object) -> Iterator[tuple[str, Any]]:
+def _described(thing: object) -> dict[str, Any]:
     if inspect.isclass(thing):
-        yield name, {"parameters": _parameters(thing), "bases": _bases(thing)}
-        for member in sorted(_members(thing)):
-            found = inspect.getattr_static(thing, member, None)
-            found = getattr(found, "__func__", found)
-            yield f"{name}.{member}", _takes(found)
-    else:
-        yield name, _takes(thing)
+        return {"parameters": _parameters(thing), "bases": _bases(thing)}
+    function = getattr(thing, "__func__", thing)
+    return {"parameters": _parameters(function)} if inspect.isfunction(function) else {}
 
 
-def _takes(thing: object) -> dict[str, Any]:
-    return {"parameters": _parameters(thing)} if inspect.isfunction(thing) else {}
+def _bases(kind: type) -> list[str]:
+    """Return the names of the base classes, which callers may catch or test for."""
+    return [base.__name__ for base in kind.__mro__[1:-1] if not base.__name__.startswith("_")]
 
 
-def _bases(thing: type) -> list[str]:
-    """Return the names of the public base classes, which callers may catch or test for."""
-    return [base.__name__ for base in thing.__mro__[1:-1] if not base.__name__.startswith("_")]
+def _members(name: str) -> list[str]:
+    """Return the dotted names of the public methods, properties and fields, if it is a class."""
+    kind = pkgutil.resolve_name(name)
+    if not inspect.isclass(kind):
+        return []
+    defined = {member for base in _own_bases(kind) for member in vars(base)}
+    members = defined.intersection(dir(kind)).union(_attributes(kind))
+    return [f"{name}.{one}" for one in members if one in PROTOCOLS or not one.startswith("_")]
 
 
-def _members(thing: type) -> set[str]:
-    """Return the public methods, properties and fields of a class and its kvorum bases."""
-    names: set[str] = set()
-    for base in thing.__mro__:
-        if base.__module__.startswith("kvorum."):
-            names |= {name for name in vars(base) if name in PROTOCOLS or not name.startswith("_")}
-            names |= set(_attributes(base))
-    return names
+def _own_bases(kind: type) -> list[type]:
+    return [base for base in kind.__mro__ if base.__module__.startswith("kvorum.")]
 
 
-def _attributes(thing: type) -> Iterator[str]:
-    """Yield the public attributes that ``__init__`` sets, unless it is generated from fields."""
-    initialise = vars(thing).get("__init__")
-    if not inspect.isfunction(initialise) or initialise.__code__.co_filename.startswith("<"):
-        return
-    for node in ast.walk(ast.parse(dedent(inspect.getsource(initialise)))):
-        match node:
-            case ast.Attribute(value=ast.Name(id="self"), attr=name, ctx=ast.Store()):
-                if not name.startswith("_"):
-                    yield name
+@cache
+def _attributes(kind: type) -> set[str]:
+    """Return the attributes that ``__init__`` sets, unless it is generated from fields."""
+    found = set()
+    for base in _own_bases(kind):
+        initialise = vars(base).get("__init__")
+        is_written = inspect.isfunction(initialise) and initialise.__code__.co_filename[0] != "<"
+        if is_written and base.__name__ not in INTERNAL_BASES:
+            for node in ast.walk(ast.parse(dedent(inspect.getsource(initialise)))):
+                match node:
+                    case ast.Attribute(value=ast.Name(id="self"), attr=name, ctx=ast.Store()):
+                        found.add(name)
+    return found
 
 
 def _parameters(thing: Any) -> list[dict[str, str]]:
@@ -189,6 +230,6 @@ def _metrics() -> Iterator[tuple[str, Any]]:
 
 
 if __name__ == "__main__":
-    TEXT = json.dumps(surface(), indent=1, sort_keys=True)
+    TEXT = json.dumps(surface(*sys.argv[2:]), indent=1, sort_keys=True)
     compress(Path(sys.argv[1]), TEXT.encode())
     print(f"{kvorum.client.__file__}: {len(TEXT)} characters")

@@ -1,0 +1,25 @@
+"""Internal attributes that earlier releases exposed, and that therefore keep working."""
+
+from collections.abc import Mapping
+from functools import reduce
+from typing import TYPE_CHECKING, ClassVar
+
+
+class KeepsOldNames:
+    """Forwards each name in ``_OLD_NAMES`` to a dotted path below the object.
+
+    Neither ``dir()`` nor type checkers see these names.
+    """
+
+    _OLD_NAMES: ClassVar[Mapping[str, str]]
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name):
+            if name not in self._OLD_NAMES:
+                return super().__getattribute__(name)  # Raises the usual error.
+            return reduce(getattr, self._OLD_NAMES[name].split("."), self)
+
+        def __setattr__(self, name, value):
+            *path, last = self._OLD_NAMES.get(name, name).split(".")
+            object.__setattr__(reduce(getattr, path, self), last, value)
