@@ -371,7 +371,7 @@ class Cause(Enum):
 
 def causes_of(error: ClientError) -> Mapping[str, Cause]:
     """Return the kind of each failure in ``error.reasons``."""
-    return error._causes  # noqa: SLF001  # hidden from applications
+    return error._causes
 
 
 @dataclass(frozen=True, slots=True)
@@ -477,7 +477,7 @@ class _RetryState(Generic[T]):
         took_s = self.clock() - self.started_s
         error = self._error(f"gave up after {took_s:.2g} s ({self._summary() or 'not tried'})")
         error.reasons = dict(self.reasons)
-        error._causes = dict(self.causes)  # noqa: SLF001  # hidden from applications
+        error._causes = dict(self.causes)
         return error
 
     def cut_off(self, closed: errors.ClientClosed) -> ClientError:
