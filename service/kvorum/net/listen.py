@@ -1,10 +1,14 @@
 """Binding the sockets of a node's ports."""
 
 import errno
+import logging
 import socket
 from typing import Any, Final
 
 from kvorum.errors import StartError
+from kvorum.util.addresses import is_loopback
+
+_log = logging.getLogger("kvorum.node")
 
 _WILDCARDS: Final = ("0.0.0.0", "::")  # noqa: S104 - only if the operator asks for one of them
 _BOTH_FAMILIES: Final = {
@@ -13,29 +17,28 @@ _BOTH_FAMILIES: Final = {
 }
 
 
-def bind(
-    host: str, port: int, variable: str = "REST_ADDRESS", *, dual_stack: bool = False
-) -> list[socket.socket]:
+def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.socket]:
     """Bind a socket to every address of ``host`` that this machine has, without listening yet.
 
     A port conflict is thus detected at once, but no client connects before the node is ready to
-    accept. With ``dual_stack``, ``localhost`` and the wildcards mean both IPv4 and IPv6.
+    accept. ``localhost`` and the wildcards mean both IPv4 and IPv6.
 
     Raises StartError, which names the setting ``variable``, if no address can be bound or if any
     is in use: a second process must not start on the free IPv6 half of a port.
     """
     address = f"{variable} [{host}]:{port}" if ":" in host else f"{variable} {host}:{port}"
-    hosts = _BOTH_FAMILIES.get(host, (host,)) if dual_stack else (host,)
+    # SELF_ADDRESS is part of the member id and cannot change, but LISTEN_ADDRESS overrides it.
+    setting = "LISTEN_ADDRESS" if variable == "SELF_ADDRESS" else variable
     try:
         targets = dict.fromkeys(
             (family, target)
-            for each in hosts
+            for each in _BOTH_FAMILIES.get(host, (host,))
             for family, *_, target in socket.getaddrinfo(
                 each, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
             )
         )
     except (OSError, UnicodeError) as error:
-        raise _cannot_listen(address, variable, error) from error
+        raise _cannot_listen(address, setting, error) from error
     sockets: list[socket.socket] = []
     failures: list[OSError] = []
     for family, target in targets:
@@ -45,6 +48,13 @@ def bind(
             failures.append(error)
     conflict = next((each for each in failures if each.errno == errno.EADDRINUSE), None)
     if sockets and conflict is None:
+        hosts = [bound.getsockname()[0] for bound in sockets]
+        if all(map(is_loopback, hosts)) and not is_loopback(host):
+            _log.warning(
+                "%s resolves to the loopback address %s here, so other machines cannot connect. "
+                "Set %s=0.0.0.0:%d, or correct /etc/hosts",
+                *(address, hosts[0], setting, port),
+            )
         return sockets
     for bound in sockets:
         bound.close()
@@ -53,7 +63,7 @@ def bind(
             f"{address} is already in use: this node may already be running. Stop the other "
             "process, or choose another port"
         ) from conflict
-    raise _cannot_listen(address, variable, failures[0]) from failures[0]
+    raise _cannot_listen(address, setting, failures[0]) from failures[0]
 
 
 def _bind_one(family: int, target: tuple[Any, ...]) -> socket.socket:
@@ -70,10 +80,8 @@ def _bind_one(family: int, target: tuple[Any, ...]) -> socket.socket:
     return bound
 
 
-def _cannot_listen(address: str, variable: str, error: OSError | UnicodeError) -> StartError:
+def _cannot_listen(address: str, setting: str, error: OSError | UnicodeError) -> StartError:
     reason = error.strerror if isinstance(error, OSError) else error
-    # SELF_ADDRESS is part of the member id and cannot change, but LISTEN_ADDRESS overrides it.
-    setting = "LISTEN_ADDRESS" if variable == "SELF_ADDRESS" else variable
     return StartError(
         f"cannot listen on {address}: {reason}; set {setting} to an address of this machine "
         "and a port that this process may use"

@@ -562,9 +562,7 @@ class PeerServer:
         address = self._options.listen_address
         host, _, port = address.rpartition(":")
         variable = "SELF_ADDRESS" if address == self._options.self_address else "LISTEN_ADDRESS"
-        sockets = await asyncio.to_thread(
-            bind, host.strip("[]"), int(port), variable, dual_stack=True
-        )
+        sockets = await asyncio.to_thread(bind, host.strip("[]"), int(port), variable)
         self._relays.bind(lambda path: self._server.add_insecure_port(f"unix:{path}"))
         await self._publish(is_serving=False)
         await self._server.start()
