@@ -589,6 +589,8 @@ _CORS = (
     (b"access-control-allow-headers", b"accept, content-type, authorization"),
     (b"vary", b"origin"),
 )
+_HEALTH_PATHS = frozenset({*PROBES, "/health"})
+"""These also run their checks for OPTIONS, which is HAProxy's default method."""
 _CHALLENGE = ((b"www-authenticate", b'Bearer, Basic realm="kvorum", charset="UTF-8"'),)
 
 
@@ -643,7 +645,7 @@ class EtcdHttp:
         name = ROUTES.get(_path_of(scope))
         if rejection := self._rejection(scope):
             await rejection(scope, receive, send)
-        elif scope["method"] == "OPTIONS":
+        elif scope["method"] == "OPTIONS" and scope["path"] not in _HEALTH_PATHS:
             await EncodedResponse(200, b"", TEXT_TYPE)(scope, receive, send)
         elif name is None:
             await (await self._page(scope))(scope, receive, send)
@@ -683,9 +685,9 @@ class EtcdHttp:
             rejection = None if self._auth.awaits_users else await self._authentication_error(scope)
             accept = dict(scope["headers"]).get(b"accept", b"")
             return rejection or metrics_response(self._registry, accept)
-        if path not in PROBES and path not in ("/health", "/version"):
+        if path not in _HEALTH_PATHS and path != "/version":
             return _NOT_FOUND if path.startswith("/v3/") else _NO_PAGE
-        if scope["method"] not in ("GET", "HEAD"):
+        if scope["method"] not in ("GET", "HEAD", "OPTIONS"):
             return _ONLY_GET
         if path == "/version":
             return _VERSIONS

@@ -136,6 +136,8 @@ async def _before_request(request: Request) -> Response[None] | None:
         if request.context.route == KEY_ROUTE:
             key = percent_decode(request.path_params["key"].encode(), "the key in the path")
             check_length(key, "the key", request.options.key_bytes_max)
+        elif request.context.route == "/readyz":  # HAProxy checks with OPTIONS by default.
+            await request.backend.probes.readyz(request.context.kv, verbose=False, start_wait_ms=0)
         return _options(request, request.context.route)
     validate_request(request)
     return None

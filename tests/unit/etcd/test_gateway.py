@@ -219,6 +219,14 @@ async def test_health_needs_a_leader_free_space_and_a_read() -> None:
     assert (await ask(node, "GET", "/health", query=b"serializable=true")).status == 200
 
 
+@pytest.mark.parametrize("path", ["/health", "/readyz", "/readyz/linearizable_read"])
+async def test_options_also_checks_health(path: str) -> None:
+    node = FakeService()
+    assert (await ask(node, "OPTIONS", path)).status == 200
+    node.failure = NoLeader("no leader")
+    assert (await ask(node, "OPTIONS", path)).status == 503
+
+
 async def test_health_responses_are_counted_by_result() -> None:
     node = FakeService()
     node.leads, node.leader_id = False, ""

@@ -237,6 +237,12 @@ async def test_liveness_and_readiness(app: ASGIApp, service: FakeService) -> Non
     assert reply.headers[b"retry-after"] == b"1"
 
 
+async def test_options_also_checks_readiness(app: ASGIApp, service: FakeService) -> None:
+    service.ready = (False, "no leader is known")
+    for target, status in ((b"/readyz", 503), (b"/readyz/?a", 503), (b"/livez", 204)):
+        assert (await call(app, "OPTIONS", target)).status == status
+
+
 async def test_probes_ignore_unknown_parameters(app: ASGIApp) -> None:
     assert (await call(app, "GET", b"/readyz?verbose&x=%")).status == 200
     assert (await call(app, "GET", b"/livez?x=%")).status == 200
