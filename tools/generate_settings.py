@@ -41,7 +41,8 @@ kvorum serve --env-file node.env
   `DATA_DIR`, `REST_ADDRESS` and `LISTEN_ADDRESS` in the environment, so change those with
   `docker run --env`.
 - Paths may contain `~`, `$NAME` and `${NAME}`, unless they exist as written. Relative paths are
-  resolved against the directory of the env file.
+  resolved against the directory of the env file. `docker run --env-file` passes quotes and trailing
+  comments on, so a new path that includes them is rejected.
 - Sizes accept a unit: `KiB`, `MiB`, `GiB` and `TiB` (or `Ki`, `Mi`, …) are powers of 1024, and
   `kB`, `MB`, `GB` and `TB` (or `k`, `M`, …) are powers of 1000. Durations accept `ms`, `s`, `m`,
   `h` and `d`, as in `1h30m`. A plain number has the unit in the variable's name.

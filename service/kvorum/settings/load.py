@@ -1,6 +1,7 @@
 """Loading of settings: env file parsing, environment overrides, and checks across variables."""
 
 import os
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 from itertools import chain
@@ -217,6 +218,8 @@ default would start a different node or use different data.
 """
 
 _PATHS = tuple(name for name, field in FIELDS.items() if field.annotation in (Path, Path | None))
+_UNPARSED = re.compile(r"""^[\s"'“‘#]|[\s"”]$|\s#""")
+"""Env file syntax in a value. `docker run --env-file` passes on all of it, and systemd comments."""
 
 _SET_BY_DEV = "LOG_FORMAT"
 """Overriding this causes no warning: `kvorum dev` always sets it, and it does not affect data."""
@@ -294,11 +297,19 @@ def _expand_paths(
 ) -> Iterator[str]:
     """Expand ``~`` and variables in the paths in ``values``, and yield any warnings.
 
+    A path with quotes or a comment is a problem, because it would name a new, empty directory.
     A path that exists as written is kept, because earlier releases stored their data there.
     """
     for name in (*_PATHS, "AUDIT_LOG"):
         text = values.get(name, "")
-        if text.startswith("~") or "$" in text:
+        if _UNPARSED.search(text):
+            what = f"{text!r} includes quotes, a comment or surrounding spaces"
+            if os.path.lexists(base / text):
+                yield f"{name} {what}, and is used because that path exists"
+            else:
+                hint = "Remove them. If they are part of the name, create that path first."
+                problems.append(Problem(name, what, hint))
+        elif text.startswith("~") or "$" in text:
             if os.path.lexists(base / text):
                 yield f"{name} is not expanded, because {(base / text).absolute()} exists"
                 continue

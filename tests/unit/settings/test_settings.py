@@ -594,6 +594,23 @@ class TestPathExpansion:
         assert "DATA_DIR is not expanded" in settings.warnings[0]
 
 
+@pytest.mark.parametrize("name", ["DATA_DIR", "AUTH_SETUP_DIR", "AUDIT_LOG"])
+@pytest.mark.parametrize("text", ['"a"', "'$HOME/a'", "“a”", "a # the data", "# none", "a ", "a\r"])
+def test_a_path_with_env_file_syntax_is_used_only_if_it_exists(
+    name: str, text: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert f"{name} {text!r} includes quotes" in complaint(**{name: text})
+    Path(text).mkdir(parents=True)
+    settings = load(**{name: text})
+    assert str(getattr(settings, name.lower())) == text
+    assert [warning.split()[0] for warning in settings.warnings] == [name]
+
+
+def test_a_path_may_contain_spaces_and_punctuation() -> None:
+    assert load(DATA_DIR="/ann's data/node#1").data_dir == Path("/ann's data/node#1")
+
+
 def test_a_misplaced_quote_does_not_hide_a_variable(write_env: WriteEnv) -> None:
     output = file_complaint(write_env('DATA_DIR="/a\nAUDIT_LOG=/b"\n'))
     assert "DATA_DIR in line 1 includes AUDIT_LOG in its value" in output
