@@ -27,6 +27,15 @@ def v1(group: str, limit: int, used: int) -> dict[str, str]:
 
 
 OWN = "proc/self/cgroup"
+HIGH = "sys/fs/cgroup/memory.high"
+GIB = 1 << 30
+
+
+def process(anonymous_bytes: int) -> dict[str, str]:
+    return {"proc/self/status": f"Name:\tkvorum\nGroups:\nRssAnon:\t{anonymous_bytes >> 10} kB\n"}
+
+
+SHARED = v2("", 64 * GIB, 60 * GIB + 30) | {OWN: "0::/node\n"}
 
 
 @pytest.mark.parametrize(
@@ -43,6 +52,14 @@ OWN = "proc/self/cgroup"
             v2("pod", 2000, 1900) | v2("pod/node", 1000, 500) | {OWN: "0::/pod/node\n"},
             MemoryUse(1870, 2000),
         ),
+        (v2("", "max", 500) | {HIGH: "400\n"}, MemoryUse(470, 400)),
+        (v2("", 1000, 500) | {HIGH: "2000\n"}, MemoryUse(470, 1000)),
+        (v2("", 1000, 500) | {HIGH: "max\n"}, MemoryUse(470, 1000)),
+        (SHARED | v2("node", "max", 500), MemoryUse(GIB, 5 * GIB)),
+        (SHARED | v2("node", "max", 59 * GIB), MemoryUse(60 * GIB, 64 * GIB)),
+        (SHARED | process(GIB // 10), MemoryUse(GIB, 5 * GIB)),
+        (SHARED | process(20 * GIB), MemoryUse(40 * GIB, 44 * GIB)),
+        (SHARED | process(40 * GIB), MemoryUse(60 * GIB, 64 * GIB)),
     ],
 )
 def test_the_group_with_the_least_memory_left_counts_without_its_page_cache(
