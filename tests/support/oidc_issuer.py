@@ -33,11 +33,13 @@ class SigningKey:
         members = jwt.get_algorithm_by_name(algorithm).to_jwk(self._key.public_key(), as_dict=True)
         self.public: dict[str, Any] = members | {"kid": key_id, "alg": algorithm, "use": "sig"}
 
-    def token(self, lasts_s: float = 3600, **changes: object) -> str:
+    def token(self, lasts_s: float = 3600, algorithm: str = "", **changes: object) -> str:
         """Sign a token like a projected one. A claim that is set to None is left out."""
         claims = {"iss": ISSUER, "sub": SUBJECT, "aud": ["kvorum"], "exp": time.time() + lasts_s}
         claims = {name: value for name, value in (claims | changes).items() if value is not None}
-        return jwt.encode(claims, self._key, self._algorithm, {"kid": self._id} if self._id else {})
+        return jwt.encode(
+            claims, self._key, algorithm or self._algorithm, {"kid": self._id} if self._id else {}
+        )
 
 
 class IssuerServer(ThreadingHTTPServer):

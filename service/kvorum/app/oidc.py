@@ -4,6 +4,9 @@ A token is verified locally with the issuer's public keys, so a request never de
 once the node has the key. ``IssuerKeys.run`` is the only code that contacts the issuer: every
 ``REFRESH_S``, and sooner if a token names an unknown key, but always with a pause of ``PAUSE_S``.
 The keys stay in use until a fetch succeeds, and a copy in the data directory survives a restart.
+
+On EKS, the API server names a public issuer, and its own key set may lack the signing keys. The
+node's own token reveals that, and the node then also fetches the keys that the issuer publishes.
 """
 
 import asyncio
@@ -14,15 +17,17 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 
 import httpcore  # noqa: F401  # httpx would import it lazily and block the loop
 import httpx
 import jwt
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.errors import Rejected, Unauthenticated
+from kvorum.net.proxies import proxy_for
 from kvorum.settings import Settings
 from kvorum.storage.fs import OsFileSystem, write_file
 from kvorum.storage.layout import OIDC_KEYS
@@ -40,6 +45,8 @@ class KeySet(Struct, frozen=True):
 
     issuer: str
     keys: list[dict[str, Any]]
+    published: tuple[dict[str, Any], ...] | None = ()
+    """Further keys from the issuer's own URL, or None if they could not be fetched."""
 
 
 class _Discovery(Struct):
@@ -70,50 +77,65 @@ class Issuer(Struct, frozen=True):
     async def fetch(self) -> KeySet:
         """Download the keys, or raise ``FetchFailed``. Rereads the files, which rotate."""
         try:
-            context, bearer = await asyncio.to_thread(self._read_files)
+            context, token = await asyncio.to_thread(self._read_files)
         except (OSError, ValueError) as error:
             raise FetchFailed(f"cannot read OIDC_CA_FILE or OIDC_TOKEN_FILE: {error}") from error
-        async with httpx.AsyncClient(verify=context, timeout=FETCH_TIMEOUT_S) as client:
-            name, url = self.name, self.jwks_url
-            if not (name and url):
-                found = await _get(client, self._discovery_url, bearer, _Discovery)
-                if name not in ("", found.issuer):
-                    raise FetchFailed(f"the issuer calls itself {found.issuer!r}, not {name!r}")
-                name, url = found.issuer, url or found.jwks_uri
-                # The bearer token goes only to a server that the operator has named.
-                if not self.jwks_url and url.split("/")[:3] != self._discovery_url.split("/")[:3]:
-                    bearer = {}
-            return KeySet(name, (await _get(client, url, bearer, _Jwks)).keys)
+        name, url, bearer = self.name, self.jwks_url, token
+        if not (name and url):
+            found = await _get(self._discovery_url, context, token, _Discovery)
+            if name not in ("", found.issuer):
+                raise FetchFailed(f"the issuer calls itself {found.issuer!r}, not {name!r}")
+            name, url = found.issuer, url or found.jwks_uri
+            # The bearer token goes only to a server that the operator has named.
+            if not self.jwks_url and url.split("/")[:3] != self._discovery_url.split("/")[:3]:
+                bearer = ""
+        keys = KeySet(name, (await _get(url, context, bearer, _Jwks)).keys)
+        is_api_server = token and self.jwks_url and not self.name
+        return await _with_published_keys(keys, token) if is_api_server else keys
 
     @property
     def _discovery_url(self) -> str:
         return self.discovery_url or f"{self.name.rstrip('/')}/.well-known/openid-configuration"
 
-    def _read_files(self) -> tuple[ssl.SSLContext, dict[str, str]]:
+    def _read_files(self) -> tuple[ssl.SSLContext, str]:
         if self.ca_file is None:
             context = httpx.create_ssl_context()
         else:  # Python 3.13's default context rejects the CAs of many Kubernetes clusters.
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
             context.load_verify_locations(self.ca_file)
         if self.token_file is None:
-            return context, {}
+            return context, ""
         token = self.token_file.read_text(encoding="utf-8-sig").strip()
         if not (token and token.isascii() and token.isprintable()):  # or an error would show it
             raise ValueError(f"{self.token_file} must contain one token")
-        return context, {"authorization": f"Bearer {token}"}
+        return context, token
 
 
-async def _get(
-    client: httpx.AsyncClient, url: str, headers: dict[str, str], kind: type[_Document]
-) -> _Document:
+async def _with_published_keys(found: KeySet, own_token: str) -> KeySet:
+    """Add the keys at the issuer's public URL, unless one in ``found`` signed ``own_token``."""
+    own_key_id = None
+    with suppress(jwt.PyJWTError):  # An opaque token shows nothing either way.
+        own_key_id = jwt.get_unverified_header(own_token).get("kid")
+    if own_key_id and any(key.get("kid") == own_key_id for key in found.keys):
+        return found
+    try:
+        return replace(found, published=tuple((await Issuer(found.issuer).fetch()).keys))
+    except FetchFailed as error:
+        if own_key_id:
+            raise FetchFailed(f"OIDC_JWKS_URL lacks the signing key, and {error}") from error
+        return replace(found, published=None)
+
+
+async def _get(url: str, context: ssl.SSLContext, bearer: str, kind: type[_Document]) -> _Document:
     """Download a JSON document over HTTPS, without following redirects."""
     if not url.startswith("https://"):
         raise FetchFailed(f"{url} is not an https:// URL")
-    body = bytearray()
+    body, headers = bytearray(), {"authorization": f"Bearer {bearer}"} if bearer else {}
     try:
         async with (
             asyncio.timeout(FETCH_TIMEOUT_S),
-            client.stream("GET", url, headers=headers) as response,
+            httpx.AsyncClient(verify=context, proxy=proxy_for(url), trust_env=False) as client,
+            client.stream("GET", url, headers=headers, timeout=FETCH_TIMEOUT_S) as response,
         ):
             if response.status_code != httpx.codes.OK:
                 raise FetchFailed(f"{url} responded with {response.status_code}")
@@ -128,16 +150,20 @@ async def _get(
 
 # --- Caching the keys -----------------------------------------------------------------------------
 
-ALGORITHMS: Final = (
-    *("RS256", "RS384", "RS512", "PS256", "PS384", "PS512"),
-    *("ES256", "ES384", "ES512", "EdDSA"),
-)
-"""The accepted signature algorithms. All are asymmetric, and each key is bound to one of them."""
+_RSA_ALGORITHMS: Final = ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512")
+ALGORITHMS: Final = (*_RSA_ALGORITHMS, "ES256", "ES384", "ES512", "EdDSA")
+"""The accepted signature algorithms. All are asymmetric."""
 REFRESH_S: Final = 300.0
 RETRY_S: Final = 10.0
 PAUSE_S: Final = 2.0
 WAIT_S: Final = 3.0
 """How long a request with an unknown key waits for the next fetch."""
+
+
+class _Key(NamedTuple):
+    id: str
+    public: Any
+    algorithms: tuple[str, ...]
 
 
 class _Saved(Struct):
@@ -156,14 +182,14 @@ class IssuerKeys:
         self._file = file
         self._source = source
         self.issuer = ""
-        self.by_id: dict[str, jwt.PyJWK] = {}
+        self.by_id: dict[str, _Key] = {}
         self._saved: KeySet | None = None
         self._failure = ""  # why the last fetch failed, if it did
         self._is_wanted = asyncio.Event()
         self._fetched = asyncio.Event()  # set and replaced after each fetch
         self._load()
 
-    async def find(self, key_id: str) -> jwt.PyJWK:
+    async def find(self, key_id: str) -> _Key:
         """Return a key, asking the issuer if it is unknown.
 
         Raises ``Unauthenticated`` if the issuer has no such key, and ``Rejected`` if it cannot be
@@ -199,6 +225,8 @@ class IssuerKeys:
     async def _refresh(self) -> None:
         try:
             found = await self._fetch()
+            if found.published is None and self._saved and self._saved.issuer == found.issuer:
+                found = replace(found, published=self._saved.published)
             self._use(found)
         except Exception as error:  # noqa: BLE001 - no response or proxy setting may stop the node
             failure = str(error) if isinstance(error, FetchFailed) else repr(error)
@@ -219,10 +247,10 @@ class IssuerKeys:
 
     def _use(self, found: KeySet) -> None:
         """Replace the keys. Raise ``FetchFailed`` if none of the new ones is usable."""
-        keys = [key for key in map(_signing_key, found.keys) if key is not None]
+        keys = list(filter(None, map(_signing_key, (*found.keys, *(found.published or ())))))
         if not keys:
             raise FetchFailed(f"the issuer has no public key for {', '.join(ALGORITHMS)}")
-        self.issuer, self.by_id = found.issuer, {str(key.key_id or ""): key for key in keys}
+        self.issuer, self.by_id = found.issuer, {key.id: key for key in keys}
         if len(keys) == 1:  # Tokens then need not name it (OpenID Connect Core, §10.1).
             self.by_id[""] = keys[0]
 
@@ -247,7 +275,7 @@ class IssuerKeys:
             self._saved = found
 
 
-def _signing_key(member: dict[str, Any]) -> jwt.PyJWK | None:
+def _signing_key(member: dict[str, Any]) -> _Key | None:
     """Parse a public signing key. Return None for any other member of a key set (RFC 7517, §5)."""
     if member.get("use", "sig") != "sig" or "d" in member:
         return None
@@ -255,7 +283,9 @@ def _signing_key(member: dict[str, Any]) -> jwt.PyJWK | None:
         key = jwt.PyJWK(member)
     except (jwt.PyJWTError, KeyError, TypeError, NotImplementedError):
         return None
-    return key if key.algorithm_name in ALGORITHMS else None
+    is_any_rsa = key.key_type == "RSA" and not member.get("alg")  # It is optional (§4.4).
+    algorithms = _RSA_ALGORITHMS if is_any_rsa else (key.algorithm_name,)
+    return _Key(str(key.key_id or ""), key.key, algorithms) if algorithms[0] in ALGORITHMS else None
 
 
 # --- Verifying tokens -----------------------------------------------------------------------------
@@ -271,14 +301,14 @@ class VerifiedToken:
     subject: str
     _expires_at_s: int
     _key_id: str
-    _key: jwt.PyJWK
+    _key: _Key
     _keys: IssuerKeys
 
     @property
     def left_s(self) -> float:
         """The time until the token expires, or 0 if the issuer has withdrawn its key."""
         current = self._keys.by_id.get(self._key_id)
-        if current is None or current.key != self._key.key:
+        if current is None or current.public != self._key.public:
             return 0.0
         return max(0.0, self._expires_at_s + CLOCK_SKEW_S - time.time())
 
@@ -297,8 +327,8 @@ class OidcVerifier:
             key = await self.keys.find(key_id)
             claims = jwt.decode(
                 text,
-                key,
-                ALGORITHMS,
+                key.public,
+                key.algorithms,
                 {"require": ["exp", "sub"], "enforce_minimum_key_length": True},
                 audience=self._audience,
                 issuer=self.keys.issuer,

@@ -11,8 +11,10 @@ import ssl
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache, partial
 from ssl import SSLError
-from typing import BinaryIO, Protocol, cast
+from typing import Any, BinaryIO, Protocol, cast
+from urllib.parse import unquote
 from xml.etree.ElementTree import ParseError
 
 import certifi
@@ -20,13 +22,14 @@ from minio import Minio
 from minio.credentials.credentials import Credentials
 from minio.credentials.providers import IamAwsProvider, Provider
 from minio.error import InvalidResponseError, MinioException, S3Error, ServerError
-from urllib3 import PoolManager, Timeout, exceptions
+from urllib3 import BaseHTTPResponse, PoolManager, ProxyManager, Timeout, exceptions
 from urllib3.exceptions import HTTPError
-from urllib3.util import Retry
+from urllib3.util import Retry, make_headers, parse_url
 from urllib3.util.ssl_ import create_urllib3_context
 
 from kvorum.backup.errors import BackupError, FileMissing
 from kvorum.backup.location import Access, S3Location
+from kvorum.net.proxies import proxy_for
 
 # --- Credentials -----------------------------------------------------------------------------
 #
@@ -98,6 +101,8 @@ _TEXTS = {
     "XMinioStorageFull": "the store is full",
 }
 _BROKEN: tuple[tuple[type[Exception], str], ...] = (
+    (exceptions.ProxyError, "the proxy is unreachable or rejected the request (see NO_PROXY)"),
+    (exceptions.LocationValueError, "HTTPS_PROXY or HTTP_PROXY is not an http(s):// URL"),
     (exceptions.NameResolutionError, "the host name in S3_ENDPOINT cannot be resolved"),
     (exceptions.ConnectTimeoutError, "the connection timed out"),
     (exceptions.NewConnectionError, "the connection failed"),
@@ -260,17 +265,37 @@ class Bucket:
             raise ObjectStoreError(f"{what}: {_reason(error)}") from None
 
 
+class _ProxyAwarePools(PoolManager):
+    """Chooses the proxy for each request, because buckets and STS have their own host names."""
+
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self._through = cache(partial(_proxy_pools, options=options))
+
+    def urlopen(self, method: str, url: str, redirect: bool = True, **kw: Any) -> BaseHTTPResponse:  # type: ignore[override]  # as in PoolManager
+        send = self._through(proxy).urlopen if (proxy := proxy_for(url)) else super().urlopen
+        return send(method, url, redirect, **kw)
+
+
+def _proxy_pools(proxy: str, options: dict[str, Any]) -> ProxyManager:
+    headers = make_headers(proxy_basic_auth=unquote(parse_url(proxy).auth or "") or None)
+    return ProxyManager(proxy, proxy_headers=headers, **options)
+
+
 def _client(access: Access) -> Minio:
     context = create_urllib3_context()
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 would reject common private CAs
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
-    http = PoolManager(
+    http = _ProxyAwarePools(
         ssl_context=context,
         timeout=Timeout(connect=_CONNECT_S, read=_SILENCE_S),
         ca_certs=os.environ.get("SSL_CERT_FILE") or certifi.where(),
         retries=_RETRIES,
         maxsize=8,  # connections for the threads of a continuous backup or its restore
     )
-    provider = KeyCredentials(access) if access.keys else RoleCredentials(access.sts_endpoint, http)
+    # A container's credentials endpoint is local, so only STS is reached through a proxy.
+    uses_sts = os.environ.get("AWS_WEB_IDENTITY_TOKEN_FILE")
+    role = http if uses_sts else PoolManager(**http.connection_pool_kw)
+    provider = KeyCredentials(access) if access.keys else RoleCredentials(access.sts_endpoint, role)
     secure, region = access.is_secure, access.region or None
     return Minio(access.host, secure=secure, region=region, http_client=http, credentials=provider)

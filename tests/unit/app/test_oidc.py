@@ -31,6 +31,7 @@ from tests.support.oidc_issuer import (
     SigningKey,
     serving_issuer,
 )
+from tests.support.proxy import rejecting_proxy, set_proxy_variables
 from tests.support.virtual_time import in_virtual_time
 
 OLD, NEW = SigningKey("old"), SigningKey("new")
@@ -39,6 +40,7 @@ OLD, NEW = SigningKey("old"), SigningKey("new")
 class FakeIssuer:
     def __init__(self, *keys: SigningKey) -> None:
         self.keys = [key.public for key in keys]
+        self.published: tuple[dict[str, object], ...] | None = ()
         self.is_down = False
         self.fetches = 0
 
@@ -46,7 +48,7 @@ class FakeIssuer:
         self.fetches += 1
         if self.is_down:
             raise FetchFailed("connection refused")
-        return KeySet(ISSUER, list(self.keys))
+        return KeySet(ISSUER, list(self.keys), self.published)
 
 
 @pytest.fixture(autouse=True)
@@ -118,6 +120,21 @@ async def test_a_verified_token_expires_when_the_clock_steps(
     later_s = time.time() + 3700
     monkeypatch.setattr(time, "time", lambda: later_s)
     assert verified.left_s == 0
+
+
+@in_virtual_time
+async def test_an_rsa_key_allows_every_rsa_algorithm_unless_it_names_one(tmp_path: Path) -> None:
+    key = SigningKey("rsa", "RS256")
+    async with running(FakeIssuer(key), tmp_path) as verifier:
+        with pytest.raises(Unauthenticated):
+            await verifier.verify(key.token(algorithm="PS256").encode())
+    del key.public["alg"]
+    async with running(FakeIssuer(key), tmp_path, "b") as verifier:
+        for algorithm in ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512"):
+            await verifier.verify(key.token(algorithm=algorithm).encode())
+        for other in (jwt.encode({}, "s" * 32, "HS256", {"kid": "rsa"}), SigningKey("rsa").token()):
+            with pytest.raises(Unauthenticated):
+                await verifier.verify(other.encode())
 
 
 # --- The key cache --------------------------------------------------------------------------------
@@ -198,6 +215,15 @@ async def test_keys_survive_an_outage_and_a_restart_during_it(
 
 
 @in_virtual_time
+async def test_published_keys_stay_while_only_their_server_is_down(tmp_path: Path) -> None:
+    issuer = FakeIssuer(OLD)
+    for issuer.published, is_valid in (((NEW.public,), True), (None, True), ((), False)):
+        async with running(issuer, tmp_path) as verifier:
+            await asyncio.sleep(PAUSE_S)
+            assert ("new" in verifier.keys.by_id) == is_valid
+
+
+@in_virtual_time
 async def test_a_damaged_or_unwritable_cache_is_only_logged(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -245,9 +271,45 @@ async def test_kubernetes_is_reached_at_another_address_with_a_rotating_token(
     server.documents[DISCOVERY] = {"issuer": ISSUER, "jwks_uri": f"{server.url}/unreachable"}
     token = tmp_path / "token"
     issuer = Issuer("", server.url + DISCOVERY, server.url + JWKS, server.ca, token)
-    for server.bearer in ("first", "second"):
+    for server.bearer in (OLD.token(1), OLD.token(2)):
         token.write_text(f"{server.bearer}\n")
         assert await issuer.fetch() == KeySet(ISSUER, [OLD.public])
+
+
+async def test_the_public_issuer_is_asked_if_the_api_server_lacks_the_signing_key(
+    server: IssuerServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "public").mkdir()
+    token = tmp_path / "token"
+    issuer = Issuer("", server.url + DISCOVERY, server.url + JWKS, server.ca, token)
+    with serving_issuer(tmp_path / "public") as public:
+        monkeypatch.setenv("SSL_CERT_FILE", str(public.ca))
+        for each in (server, public):
+            each.documents[DISCOVERY] = {"issuer": public.url, "jwks_uri": each.url + JWKS}
+        public.publish(NEW)
+        token.write_text(OLD.token())
+        assert (await issuer.fetch()).published == ()
+        token.write_text(NEW.token())
+        assert await issuer.fetch() == KeySet(public.url, [OLD.public], (NEW.public,))
+        assert public.requests == [(DISCOVERY, None), (JWKS, None)]
+        del public.documents[JWKS]
+        with pytest.raises(FetchFailed, match="lacks the signing key"):
+            await issuer.fetch()
+        token.write_text("opaque")
+        assert (await issuer.fetch()).published is None
+
+
+async def test_keys_are_fetched_through_the_proxy_unless_the_issuer_is_exempt(
+    server: IssuerServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    issuer = Issuer("", server.url + DISCOVERY, ca_file=server.ca)
+    with rejecting_proxy() as (proxy, requests):
+        set_proxy_variables(monkeypatch, HTTPS_PROXY=proxy, NO_PROXY="fd01::/48")
+        with pytest.raises(FetchFailed):
+            await issuer.fetch()
+        monkeypatch.setenv("NO_PROXY", "fd01::/48,127.0.0.0/8")
+        await issuer.fetch()
+    assert requests == [(server.url.removeprefix("https://"), None)]
 
 
 async def test_the_bearer_token_is_not_sent_to_a_discovered_host(

@@ -1,5 +1,6 @@
 """S3 settings and TLS configuration."""
 
+import os
 import ssl
 import sys
 from http.server import BaseHTTPRequestHandler
@@ -14,6 +15,7 @@ from kvorum.backup.errors import BackupError, InvalidOption
 from kvorum.backup.location import Keys, S3Location, access_of, parse_location
 from kvorum.backup.source import open_bucket
 from tests.support.backup.fake_node import FakeNode, serving
+from tests.support.proxy import rejecting_proxy, set_proxy_variables
 
 # --- Settings from the environment -----------------------------------------------------------
 
@@ -175,3 +177,42 @@ def test_keys_in_files_are_read_for_each_request(tmp_path: Path) -> None:
         file.write_text("")
         with pytest.raises(s3.ObjectStoreError, match="must contain one S3 key"):
             list(bucket.read("name"))
+
+
+# --- Proxies ---------------------------------------------------------------------------------
+
+
+def test_requests_use_the_proxy_unless_the_store_is_exempt(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(s3, "_RETRIES", s3._RETRIES.new(total=0))
+    with rejecting_proxy() as (proxy, requests), serving(Flaky(b"x")) as store:
+        host, url = store.url.removeprefix("http://"), f"http://ann:se%40cret@{proxy}"
+        set_proxy_variables(monkeypatch, HTTPS_PROXY=url, HTTP_PROXY=url)
+        for scheme in ("http", "https"):
+            bucket = open_bucket(S3Location("bucket"), KEYS | {"S3_ENDPOINT": f"{scheme}://{host}"})
+            with pytest.raises(s3.ObjectStoreError) as caught:
+                list(bucket.read("name"))
+        assert "the proxy is unreachable or rejected" in str(caught.value)
+        credentials = "Basic YW5uOnNlQGNyZXQ="  # ann:se@cret
+        assert requests == [(f"{store.url}/bucket/name", credentials), (host, credentials)]
+        monkeypatch.setenv("NO_PROXY", "fd01::/48,127.0.0.0/8")
+        bucket = open_bucket(S3Location("bucket"), KEYS | {"S3_ENDPOINT": store.url})
+        assert list(bucket.read("name")) == [b"x"]
+
+
+@pytest.mark.parametrize("is_sts", [False, True])
+def test_role_credentials_use_the_proxy_only_for_sts(
+    is_sts: bool, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setattr(s3, "_RETRIES", s3._RETRIES.new(total=0))
+    (tmp_path / "token").write_text("token")
+    with rejecting_proxy() as (proxy, proxied), rejecting_proxy() as (endpoint, direct):
+        sts = {
+            "AWS_WEB_IDENTITY_TOKEN_FILE": str(tmp_path / "token"),
+            "AWS_ENDPOINT_URL_STS": f"https://{endpoint}",
+        }
+        container = {"AWS_CONTAINER_CREDENTIALS_FULL_URI": f"http://{endpoint}/role"}
+        environ = (sts if is_sts else container) | {"S3_ENDPOINT": f"http://{endpoint}"}
+        monkeypatch.setattr(os, "environ", environ | {"ALL_PROXY": proxy})
+        with pytest.raises(s3.ObjectStoreError, match="cannot get credentials"):
+            list(open_bucket(S3Location("bucket"), environ).read("name"))
+    assert (len(proxied), len(direct)) == ((1, 0) if is_sts else (0, 1))
