@@ -11,12 +11,12 @@ from msgspec import Struct
 
 from kvorum.cli.errors import failed, usage_error
 from kvorum.client.model import Access
-from kvorum.schemas import role_names
+from kvorum.schemas.role_names import OIDC, SUBJECT_CHARACTERS_MAX
 from kvorum.util.saved_text import decoded
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _SERVICE_ACCOUNT = re.compile(r"[a-z0-9-]+/[a-z0-9.-]+")
-_ROLE_CHARACTERS_MAX = 128
+_FILE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,47}")  # It is part of role names.
 
 
 class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
@@ -33,9 +33,22 @@ class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=Tru
     def oidc_role(self) -> str:
         """The role that binds the application's OIDC subject to its user, or "" without one."""
         if self.service_account:
-            account = self.service_account.replace("/", ":")
-            return f"{role_names.OIDC}system:serviceaccount:{account}"
-        return self.subject and role_names.OIDC + self.subject
+            return f"{OIDC}system:serviceaccount:{self.service_account.replace('/', ':')}"
+        return self.subject and OIDC + self.subject
+
+    @property
+    def prefixes(self) -> list[str]:
+        return list(dict.fromkeys((*self.read_write, *self.read)))
+
+    def warnings(self) -> Iterator[str]:
+        """Yield a warning for each prefix that probably selects other keys than intended."""
+        for prefix in self.prefixes:
+            if re.search(r"[\s,;]", prefix):
+                yield f"{prefix!r} is one prefix; write a list as [a/, b/]"
+            elif re.search(r"[${]", prefix):
+                yield f"{prefix!r} is used literally, not expanded"
+            elif prefix and not prefix.endswith("/"):
+                yield f"{prefix!r} does not end in /, so it also covers {prefix}-admin/"
 
     @property
     def access_by_prefix(self) -> dict[str, Access]:
@@ -54,19 +67,24 @@ def lock_prefixes(prefix: str) -> list[str]:
 
 class _File(Struct, forbid_unknown_fields=True):
     applications: dict[str, Any]
+    name: str | msgspec.UnsetType = msgspec.UNSET
 
 
-def parse_applications(raw: bytes, source: Path) -> dict[str, Application]:
-    """Parse and validate the whole file, or raise ``CommandFailed``."""
+def parse_applications(raw: bytes, source: Path) -> tuple[str, dict[str, Application]]:
+    """Return a file's name, or "", and its applications. Raise ``CommandFailed`` if invalid."""
     try:
-        entries = msgspec.convert(_parse_yaml(raw, source), _File).applications
+        file = msgspec.convert(_parse_yaml(raw, source), _File)
     except msgspec.ValidationError as error:
         raise usage_error(
-            f"{source}: {error}. The file must have one mapping, `applications`. To remove all "
-            "applications, write `applications: {}`"
+            f"{source}: {error}. The file must have `applications`, and may have a `name`. To "
+            "remove all its applications, write `applications: {}`"
         ) from error
+    if isinstance(file.name, str) and not _FILE_NAME.fullmatch(file.name):
+        raise usage_error(
+            f"{source}: name has 1 to 48 letters, digits, dots, underscores or dashes"
+        )
     found: dict[str, Application] = {}
-    for name, entry in entries.items():
+    for name, entry in file.applications.items():
         try:
             application = msgspec.convert(entry, Application)
         except msgspec.ValidationError as error:
@@ -74,7 +92,7 @@ def parse_applications(raw: bytes, source: Path) -> dict[str, Application]:
         if problem := next(_problems(name, application, found), ""):
             raise usage_error(f"{source}: application {name!r}: {problem}")
         found[name] = application
-    return found
+    return file.name or "", found
 
 
 def _problems(
@@ -89,15 +107,16 @@ def _problems(
         yield "give serviceAccount or subject, not both"
     if account and not _SERVICE_ACCOUNT.fullmatch(account):
         yield f"serviceAccount must be NAMESPACE/NAME, not {account!r}"
-    if len(role) > _ROLE_CHARACTERS_MAX or not role.isprintable():
-        yield f"the role {role!r} must have at most {_ROLE_CHARACTERS_MAX} printable characters"
+    if len(role) > len(OIDC) + SUBJECT_CHARACTERS_MAX or not role.isprintable():
+        yield f"a subject has at most {SUBJECT_CHARACTERS_MAX} printable characters"
+    if "*" in application.subject:
+        yield "subject is not a pattern; give the exact sub claim, and one application for each"
     if role and (same := [other for other in others if others[other].oidc_role == role]):
         yield f"{same[0]!r} has the same service account or subject, which can be only one user"
     if application.locks and not application.read_write:
         yield "locks requires readWrite, whose prefixes select the names of the locks"
-    for prefix in (*application.read_write, *application.read):
-        if prefix.endswith("*"):
-            yield f"{prefix!r} is a prefix, not a pattern; remove the *"
+    if patterns := [one for one in application.prefixes if one.endswith("*")]:
+        yield f"{patterns[0]!r} is a prefix, not a pattern; remove the *"
 
 
 def _parse_yaml(raw: bytes, source: Path) -> object:

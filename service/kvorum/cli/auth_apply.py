@@ -1,9 +1,12 @@
 """`kvorum auth apply`, which makes users and roles match a file of applications.
 
-An application ``NAME`` is the user ``NAME``, the role ``applied:NAME`` with its permissions, and
-possibly an ``oidc:`` role (:mod:`kvorum.schemas.role_names`). These roles also record what the
-command owns, so it needs no other state. The whole plan is made before the first change. Each
-change is one request, and their order lets a later run complete an interrupted one.
+An application is a user, a role with its permissions, and possibly an ``oidc:`` role
+(:mod:`kvorum.schemas.role_names`). The first role's name records which file owns the user, so the
+command needs no other state. The whole plan is made before the first change. Each change is one
+request, and their order lets a later run complete an interrupted one.
+
+To move a user to another file, an operator grants it that file's role. The next apply that lists
+the user deletes the other file's role. Until then, neither file removes the user.
 """
 
 from argparse import Namespace
@@ -22,7 +25,7 @@ from kvorum.cli.session import with_client
 from kvorum.client import Client, Users
 from kvorum.client.errors import NotSignedIn
 from kvorum.client.model import Permission, User
-from kvorum.schemas.role_names import APPLIED, OIDC
+from kvorum.schemas.role_names import OIDC, applied_role, is_applied_role
 
 _PASSWORD_CHARACTERS_MIN = 12
 
@@ -32,17 +35,19 @@ class Step(NamedTuple):
 
     text: str
     run: Callable[[], object]
+    removed_user: str = ""
 
 
 class Planner:
-    """Compares applications with the cluster's users and roles."""
+    """Compares the applications of the file named ``file`` with the cluster's users and roles."""
 
-    def __init__(self, api: Users) -> None:
+    def __init__(self, api: Users, file: str = "") -> None:
         self._api = api
+        self._prefix = applied_role(file, "")
         self._users = {user.name: user for user in api.list()}
         self._roles = {role.name: role for role in api.roles.list()}
         self._owned = {
-            name: user for name, user in self._users.items() if APPLIED + name in user.roles
+            name: user for name, user in self._users.items() if self._prefix + name in user.roles
         }
 
     def plan(self, wanted: Mapping[str, Application], passwords: Mapping[str, str]) -> list[Step]:
@@ -50,9 +55,20 @@ class Planner:
         self._check(wanted)
         steps = list(self._removals(wanted))  # first, because a subject may move to another user
         for name, application in wanted.items():
-            steps += self._role_changes(APPLIED + name, application)
+            steps += self._role_changes(self._prefix + name, application)
             steps += self._user_changes(name, application.oidc_role, passwords.get(name))
+            steps += map(self._role_deletion, self._other_owners(name))
         return steps
+
+    def _other_owners(self, name: str) -> list[str]:
+        """Return the roles with which other files own a user."""
+        roles = self._users[name].roles if name in self._users else ()
+        return [
+            role for role in roles if is_applied_role(role, name) and role != self._prefix + name
+        ]
+
+    def _role_deletion(self, role: str) -> Step:
+        return Step(f"- role {role}", partial(self._api.roles.delete, role))
 
     def _check(self, wanted: Mapping[str, Application]) -> None:
         if "root" not in self._users:  # A node ignores AUTH_SETUP_DIR once any user exists.
@@ -66,15 +82,14 @@ class Planner:
                 raise failed(
                     f"user {name} is an administrator, so a file cannot manage it; nothing was "
                     "changed",
-                    hint=f"Revoke its role root or its role {APPLIED}{name}.",
+                    hint=f"Revoke its role root or its role {self._prefix}{name}.",
                 )
         for name, application in wanted.items():
             if name in self._users and name not in self._owned:
-                role = APPLIED + name
+                role = self._prefix + name
                 raise failed(
-                    f"user {name} exists, but `kvorum auth apply` did not create it; nothing was "
-                    "changed",
-                    hint="Choose another name, or let the file manage this user: "
+                    f"user {name} exists, but this file did not create it; nothing was changed",
+                    hint="Choose another name, or let this file manage this user: "
                     f"kvorum role add {role}; kvorum user grant {name} {role}",
                 )
             if holders := self._other_holders(application.oidc_role):
@@ -85,7 +100,7 @@ class Planner:
                 )
 
     def _other_holders(self, role: str) -> list[str]:
-        """Return the users that have the role and are not managed by this command."""
+        """Return the users that have the role and are not managed by this file."""
         holders = (name for name, user in self._users.items() if role in user.roles)
         return [name for name in holders if name not in self._owned]
 
@@ -93,6 +108,8 @@ class Planner:
         api, needed = self._api, {application.oidc_role for application in wanted.values()}
         deleted = set[str]()
         for name, user in self._owned.items():
+            if name not in wanted and self._other_owners(name):
+                continue
             kept = wanted[name].oidc_role if name in wanted else ""
             for role in user.roles:
                 if not role.startswith(OIDC) or role == kept or role in deleted:
@@ -101,12 +118,12 @@ class Planner:
                     yield Step(f"- user {name}: role {role}", partial(api.revoke, name, role))
                 else:
                     deleted.add(role)
-                    yield Step(f"- role {role}", partial(api.roles.delete, role))
+                    yield self._role_deletion(role)
             if name not in wanted:
-                yield Step(f"- user {name}", partial(api.delete, name))
+                yield Step(f"- user {name}", partial(api.delete, name), removed_user=name)
         for role in self._roles:
-            if role.startswith(APPLIED) and role.removeprefix(APPLIED) not in wanted:
-                yield Step(f"- role {role}", partial(api.roles.delete, role))
+            if role.startswith(self._prefix) and role.removeprefix(self._prefix) not in wanted:
+                yield self._role_deletion(role)
 
     def _role_changes(self, role: str, application: Application) -> Iterator[Step]:
         """Grant before revoking, so that keys in both the old and new prefixes stay accessible."""
@@ -129,7 +146,7 @@ class Planner:
 
     def _user_changes(self, name: str, oidc_role: str, password: str | None) -> Iterator[Step]:
         api, user = self._api, self._owned.get(name)
-        roles = [role for role in (APPLIED + name, oidc_role) if role]
+        roles = [role for role in (self._prefix + name, oidc_role) if role]
         if user is None:
             yield Step(f"+ user {name}", partial(api.add, name, password, roles=roles))
         elif password is None and user.has_password:
@@ -161,18 +178,19 @@ class Planner:
 @with_client
 def run_apply(client: Client, arguments: Namespace, console: Console) -> int:
     file = Path(arguments.file)
-    try:
-        raw = console.stdin.buffer.read() if arguments.file == "-" else file.read_bytes()
-    except OSError as error:
-        raise usage_error(f"{file} cannot be read: {error.strerror}") from error
-    wanted = parse_applications(raw, file)
+    file_name, wanted = parse_applications(_read(arguments.file, console), file)
+    for name, application in wanted.items():
+        for warning in application.warnings():
+            console.warn(printable(f"kvorum: application {name}: {warning}"))
     passwords = {
         name: _read_password(file.parent / application.password_file)
         for name, application in wanted.items()
         if application.password_file
     }
     mode = client.users.mode().mode
-    steps = Planner(client.users).plan(wanted, passwords)
+    steps = Planner(client.users, file_name).plan(wanted, passwords)
+    if console.stdin.isatty() and not (file_name or arguments.dry_run or arguments.yes):
+        _confirm_removals(steps, console)
     for step in steps:
         if not arguments.dry_run:
             step.run()
@@ -189,6 +207,21 @@ def run_apply(client: Client, arguments: Namespace, console: Console) -> int:
     if mode != "on":
         console.warn(f"kvorum: {UNENFORCED[mode]}")
     return Exit.DONE
+
+
+def _read(file: str, console: Console) -> bytes:
+    try:
+        return console.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
+    except OSError as error:
+        raise usage_error(f"{file} cannot be read: {error.strerror}") from error
+
+
+def _confirm_removals(steps: list[Step], console: Console) -> None:
+    removed = ", ".join(step.removed_user for step in steps if step.removed_user)
+    question = f"Remove {printable(removed)}, not listed in this file, with all tokens? [y/N]"
+    if removed and console.ask(question).lower() not in ("y", "yes"):
+        hint = "Give the file a `name`, so that it removes only the users that it created."
+        raise failed("nothing was changed", hint=hint)
 
 
 def _read_password(file: Path) -> str:

@@ -7,5 +7,19 @@ from typing import Final
 
 OIDC: Final = "oidc:"
 """An OIDC token with the subject ``S`` authenticates as the user that has the role ``oidc:S``."""
-APPLIED: Final = "applied:"
-"""`kvorum auth apply` owns the role ``applied:NAME``, and the user ``NAME`` if it has that role."""
+SUBJECT_CHARACTERS_MAX: Final = 255
+"""The longest subject (OpenID Connect Core, §2)."""
+
+
+def applied_role(file: str, user: str) -> str:
+    """Return the role with which the applications file named ``file``, or "", owns a user.
+
+    Releases up to 0.6.0 delete unlisted ``applied:`` roles, so named files use another prefix.
+    """
+    return f"applied/{file}:{user}" if file else f"applied:{user}"
+
+
+def is_applied_role(role: str, user: str) -> bool:
+    """Return whether any applications file owns ``user`` with this role."""
+    owner, _, name = role.partition(":")
+    return name == user and owner.partition("/")[0] == "applied"

@@ -24,7 +24,7 @@ def jobs(found: list[Manifest]) -> list[Manifest]:
 
 def applications(found: list[Manifest]) -> dict[str, Application]:
     text = one(found, "ConfigMap", "prod-kvorum-applications")["data"]["applications.yaml"]
-    return parse_applications(text.encode(), Path("applications.yaml"))
+    return parse_applications(text.encode(), Path("applications.yaml"))[1]
 
 
 def settings(found: list[Manifest]) -> dict[str, str]:

@@ -34,13 +34,22 @@ class OidcNode:
     issuer: IssuerServer
     root: Client
 
-    def apply(self, applications: dict[str, object], *options: str, code: int = 0) -> Ran:
+    def apply(
+        self,
+        applications: dict[str, object],
+        *options: str,
+        name: str = "",
+        typed: str | None = None,
+        code: int = 0,
+    ) -> Ran:
         file = self.node.directory / "applications.yaml"
-        file.write_text(json.dumps({"applications": applications}))
+        file.write_text(
+            json.dumps({"applications": applications} | ({"name": name} if name else {}))
+        )
         run = CommandLine(self.node.url)
         password = self.node.directory / "users/root"
         run.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(password)}
-        return run("auth", "apply", str(file), *options, code=code)
+        return run("auth", "apply", str(file), *options, typed=typed, code=code)
 
     def metrics(self) -> str:
         return self.node.request("GET", "/metrics", auth=("root", PASSWORD)).text
@@ -149,6 +158,68 @@ def test_other_users_and_administrators_are_never_changed(cluster: OidcNode) -> 
     assert "is an administrator" in cluster.apply({}, code=1).err
     users.revoke("ann", "root")
     cluster.apply({"ann": SHOP})
+
+
+def test_a_file_removes_only_what_a_file_of_its_name_created(cluster: OidcNode) -> None:
+    users = cluster.root.users
+    cluster.apply({"plain": {}})
+    cluster.apply({"shop": SHOP}, name="web")
+    cluster.apply({"billing": {}}, name="web2")
+    assert cluster.apply({"plain": {}}, "-o", "raw").lines == []
+    assert {user.name for user in users.list()} == {"root", "plain", "shop", "billing"}
+    shop = Client(cluster.node.url, token=KEY.token(), timeout_s=60)
+    with shop, pytest.raises(PermissionDenied, match="kvorum auth apply FILE"):
+        shop.put("shared/a", 1)
+    before = cluster.state()
+    for name in ("", "web2"):
+        cluster.apply({"shop": {}}, name=name, code=1)
+        cluster.apply({"other": SHOP}, name=name, code=1)
+    assert cluster.state() == before
+    cluster.apply({}, name="web", typed="")
+    assert {user.name for user in users.list()} == {"root", "plain", "billing"}
+    cluster.apply({}, name="web2")
+
+
+@pytest.mark.parametrize("is_old_file_first", [False, True])
+def test_a_user_moves_to_another_file_with_its_tokens(
+    cluster: OidcNode, is_old_file_first: bool
+) -> None:
+    users = cluster.root.users
+    cluster.apply({"shop": SHOP})
+    users.tokens.create("production", user="shop")
+    hint = cluster.apply({"shop": SHOP}, name="web", code=1).err
+    assert "kvorum role add applied/web:shop; kvorum user grant shop applied/web:shop" in hint
+    users.roles.add("applied/web:shop")
+    users.grant("shop", "applied/web:shop")
+    if is_old_file_first:
+        cluster.apply({})
+    cluster.apply({"shop": SHOP}, name="web")
+    assert users.show("shop").roles == ("applied/web:shop", ROLE)
+    assert len(users.tokens.list("shop")) == 1
+    cluster.apply({}, name="web")
+
+
+def test_a_file_without_a_name_asks_before_it_removes_a_user(cluster: OidcNode) -> None:
+    assert cluster.apply({"a": {}, "b": {}}, typed="").err == ""
+    before = cluster.state()
+    assert "Remove a, b," in cluster.apply({"c": {}}, typed="\n", code=1).err
+    cluster.apply({}, "--dry-run", typed="")
+    assert cluster.state() == before
+    assert "- user a" in cluster.apply({"b": {}}, typed="y\n").lines
+    assert "- user b" in cluster.apply({}, "--yes", typed="").lines
+
+
+def test_a_doubtful_prefix_is_applied_with_a_warning(cluster: OidcNode) -> None:
+    applied = cluster.apply({"a": {"read": ["shop"]}}, "-o", "json")
+    assert "application a: 'shop'" in applied.err
+    assert "+ user a" in applied.json["changes"]
+
+
+def test_the_longest_subject_logs_in(cluster: OidcNode) -> None:
+    subject = "repo:" + "a/" * 125
+    cluster.apply({"ci": {"subject": subject, "read": ["ci/"]}})
+    with Client(cluster.node.url, token=KEY.token(sub=subject), timeout_s=60) as job:
+        assert job.users.me().user == "ci"
 
 
 def test_an_interrupted_apply_is_completed_by_the_next(cluster: OidcNode) -> None:

@@ -55,9 +55,15 @@ class CommandLine:
     def __init__(self, endpoint: str) -> None:
         self.environ = {"KVORUM_ENDPOINT": endpoint}
 
-    def __call__(self, *words: str, stdin: bytes = b"", code: int | None = 0) -> Ran:
-        """Run a command in this process and assert its exit code, unless ``code`` is None."""
+    def __call__(
+        self, *words: str, stdin: bytes = b"", typed: str | None = None, code: int | None = 0
+    ) -> Ran:
+        """Run a command in this process and assert its exit code, unless ``code`` is None.
+
+        With ``typed``, standard input is a terminal that supplies this text.
+        """
         streams = [io.TextIOWrapper(io.BytesIO(raw), "utf-8") for raw in (stdin, b"", b"")]
+        streams[0] = streams[0] if typed is None else Terminal(typed)
         arguments = parse(words, self.environ)
         ended = load(arguments.run)(arguments, Console(*streams))
         for stream in streams[1:]:

@@ -17,7 +17,7 @@ def test_an_application_gets_its_prefixes_and_their_locks(encoding: str) -> None
         "  shop: &shop {serviceAccount: shop/web, readWrite: [é/], read: [é/, b/], locks: true}\r\n"
         "  next: {<<: *shop, serviceAccount: shop/next}\r\n"
     )
-    found = parse_applications(text.encode(encoding), FILE)
+    _, found = parse_applications(text.encode(encoding), FILE)
     assert found["shop"].oidc_role == "oidc:system:serviceaccount:shop:web"
     assert found["next"].access_by_prefix == {
         "é/": "both",
@@ -29,7 +29,23 @@ def test_an_application_gets_its_prefixes_and_their_locks(encoding: str) -> None
 
 def test_json_is_accepted() -> None:
     found = parse_applications(b'{"applications":{"ci":{"subject":"repo:a/b"}}}', FILE)
-    assert found == {"ci": Application(subject="repo:a/b")}
+    assert found == ("", {"ci": Application(subject="repo:a/b")})
+
+
+@pytest.mark.parametrize(
+    ("prefix", "warning"),
+    [
+        ("shop", "also covers shop-admin/"),
+        ("shop/ shared/", "is one prefix"),
+        ("shop/,shared/", "is one prefix"),
+        ("${APP}/", "not expanded"),
+        ("$APP/", "not expanded"),
+        ("{{app}}/", "not expanded"),
+    ],
+)
+def test_a_doubtful_prefix_gets_one_warning(prefix: str, warning: str) -> None:
+    (found,) = Application(read_write=("a/", prefix), read=("", prefix)).warnings()
+    assert warning in found
 
 
 @pytest.mark.parametrize(
@@ -47,7 +63,11 @@ def test_json_is_accepted() -> None:
         ("applications: {a: {locks: true}}", "locks requires readWrite"),
         ("applications: {a: {serviceAccount: web}}", "NAMESPACE/NAME"),
         ("applications: {a: {serviceAccount: a/b, subject: c}}", "not both"),
-        (f"applications: {{a: {{subject: {'s' * 124}}}}}", "at most 128"),
+        (f"applications: {{a: {{subject: {'s' * 256}}}}}", "at most 255"),
+        ("applications: {a: {subject: 'repo:a/*:ref:main'}}", "subject is not a pattern"),
+        ("{name: 'a:b', applications: {}}", "name has 1 to 48"),
+        ("{name: '', applications: {}}", "name has 1 to 48"),
+        ("{name: null, applications: {}}", "Expected `str`"),
         ("applications: {a: {subject: s}, b: {subject: s}}", "'a' has the same"),
         ("applications: {root: {}}", "administrator"),
         ("applications: {'a:b': {}}", "a name has"),

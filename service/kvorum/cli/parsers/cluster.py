@@ -59,9 +59,10 @@ examples:
 
 APPLY = """\
 Create, change and delete users and roles so that they match the applications in a YAML file. Only
-what an earlier apply created is changed or deleted, so keep all applications of a cluster in one
-file. Requires the role root. See docs/how-to/connect-an-application.md for all fields.
+what a file of the same name created is changed or deleted. All files without a name count as one.
+Requires the role root. See docs/how-to/connect-an-application.md for all fields.
 
+  name: web-team
   applications:
     shop: {serviceAccount: shop/web, readWrite: [shop/], read: [shared/], locks: true}
     billing: {passwordFile: billing.password, readWrite: [billing/]}
@@ -124,6 +125,7 @@ def _add_auth_commands(commands: Commands) -> None:
     )
     apply.add("FILE", "YAML file with the applications, or - for standard input")
     apply.flag("--dry-run", "print the changes without making them")
+    apply.flag("--yes", "do not ask before a file without a name removes a user")
     _add_user(commands.group("user", "manage users", USER))
     _add_role(commands.group("role", "manage roles and their permissions", ROLE))
     _add_token(commands.group("token", "manage API tokens", TOKEN))

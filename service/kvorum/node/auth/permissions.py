@@ -45,7 +45,7 @@ from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
 from kvorum.node.auth.access import Need, Permissions, needs_of
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
-from kvorum.schemas.role_names import APPLIED, OIDC
+from kvorum.schemas.role_names import OIDC, is_applied_role
 
 _READ: Final = Access.READ  # a global is faster than an enum lookup
 _WRITE: Final = Access.WRITE
@@ -301,7 +301,7 @@ class UserPermissions(Permissions):
         name, kind, _ = keys.start.partition(b":semaphore/")  # Each waiter's key is random.
         needed = prefix_range(name + kind) if kind and name.startswith(b"_locks/") else keys
         grant = f"role grant {role} {'both' if is_both else verb} {_selector(needed)}"
-        if APPLIED + self.user in roles:  # The next apply would undo a grant.
+        if any(is_applied_role(each, self.user) for each in roles):  # An apply would undo a grant.
             grant = "auth apply FILE, after adding these keys or locks to the application"
         self._deny(message, Action(verb, keys=keys), grant=grant)
 

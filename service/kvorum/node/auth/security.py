@@ -26,6 +26,7 @@ from msgspec import Struct
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import Access, Permission
 from kvorum.mvcc.types import KeyRange
+from kvorum.schemas.role_names import OIDC, SUBJECT_CHARACTERS_MAX
 
 # --- Names and passwords ---------------------------------------------------------------------
 
@@ -39,10 +40,10 @@ def check_name(name: str, what: str) -> None:
 
     An empty name passes here, and is rejected by the state machine.
     """
-    if len(name) > NAME_CHARACTERS_MAX:
-        raise InvalidRequest(
-            f"a {what} name must have at most {NAME_CHARACTERS_MAX} characters, not {len(name)}"
-        )
+    is_subject = what == "role" and name.startswith(OIDC)
+    limit = len(OIDC) + SUBJECT_CHARACTERS_MAX if is_subject else NAME_CHARACTERS_MAX
+    if len(name) > limit:
+        raise InvalidRequest(f"a {what} name must have at most {limit} characters, not {len(name)}")
     if name and not name.isprintable():
         raise InvalidRequest(f"a {what} name must contain only printable characters")
 
