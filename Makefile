@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 # Internal targets, which `make help` does not list.
 .PHONY: compiled-package long-processes long-searches long-soak programs runtime run-tiers types rules
 
-.PHONY: image image-test kind kind-down kind-test dist installs wheels test-compiled soak
+.PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak
 .PHONY: ci check-workflows release release-image site publish github-release
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean explore mutants pods bench
 
@@ -99,6 +99,15 @@ image: ## build the container image with docker, podman or buildah (IMAGE=name:t
 
 image-test: setup ## build the image on a fresh Debian and test it with three nodes (as root; minutes)
 	@$(BIN)/python -m tests.deploy.image.real $(BUILD)
+
+compose-test: setup ## test deploy/compose with docker-compose on podman (minutes)
+	@ENGINE=podman IMAGE=localhost/kvorum:compose deploy/image/build.sh --build-arg COMPILED=0 $(BUILD)
+	@$(BIN)/pytest --timeout=900 tests/deploy/hosts/try_compose.py $(ARGS)
+
+systemd-test: setup ## test deploy/systemd on three podman containers with systemd (as root; minutes)
+	@ENGINE=podman IMAGE=localhost/kvorum:compose deploy/image/build.sh --build-arg COMPILED=0 $(BUILD)
+	@podman build --tag localhost/kvorum:systemd tests/deploy/hosts
+	@$(BIN)/pytest --timeout=900 tests/deploy/hosts/try_systemd.py $(ARGS)
 
 dist: setup ## build kvorum and kvorum-client into dist/, as wheels and sdists
 	@$(BIN)/uv build --quiet --no-build-isolation --python $(BIN)/python --out-dir dist .

@@ -34,6 +34,7 @@ PROGRAMS = {
     "prometheus": "prometheus",
     "promtool": "prometheus",
     "shellcheck": "shellcheck",
+    "systemd-analyze": "systemd",
     "tini": "tini",
     "zstd": "zstd",
 }
