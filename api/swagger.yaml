@@ -6628,6 +6628,12 @@ components:
           - 0.93
           type: number
           format: double
+        shareOf:
+          description: The field that `share` refers to.
+          examples:
+          - watches
+          type: string
+          default: ''
         isEstimate:
           description: Whether the figures come from a sample.
           examples:
@@ -6756,6 +6762,12 @@ components:
           - 0.93
           type: number
           format: double
+        shareOf:
+          description: The field that `share` refers to.
+          examples:
+          - watches
+          type: string
+          default: ''
         isEstimate:
           description: Whether the figures come from a sample.
           examples:

@@ -96,7 +96,7 @@ function bodyOf(text: string): Record<string, unknown> {
   try {
     return JSON.parse(text) as Record<string, unknown>;
   } catch {
-    return { detail: text.slice(0, 500) };
+    return { detail: text.trimStart().startsWith("<") ? "a web page, probably from a proxy" : text.slice(0, 500) };
   }
 }
 

@@ -7,12 +7,12 @@ export function count(value: number): string {
   return String(Math.round(value)).replace(GROUPS, "\u202f");
 }
 
-/** Format a size in decimal units with at least two digits: 1.7 kB, 33 MB. */
+/** Format a size in the units of the command line, with at least two digits: 1.7 KiB, 33 MiB. */
 export function bytes(value: number): string {
-  const units = ["bytes", "kB", "MB", "GB", "TB"];
+  const units = ["bytes", "KiB", "MiB", "GiB", "TiB"];
   let unit = 0;
   while (value >= 999.5 && unit < units.length - 1) {
-    value /= 1000;
+    value /= 1024;
     unit += 1;
   }
   const digits = unit > 0 && value < 9.95 ? value.toFixed(1) : String(Math.round(value));

@@ -68,6 +68,8 @@ export interface ClusterStatus {
   store: Store;
   members: MemberStatus[];
   findings: HealthIssue[];
+  /** Absent behind a load balancer that also reaches nodes of 0.6.0. */
+  notices?: HealthIssue[];
 }
 
 const PERIOD_MS = 1000;

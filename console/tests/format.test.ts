@@ -7,9 +7,10 @@ test("numbers are grouped and have units", () => {
   equal(count(100037), "100\u202f037");
   equal(count(999), "999");
   equal(bytes(0), "0\u00a0bytes");
-  equal(bytes(1700), "1.7\u00a0kB");
-  equal(bytes(999_900), "1.0\u00a0MB");
-  equal(bytes(33_000_000), "33\u00a0MB");
+  equal(bytes(1700), "1.7\u00a0KiB");
+  equal(bytes(999_900), "976\u00a0KiB");
+  equal(bytes(33_000_000), "31\u00a0MiB");
+  equal(bytes(2 ** 31), "2.0\u00a0GiB");
   equal(duration(9400), "9\u00a0s");
   equal(duration(180_000), "3\u00a0min");
   equal(duration(3 * 86_400_000), "3\u00a0days");

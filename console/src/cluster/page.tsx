@@ -219,7 +219,7 @@ export function ClusterPage() {
   const { title, detail } = headline(status, isStale.value ? receivedAt.value : 0);
   return (
     <>
-      {status.findings.map((issue) => (
+      {[...status.findings, ...(status.notices ?? [])].map((issue) => (
         <HealthIssueNote key={issue.text} issue={issue} />
       ))}
       <div class="headline">

@@ -15,6 +15,8 @@ export interface Rates {
   watches: number;
   leases: number;
   share: number;
+  /** The figure that `share` refers to. Nodes of 0.6.0 do not send it. */
+  shareOf?: keyof typeof RESOURCES;
   isEstimate: boolean;
 }
 
@@ -24,6 +26,23 @@ export interface Item extends Rates {
   address: string;
   prefix: string | null;
   key: string | null;
+}
+
+const RESOURCES = {
+  requestsPerSecond: "requests",
+  writesPerSecond: "writes",
+  receivedBytesPerSecond: "bytes in",
+  sentBytesPerSecond: "bytes out",
+  secondsPerSecond: "time",
+  watches: "watches",
+  leases: "leases",
+};
+
+/** Return a row's part of the total of its heaviest kind of load, and the name of that kind. */
+export function shareOf(row: Rates, total: Rates): { part: number; of: string } {
+  const figure = row.shareOf;
+  if (!figure || !total[figure]) return { part: row.share, of: "load" };
+  return { part: Math.min(1, row[figure] / total[figure]), of: RESOURCES[figure] };
 }
 
 export type List = "clients" | "prefixes" | "keys";

@@ -9,7 +9,7 @@ import { Problem } from "../problem.tsx";
 import { route } from "../route.ts";
 import { Tabs } from "../tabs.tsx";
 import { failure } from "../texts.ts";
-import { identity, type Item, type List, type Load, path, POLL_MS, type Rates, type Sample, withSample } from "./history.ts";
+import { identity, type Item, type List, type Load, path, POLL_MS, type Rates, type Sample, shareOf, withSample } from "./history.ts";
 
 const TABS = [
   ["", "Clients"],
@@ -22,7 +22,7 @@ const size = (value: number): string => bytes(value).replace("bytes", "B");
 
 interface Figure {
   title: string;
-  field: Exclude<keyof Rates, "isEstimate">;
+  field: Exclude<keyof Rates, "isEstimate" | "shareOf">;
   format: (value: number) => string;
 }
 
@@ -67,7 +67,11 @@ function Name({ text }: { text: string | null }) {
 
 function Row({ list, item, samples }: { list: List; item: Item; samples: Sample[] }) {
   const id = identity(list, item);
-  const shares = samples.map(({ load }) => load[list].find((one) => id !== null && identity(list, one) === id)?.share);
+  const shares = samples.map(({ load }) => {
+    const row = load[list].find((one) => id !== null && identity(list, one) === id);
+    return row && shareOf(row, load.total).part;
+  });
+  const { part, of } = shareOf(item, samples.at(-1)!.load.total);
   const client = <Name text={(item.user && `${item.user}@`) + (item.address || "(local)")} />;
   const keys = <Name text={list === "keys" ? item.key : item.prefix} />;
   return (
@@ -80,8 +84,9 @@ function Row({ list, item, samples }: { list: List; item: Item; samples: Sample[
         <Line d={path(samples, shares, 1)} />
         <b>
           {item.isEstimate && "~"}
-          {Math.round(item.share * 100)}%
+          {Math.round(part * 100)}%
         </b>
+        <small class="muted">of {of}</small>
       </td>
       {FIGURES.map(({ title, field, format }) => (
         <td key={field} data-label={title} class={item[field] ? undefined : "muted"}>
@@ -156,7 +161,7 @@ export function LoadPage() {
       </section>
       <p class="muted small">
         Rates cover the last 5 to 10 seconds, and lines up to three minutes since this page was opened. Time is server time.
-        Share is a row's largest part of any kind of load, and ~ marks a row of estimates.
+        The heaviest rows come first, and ~ marks a row of estimates.
       </p>
     </>
   );

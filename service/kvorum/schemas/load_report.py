@@ -39,6 +39,7 @@ class LoadRates(Struct, frozen=True, kw_only=True, rename="camel"):
             0.93,
         ),
     ]
+    share_of: Annotated[str, _doc("The field that `share` refers to.", "watches")] = ""
     is_estimate: Annotated[bool, _doc("Whether the figures come from a sample.", False)]
 
 

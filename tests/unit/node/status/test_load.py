@@ -9,10 +9,10 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
 from kvorum.node.status.load.accounts import SOURCES_MAX, USERS_MAX, WINDOW_S, Accounts
-from kvorum.node.status.load.ranking import Ranking, merge, rank
+from kvorum.node.status.load.ranking import Ranking, Shares, merge, rank
 from kvorum.node.status.load.sampler import SAMPLES_PER_S
 from kvorum.node.status.load.slow_log import BURST_LINES, LINE_INTERVAL_S
-from kvorum.node.status.load.types import Operation, Served, displayed, range_of, source_of
+from kvorum.node.status.load.types import Operation, Served, Usage, displayed, range_of, source_of
 from kvorum.node.status.timeline import Path, Phases, Timeline
 from tests.support.node.fakes import FakeClock, node_context, options
 from tests.support.virtual_time import in_virtual_time
@@ -66,6 +66,11 @@ def test_a_truncated_key_requires_access_to_every_key_that_it_may_stand_for() ->
     key = source_of("", "", single_key(b"k" * 5000)).key
     assert displayed(key).endswith("…")
     assert b"k" * 5000 in range_of(key, is_prefix=False)
+
+
+def test_a_share_refers_to_the_heaviest_kind_of_load() -> None:
+    only = Usage(requests=1, watches=120)
+    assert (Shares(only).of(only), Shares(only).heaviest(only)) == (0.12, "watches")
 
 
 def test_a_quiet_node_counts_exactly() -> None:

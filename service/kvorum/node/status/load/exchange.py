@@ -135,5 +135,6 @@ def _fields(usage: Usage, shares: Shares) -> dict[str, Any]:
         "watches": round(usage.watches),
         "leases": round(usage.leases),
         "share": round(shares.of(usage), 4),
+        "share_of": shares.heaviest(usage),
         "is_estimate": bool(usage.sampled),
     }

@@ -4,8 +4,9 @@ A member ranks its own sources, and the same functions then merge the rankings o
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Iterator, Sequence
 from operator import itemgetter
+from operator import attrgetter, truediv
 from typing import Final
 
 from msgspec import Struct
@@ -15,6 +16,16 @@ from kvorum.schemas.load_report import ROWS_MAX
 
 _LIGHT: Final = Usage(100, 100, 1 << 20, 1 << 20, seconds=1, watches=1000, leases=1000)
 """Shares refer to at least this load, so that the only watch of a cluster does not rank first."""
+_RESOURCES: Final = {
+    "requests": "requestsPerSecond",
+    "writes": "writesPerSecond",
+    "received_bytes": "receivedBytesPerSecond",
+    "sent_bytes": "sentBytesPerSecond",
+    "seconds": "secondsPerSecond",
+    "watches": "watches",
+    "leases": "leases",
+}
+_resources: Final = attrgetter(*_RESOURCES)
 _DOMINANT: Final = 0.9
 """A folder is omitted if one of its subfolders has this much of its share."""
 
@@ -33,25 +44,18 @@ class Shares:
     """Compares load with a total."""
 
     def __init__(self, total: Usage) -> None:
-        self._requests = max(total.requests, _LIGHT.requests)
-        self._writes = max(total.writes, _LIGHT.writes)
-        self._received_bytes = max(total.received_bytes, _LIGHT.received_bytes)
-        self._sent_bytes = max(total.sent_bytes, _LIGHT.sent_bytes)
-        self._seconds = max(total.seconds, _LIGHT.seconds)
-        self._watches = max(total.watches, _LIGHT.watches)
-        self._leases = max(total.leases, _LIGHT.leases)
+        self._totals = tuple(map(max, _resources(total), _resources(_LIGHT)))
 
     def of(self, usage: Usage) -> float:
         """Return the largest share that ``usage`` has of any resource."""
-        return max(
-            usage.requests / self._requests,
-            usage.writes / self._writes,
-            usage.received_bytes / self._received_bytes,
-            usage.sent_bytes / self._sent_bytes,
-            usage.seconds / self._seconds,
-            usage.watches / self._watches,
-            usage.leases / self._leases,
-        )
+        return max(self._shares(usage))
+
+    def heaviest(self, usage: Usage) -> str:
+        """Return the JSON name of the resource of which ``usage`` has the largest share."""
+        return max(zip(self._shares(usage), _RESOURCES.values(), strict=True))[1]
+
+    def _shares(self, usage: Usage) -> Iterator[float]:
+        return map(truediv, _resources(usage), self._totals)
 
 
 def rank(window_s: float, rows: Sequence[Row], total: Usage) -> Ranking:
