@@ -5266,7 +5266,7 @@ components:
           type: string
         clusterUid:
           description: Random id, which differs if the cluster is created again, and survives a restore.
-            Empty below format version 9.
+            Empty below format level 9.
           examples:
           - c41d7e09a2b65f38
           type: string
@@ -7571,7 +7571,7 @@ components:
           type: string
         clusterUid:
           description: Random id, which differs if the cluster is created again, and survives a restore.
-            Empty below format version 9.
+            Empty below format level 9.
           examples:
           - c41d7e09a2b65f38
           type: string
@@ -8379,14 +8379,14 @@ components:
           type: integer
           format: int64
         formatLevel:
-          description: Format version of the stored data. It is raised when all members support the next
-            version. Older releases cannot join after that.
+          description: Format level of the stored data. It is raised when all members support the next
+            level. Older releases cannot join after that.
           examples:
           - 4
           type: integer
           format: int64
         formatLevelMax:
-          description: Newest format version that this node supports.
+          description: Newest format level that this node supports.
           examples:
           - 4
           type: integer

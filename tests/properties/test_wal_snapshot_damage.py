@@ -45,7 +45,7 @@ async def test_the_newest_damaged_at_every_byte_gives_way_to_the_older() -> None
         copy = copy_of(fs)
         copy.replace(path, content)
         if content[:7] == b"KVORUMS" and content[7:8].isdigit() and content[7:8] != b"1":
-            with pytest.raises(DataDirectoryError, match=f"{path}: format version"):
+            with pytest.raises(DataDirectoryError, match=f"{path}: file version"):
                 await opened(copy)
             continue
         found = await opened(copy)

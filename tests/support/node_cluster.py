@@ -177,7 +177,7 @@ class Network:
         self.traces: dict[NodeId, NodeTracing] = {}
         self._arrivals_s: dict[tuple[NodeId, NodeId], float] = {}
         self._cut: set[tuple[NodeId, NodeId]] = set()
-        self.levels: dict[NodeId, int] = {}  # Format versions of nodes with older releases.
+        self.levels: dict[NodeId, int] = {}  # Format levels of nodes with older releases.
         self._holding: Wanted | None = None
         self.held: list[Message] = []
         self.delay_s = (0.0002, 0.002)

@@ -219,7 +219,7 @@ _STORE = (
         ],
     ),
     Panel(
-        "Format version",
+        "Format level",
         "The version of the storage format. It increases after an upgrade, once all members "
         "support the next version. After that, no member can be downgraded. See Upgrades in "
         "docs/how-to/operate.md.",

@@ -157,7 +157,7 @@ def decode_segment(file: File, content: bytes) -> memoryview:
 
 def _check_version(content: bytes) -> None:
     if content[:7] == _MERGED[:7] and content[7:8].isdigit() and content[:8] > _MERGED:
-        raise ValueError(f"it has format version {content[7:8].decode()}; use a newer release")
+        raise ValueError(f"it has file version {content[7:8].decode()}; use a newer release")
 
 
 def encode_merged(members: Iterable[tuple[File, bytes]]) -> Iterator[bytes]:

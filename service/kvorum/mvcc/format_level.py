@@ -55,12 +55,12 @@ LEASE_QUOTA_LEVEL: Final = 9
 
 
 def encode_level(level: int) -> bytes:
-    """Encode a format version as the data of the log entry that upgrades the cluster to it."""
+    """Encode a format level as the data of the log entry that upgrades the cluster to it."""
     return bytes((level,))
 
 
 def decode_level(data: bytes) -> int:
-    """Decode the format version in a log entry. Raises ``ValueError`` if it is unsupported."""
+    """Decode the format level in a log entry. Raises ``ValueError`` if it is unsupported."""
     level = data[0] if len(data) == 1 else 0
     if not FIRST_LEVEL <= level <= NEWEST_LEVEL:
         raise ValueError(

@@ -72,7 +72,7 @@ class StateReads:
 
     @property
     def level(self) -> int:
-        """The format version that the cluster currently uses for its log and snapshots."""
+        """The format level that the cluster currently uses for its log and snapshots."""
         return self._level
 
     @property

@@ -1,7 +1,7 @@
 """Background work that the driver runs on each tick.
 
 This module has the tasks that write to the log on the node's own behalf: creating the first
-revision, raising the format version, and registering this member. ``PeriodicWork`` runs them,
+revision, raising the format level, and registering this member. ``PeriodicWork`` runs them,
 together with the periodic tasks of the other components.
 """
 

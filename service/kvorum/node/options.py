@@ -65,7 +65,7 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     scrub_interval_s: float = 0  # the pause between passes over memory; 0 disables scrubbing
     progress_interval_s: float = 0.0  # between records of the members' progress; 0 disables them
     is_read_replica: bool = False  # the node serves reads and does not vote
-    level_max: int = NEWEST_LEVEL  # the newest format version that this release supports
+    level_max: int = NEWEST_LEVEL  # the newest format level that this release supports
     log_memory_bytes: int = 16 << 20  # the log's memory budget for a small store
     token_ttl_s: int = 3600  # a login token expires this long after its last use
     stale_rights_s_max: int = 60  # the most lag at which users are served; 0 means unlimited

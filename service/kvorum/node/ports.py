@@ -36,7 +36,7 @@ class LogStore(Protocol):
         """Delete the log storage that holds only entries up to ``index``."""
 
     def use_level(self, level: int) -> "Future[None]":
-        """Declare that later writes may use format version ``level``.
+        """Declare that later writes may use format level ``level``.
 
         The data directory records this before any further write, so that older releases reject it.
         """
@@ -204,7 +204,7 @@ class Peers(Protocol):
         """Connect to ``members``, the membership in effect since log index ``index``."""
 
     def level_max_of(self, member: NodeId) -> int:
-        """Return the newest format version that a member supports, or 0 if it is disconnected."""
+        """Return the newest format level that a member supports, or 0 if it is disconnected."""
 
     def release_of(self, member: NodeId) -> str:
         """Return a member's kvorum version, or "" if it never connected or does not report one."""

@@ -362,7 +362,7 @@ class KvService:
 
     @property
     def format_level(self) -> int:
-        """The cluster's format version, as far as this node has applied the log."""
+        """The cluster's format level, as far as this node has applied the log."""
         return self._machine.level
 
     def leadership(self) -> Leadership:

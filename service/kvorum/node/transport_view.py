@@ -94,7 +94,7 @@ class LocalNodeState:
         return self.member.leadership.leaderless_s()
 
     def level(self) -> int:
-        """Return the cluster's format version as of the last applied entry."""
+        """Return the cluster's format level as of the last applied entry."""
         return self.member.machine.level
 
     def cluster_uid(self) -> str:

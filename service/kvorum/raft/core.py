@@ -133,7 +133,7 @@ class Core:
     def propose(self, ticket: Ticket, data: bytes, kind: EntryKind = EntryKind.COMMANDS) -> None:
         """Propose to append ``data`` to the log. A follower forwards it to the leader.
 
-        ``data`` is a batch of commands, an encoded change (``MEMBERSHIP``), or a format version
+        ``data`` is a batch of commands, an encoded change (``MEMBERSHIP``), or a format level
         (``LEVEL``, on the leader only). A later ``Ready`` has a ``Receipt`` with the same ticket.
         If a forwarded proposal or its response is lost, there is no receipt. The caller must then
         time out and treat the outcome as unknown.

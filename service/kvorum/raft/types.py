@@ -36,7 +36,7 @@ class EntryKind(IntEnum):
     COMMANDS = 0  # a batch of state machine commands, opaque to Raft
     NOOP = 1  # the first entry of a term, which lets older entries commit (§3.6.2)
     MEMBERSHIP = 2  # a new membership, effective as soon as it is appended (§4.1)
-    LEVEL = 3  # a new format version: older releases may not understand later entries
+    LEVEL = 3  # a new format level: older releases may not understand later entries
 
 
 class Entry(Struct, frozen=True, gc=False):

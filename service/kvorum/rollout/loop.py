@@ -66,7 +66,7 @@ class Leader(Protocol):
         """Return the problems that members report about themselves, by member ID."""
 
     def format_level(self) -> int:
-        """Return the cluster's format version, or 0 if its release does not report one."""
+        """Return the cluster's format level, or 0 if its release does not report one."""
 
     def change(self, call: Call[T]) -> T: ...
 

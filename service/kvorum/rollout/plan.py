@@ -267,8 +267,8 @@ def _unreadable_format(view: View) -> Abort | None:
     if view.format_level <= NEWEST_LEVEL:
         return None
     return Abort(
-        f"the cluster uses format version {view.format_level}, but this release only reads "
-        f"versions up to {NEWEST_LEVEL}, so its nodes would not start. Do not skip the hooks. Use "
+        f"the cluster uses format level {view.format_level}, but this release only reads "
+        f"levels up to {NEWEST_LEVEL}, so its nodes would not start. Do not skip the hooks. Use "
         "a release that reads this format, or restore a backup from before the upgrade"
     )
 

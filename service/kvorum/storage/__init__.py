@@ -38,7 +38,7 @@ A segment is removed only if a later one contains a hard state.
 =======  ====  ==================================================================
 offset   size  segment header (sector 0)
 =======  ====  ==================================================================
-0        8     ``b"KVORUMW1"``; the last character is the format version
+0        8     ``b"KVORUMW1"``; the last character is the file version
 8        8     first sequence number, equal to the name
 16       8     size of the file in bytes
 24       4     checksum (below) of the preceding record; 0 before record 1
@@ -175,7 +175,7 @@ are kept.
 =======  ====  ==================================================================
 offset   size  header
 =======  ====  ==================================================================
-0        8     ``b"KVORUMS1"``; the last character is the format version
+0        8     ``b"KVORUMS1"``; the last character is the file version
 8        8     term of the last entry
 16       8     index of the last entry
 24       4     size of the cluster ID
@@ -193,7 +193,7 @@ blocks and their u64 total size. Nothing follows it.
 A snapshot is valid if it matches this description and the CRC of the whole file is the one in its
 name. An invalid snapshot is never used. A node starts from the newest valid one and warns about
 each invalid one; WAL recovery decides whether that is enough. A snapshot of another cluster or
-format version is not skipped: the node refuses to start.
+file version is not skipped: the node refuses to start.
 
 A snapshot that is being received is stored in ``index-term-checksum.part``, and may not be synced.
 After a restart, the header and the valid blocks that follow it count as received.

@@ -49,7 +49,7 @@ def lock_directory(fs: FileSystem, path: Path) -> File:
 # --- identity.json ------------------------------------------------------------------------
 
 FORMAT_VERSION = 2
-"""The directory's format version at the first format level. Later versions equal the level."""
+"""The number that a directory records at the first format level. Later, it records the level."""
 
 
 class PendingRecovery(Struct, frozen=True, gc=False):
@@ -117,7 +117,7 @@ class FormerIdentity(Struct, frozen=True, gc=False):
 
 
 def format_at(level: int) -> int:
-    """Return the format version of a directory that may hold data of this format level."""
+    """Return the number that a directory records if it may hold data of this format level."""
     return FORMAT_VERSION if level <= FIRST_LEVEL else level
 
 
@@ -140,7 +140,7 @@ def read_identity(fs: FileSystem, path: Path) -> Identity | FormerIdentity:
             f"{file} is damaged ({cause}). Restore the file, or choose another DATA_DIR."
         ) from cause
     raise DataDirectoryError(
-        f"{file} has format version {version}, this release knows only up to {NEWEST_LEVEL}. "
+        f"{file} has format level {version}, this release knows only up to {NEWEST_LEVEL}. "
         "Use the release that wrote it, or choose another DATA_DIR."
     )
 

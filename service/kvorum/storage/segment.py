@@ -293,5 +293,5 @@ def read_seal(path: Path, data: Content) -> int | None:
 def unknown_version(magic: bytes, expected: bytes) -> str:
     """Describe an unexpected magic number if only its version digit differs, or return ""."""
     if magic[:-1] == expected[:-1] and magic[-1:].isdigit():
-        return f"format version {magic[-1:].decode()} is not known to this release, only 1 is"
+        return f"file version {magic[-1:].decode()} is not known to this release, only 1 is"
     return ""

@@ -47,7 +47,7 @@ class Link:
         self.connection: Connection | None = None
         self.incarnation = 0  # The process that replied.
         self.uid = ""  # The UID from the peer's reply.
-        self.level_max = 0  # The highest format version that the peer supports.
+        self.level_max = 0  # The highest format level that the peer supports.
         self.release = ""
         self.attempt = 0
         self.again_s = 0.0  # The earliest time of the next attempt.

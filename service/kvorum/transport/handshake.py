@@ -507,7 +507,7 @@ class Handshake:
         )
 
     def _check_level(self, who: str, level_max: int) -> Rejection | None:
-        """Reject a node that does not support the cluster's format version.
+        """Reject a node that does not support the cluster's format level.
 
         The kind is PROTOCOL_VERSION because every release recognises it and reports the reason.
         """
@@ -516,8 +516,8 @@ class Handshake:
             return None
         return Rejection(
             RejectionKind.PROTOCOL_VERSION,
-            f"{who} runs a release that supports format versions up to {level_max}, but the "
-            f"cluster uses version {level}; run the same release as the other nodes",
+            f"{who} runs a release that supports format levels up to {level_max}, but the "
+            f"cluster uses level {level}; run the same release as the other nodes",
         )
 
     def _check_cluster(self, hello: Hello) -> Rejection | None:

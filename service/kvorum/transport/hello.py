@@ -28,7 +28,7 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
         uid: The random id of the caller's data directory.
         receiver_vacant: Whether a node with an empty data directory may take ``receiver_member``.
         membership_index: The log entry that ``members`` comes from.
-        level_max: The newest format version that the caller supports.
+        level_max: The newest format level that the caller supports.
         asks_to_join: Whether the caller is a read replica that asks to be added.
         direct_host: The caller's IP address on this connection if it accepts peers there, or "".
         moved_to: The address at which to dial the caller, if that is not ``sender_address``.

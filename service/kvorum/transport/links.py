@@ -187,7 +187,7 @@ class OutgoingLink:
         self.incarnation = 0
         """The connected peer's process, or 0 while disconnected or if its release has none."""
         self.level_max = 0
-        """The newest format version that the peer supports, or 0 while disconnected."""
+        """The newest format level that the peer supports, or 0 while disconnected."""
         self.etcd_address = ""
         """Where the peer serves etcd's API, according to the last handshake."""
         self.release = ""

@@ -24,7 +24,7 @@ class TransportOptions(Struct, frozen=True, kw_only=True):
         members: The initial members, including this node. Empty if it joins an existing cluster.
             ``Transport.set_members`` reports later changes.
         other_nodes: Addresses whose nodes are trusted even before this node knows any member.
-        level_max: The newest format version that this release supports.
+        level_max: The newest format level that this release supports.
         etcd_address: Where this node serves etcd's API.
         asks_to_join: Whether this node is a read replica that asks to be added.
         peer_alias: PEER_ALIAS; see ``connections``.

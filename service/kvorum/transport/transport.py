@@ -117,7 +117,7 @@ class Transport:
         self._review()
 
     def level_max_of(self, member: NodeId) -> int:
-        """Return the newest format version that the member supports, or 0 if it is disconnected."""
+        """Return the newest format level that the member supports, or 0 if it is disconnected."""
         link = self._links.by_member.get(member)
         return 0 if link is None else link.level_max
 

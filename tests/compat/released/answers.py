@@ -34,6 +34,6 @@ def all_keys(node: NodeProcess) -> dict[str, Any]:
 
 
 def level(node: NodeProcess) -> int:
-    """Return the node's current format version."""
+    """Return the node's current format level."""
     found: int = ask(node, "/cluster/info")["store"]["formatLevel"]
     return found

@@ -26,7 +26,7 @@ COMMITS = (V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6)
 class Released(NamedTuple):
     """A released program.
 
-    ``path`` is its ``PYTHONPATH`` and ``level`` its newest format version.
+    ``path`` is its ``PYTHONPATH`` and ``level`` its newest format level.
     """
 
     path: Path

@@ -1,6 +1,6 @@
 """Apply logs and print the state hash after each entry. This script runs under any release.
 
-The logs are JSON with hex-encoded entries. The first entry of each log raises the format version.
+The logs are JSON with hex-encoded entries. The first entry of each log raises the format level.
 """
 
 import json
@@ -9,7 +9,7 @@ import sys
 from kvorum.mvcc.state_machine import StateMachine
 
 FIRST_LEVEL = 3
-"""The format version of the first release, whose program does not define this constant."""
+"""The format level of the first release, whose program does not define this constant."""
 
 
 def hashes_of(log: list[str]) -> list[int]:

@@ -53,11 +53,11 @@ async def change_program(arena: Arena, node: int, program: Path) -> None:
     await start(arena, node, program)
 
 
-# --- the format version --------------------------------------------------------------------
+# --- the format level --------------------------------------------------------------------
 
 
 async def levels(arena: Arena) -> set[int]:
-    """Return the format versions of the running nodes. One that reports none has the first."""
+    """Return the format levels of the running nodes. One that reports none has the first."""
     infos = [
         await eventually(f"node {node} responds", partial(arena.processes.info, node))
         for node in arena.processes.running
@@ -92,7 +92,7 @@ async def cannot_increment(arena: Arena, node: int) -> None:
         url = "http://{}:{}/increment/n".format(*arena.processes.places.clients[node])
         response = await http.post(url)
     assert response.status_code == 409, response.text
-    assert f"increment requires format version {INCREMENT_LEVEL}" in response.text, response.text
+    assert f"increment requires format level {INCREMENT_LEVEL}" in response.text, response.text
     assert f"Node-{LAST} runs a release without support for it" in response.text, response.text
 
 
@@ -124,10 +124,10 @@ async def refuse(processes: Processes, released: Released) -> None:
     code = await processes.exit_code(node, within_s=40.0)
     words = processes.last_words(node)
     assert code == 1, f"the released program ended with {code}: {words}"
-    assert f"format version {NEWEST_LEVEL}, this release knows only up to" in words, words
+    assert f" {NEWEST_LEVEL}, this release knows only up to" in words, words
     processes.move_data(node, former_data(processes))
     processes.start([node])
-    rejection = f"up to {released.level}, but the cluster uses version {NEWEST_LEVEL}"
+    rejection = f"up to {released.level}, but the cluster uses level {NEWEST_LEVEL}"
 
     async def is_told() -> bool:
         return rejection in processes.said(node)

@@ -1,7 +1,7 @@
 """Write a data set for ``test_data.py`` with the program of this checkout.
 
 ``python -m tests.compat.released.write_data tests/compat/released/NAME`` records the data of a
-single-node cluster at the newest format version, and the node's last responses.
+single-node cluster at the newest format level, and the node's last responses.
 """
 
 import io

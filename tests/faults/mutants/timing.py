@@ -88,7 +88,7 @@ TIMING = (
     ),
     Mutant(
         "format-raise-not-awaited",
-        "a request fails although the format version is about to be raised",
+        "a request fails although the format level is about to be raised",
         ("early requests",),
         (Edit(FormatWait, "require", "loop.time() - start_s", "timeout_s"),),
     ),

@@ -194,6 +194,6 @@ async def test_no_password_is_hashed_while_there_can_be_no_users(hashed: list[st
             users.set_password("ann", "correct horse"),
             users.set_up(USERS),
         ):
-            with pytest.raises(Conflict, match="requires format version 5"):
+            with pytest.raises(Conflict, match="requires format level 5"):
                 await change
         assert not hashed

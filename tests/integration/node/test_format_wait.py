@@ -1,4 +1,4 @@
-"""Requests that need a newer format version wait for a raise that is under way."""
+"""Requests that need a newer format level wait for a raise that is under way."""
 
 import asyncio
 from base64 import b64encode

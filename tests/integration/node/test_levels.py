@@ -1,4 +1,4 @@
-"""The format version is raised only when all members support the next one.
+"""The format level is raised only when all members support the next one.
 
 Time is virtual, so sleeps only order events.
 """
@@ -100,8 +100,8 @@ async def test_client_addresses_are_recorded_once_every_member_supports_them() -
 
 
 def logged_levels(caplog: pytest.LogCaptureFixture) -> list[int]:
-    """Return the format versions logged as raised since the last call."""
-    records = [r for r in caplog.records if "format version was raised" in r.getMessage()]
+    """Return the format levels logged as raised since the last call."""
+    records = [r for r in caplog.records if "format level was raised" in r.getMessage()]
     caplog.clear()
     return [r.__dict__["level"] for r in records]
 

@@ -231,7 +231,7 @@ async def test_an_older_format_promotes_new_voters_but_cannot_move_members() -> 
     async with cluster_of(3, level_max=MOVES_LEVEL - 1) as cluster:
         leader = await cluster.leader()
         service = cluster[cluster.others(leader)[0]].service
-        with pytest.raises(Conflict, match="requires format version 8"):
+        with pytest.raises(Conflict, match="requires format level 8"):
             await service.change_members(Move(leader, "n7"))
         learner = await add(cluster, leader, "n8")
         with pytest.raises(Conflict, match="is the address of member"):

@@ -491,5 +491,5 @@ async def test_a_user_change_names_the_member_that_is_too_old() -> None:
         with pytest.raises(Conflict, match=f"{old} runs a release without"):
             await cluster[one].service.users.change(AddUser("ann"))
         await cluster.crash(old)
-        with pytest.raises(Conflict, match="requires format version 5"):
+        with pytest.raises(Conflict, match="requires format level 5"):
             await cluster[one].service.users.change(AddUser("ann"))

@@ -32,7 +32,7 @@ def test_names_round_trip_and_other_files_are_ignored() -> None:
     assert files_of([file.name, *others, full(3).name]) == [full(3), file]
 
 
-# --- Format version 1 ------------------------------------------------------------------------
+# --- File version 1 ------------------------------------------------------------------------
 
 STORED_NAME = "kvorum-20270115T080000.400Z-c.1-r2-i4-a0-t400-u.changes"
 
@@ -55,9 +55,9 @@ def test_any_damage_to_a_segment_is_detected() -> None:
     [file] = files_of([STORED_NAME])
     for offset in range(len(STORED)):
         for content in (flipped(STORED, offset), STORED[:offset]):
-            with pytest.raises(ValueError, match=r"checksum is wrong|format version"):
+            with pytest.raises(ValueError, match=r"checksum is wrong|file version"):
                 decode_segment(file, content)
     with pytest.raises(ValueError, match="renamed"):
         decode_segment(replace(file, revision=3), STORED)
-    with pytest.raises(ValueError, match="format version 3; use a newer release"):
+    with pytest.raises(ValueError, match="file version 3; use a newer release"):
         decode_segment(file, b"KVORUMC3")

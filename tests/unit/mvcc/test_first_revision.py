@@ -1,4 +1,4 @@
-"""The additions of format version 6: an initial revision before any write, and alarms."""
+"""The additions of format level 6: an initial revision before any write, and alarms."""
 
 import pytest
 

@@ -102,14 +102,14 @@ async def test_invalid_requests_are_rejected(app: ASGIApp, target: bytes) -> Non
 async def test_nothing_is_logged_below_format_8(app: ASGIApp, service: FakeService) -> None:
     reply = await increment(app, b"n")
     assert (reply.status, service.revision) == (503, 0)
-    assert "increment requires format version 8" in reply.json["detail"]
+    assert "increment requires format level 8" in reply.json["detail"]
 
 
 @pytest.mark.usefixtures("upgraded")
 async def test_a_ttl_is_not_logged_below_format_9(app: ASGIApp, service: FakeService) -> None:
     reply = await increment(app, b"n?ttlSeconds=5")
     assert (reply.status, service.revision) == (503, 0)
-    assert "increment with a TTL requires format version 9" in reply.json["detail"]
+    assert "increment with a TTL requires format level 9" in reply.json["detail"]
 
 
 async def test_a_ttl_is_validated_and_applied(app: ASGIApp, service: FakeService) -> None:

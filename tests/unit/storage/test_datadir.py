@@ -208,7 +208,7 @@ def test_other_errors_of_the_disk_are_explained() -> None:
 @pytest.mark.parametrize(
     ("content", "part"),
     [
-        (b'{"format": 99, "new": true}', "has format version 99"),
+        (b'{"format": 99, "new": true}', "has format level 99"),
         (b"", "is damaged"),
         (b'{"format": 1, "node_id": "Node-1"}', "is damaged"),
         (b'{"format": 2, "node_id": "Node-1"}', "is damaged"),

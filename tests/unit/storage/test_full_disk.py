@@ -171,7 +171,7 @@ async def test_a_download_is_deleted_when_the_log_needs_space(
 async def test_a_partly_received_snapshot_is_deleted_to_record_a_format_level(
     tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
 ) -> None:
-    """The format version is recorded in the data directory before the log uses it."""
+    """The format level is recorded in the data directory before the log uses it."""
 
     def use_level(level: int) -> None:
         write_file(SmallDisk(tmp_path), tmp_path / "level", b"%d" % level)

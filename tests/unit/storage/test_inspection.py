@@ -221,7 +221,7 @@ class TestSnapshots:
         fs = a_log(until=40, snapshots=(10, 20))
         newest = SNAPSHOTS / snaps(fs)[-1]
         fs.replace(newest, overwritten(fs.read(newest), 7, b"9"))
-        assert "format version 9 is not known" in verdict(fs).refusal
+        assert "file version 9 is not known" in verdict(fs).refusal
 
 
 class TestOfARunningNode:

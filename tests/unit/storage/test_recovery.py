@@ -88,7 +88,7 @@ def test_every_flip_in_a_segment_header_is_rejected() -> None:
 def test_newer_format_is_named() -> None:
     fs = new_log()
     fs.replace(FIRST, overwritten(fs.read(FIRST), 7, b"2"))
-    assert "format version 2" in refused(fs).reason
+    assert "file version 2" in refused(fs).reason
 
 
 def test_renamed_segment_is_rejected() -> None:

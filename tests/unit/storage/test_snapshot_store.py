@@ -381,7 +381,7 @@ async def test_another_format_is_rejected() -> None:
     snapshot = await taken(store, at(1))
     path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
     fs.replace(path, overwritten(fs.read(path), 7, b"2"))
-    with pytest.raises(ForeignFile, match=f"{path}: format version 2 is not known"):
+    with pytest.raises(ForeignFile, match=f"{path}: file version 2 is not known"):
         opened(fs)
 
 

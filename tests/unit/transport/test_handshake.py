@@ -160,7 +160,7 @@ def test_a_release_without_the_clusters_format_is_rejected(one: Party) -> None:
     rejection = one.check(hello)
     assert kind_of(rejection) == RejectionKind.PROTOCOL_VERSION, "which the first release heeds"
     assert rejection is not None
-    assert f"up to 3, but the cluster uses version {NEWEST_LEVEL}" in rejection.text
+    assert f"up to 3, but the cluster uses level {NEWEST_LEVEL}" in rejection.text
     assert kind_of(dial(one, old)) == RejectionKind.PROTOCOL_VERSION
     assert one.handshake.recheck(hello) is not None
 

@@ -444,7 +444,7 @@ class AuthAdmin:
     # --- Helpers --------------------------------------------------------------------------
 
     async def _check_format_version(self) -> None:
-        """Wait for a format version that supports users, or raise ``Conflict`` or ``Rejected``."""
+        """Wait for a format level that supports users, or raise ``Conflict`` or ``Rejected``."""
         await self._formats.require(USERS_LEVEL, "managing users")
 
     async def _check_view(self, user: str | None, role: str | None) -> None:

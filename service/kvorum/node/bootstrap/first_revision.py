@@ -10,7 +10,7 @@ from kvorum.node.consensus.proposals import Proposals
 from kvorum.node.context import NodeContext
 
 LEVEL_WAIT_S: Final = 2.0
-"""How long to wait, once there is a leader, for a format version that supports ``Begin``.
+"""How long to wait, once there is a leader, for a format level that supports ``Begin``.
 
 Members that are down or run an older release can hold the version back indefinitely.
 """
@@ -42,7 +42,7 @@ class FirstRevision:
     async def settled(self) -> None:
         """Wait until an empty store has advanced to revision 1, as etcd clients require.
 
-        Also return if the cluster's format version turns out to be too old for that.
+        Also return if the cluster's format level turns out to be too old for that.
         """
         if self.is_awaited:
             await self._settled.wait()

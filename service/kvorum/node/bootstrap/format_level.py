@@ -12,11 +12,11 @@ _log = logging.getLogger("kvorum.node")
 
 
 class FormatLevel:
-    """Raises the cluster's format version, on the leader, once every member supports a newer one.
+    """Raises the cluster's format level, on the leader, once every member supports a newer one.
 
     Until then an upgrade can be rolled back, because nothing is stored that the oldest member
     cannot read. Afterwards, peers and data directories reject releases that do not support the
-    version (see :mod:`kvorum.mvcc.format_level`).
+    level (see :mod:`kvorum.mvcc.format_level`).
     """
 
     def __init__(self, context: NodeContext) -> None:
@@ -27,7 +27,7 @@ class FormatLevel:
         self._clock = context.clock
         self._freshness = context.leadership.freshness
         self._logged_level = max(context.machine.level, _highest_level_in(context.core.state.log))
-        # A joining node replays old version changes, which are not logged.
+        # A joining node replays old level changes, which are not logged.
         self._is_joining = not context.core.membership.members
         self._next_attempt_s = 0.0
 
@@ -36,7 +36,7 @@ class FormatLevel:
         if level > self._logged_level:
             self._logged_level = level
             if not self._is_joining:
-                _log.info("the cluster's format version was raised", extra={"level": level})
+                _log.info("the cluster's format level was raised", extra={"level": level})
         if self._is_joining:
             self._is_joining = self._freshness.age_s(self._core.state.log) is None
         if level >= self._options.level_max or self._core.state.role is not Role.LEADER:
@@ -47,7 +47,7 @@ class FormatLevel:
             self._core.propose(INTERNAL_TICKET, encode_level(self._common_level()), EntryKind.LEVEL)
 
     def _common_level(self) -> int:
-        """Return the highest format version that all members support.
+        """Return the highest format level that all members support.
 
         This is 0 while a member is disconnected, because it may return with any release.
         """
@@ -56,6 +56,6 @@ class FormatLevel:
 
 
 def _highest_level_in(log: RaftLog) -> int:
-    """Return the highest format version that an entry in ``log`` sets, or 0."""
+    """Return the highest format level that an entry in ``log`` sets, or 0."""
     entries = log.page(log.first_index, log.last_index)
     return max((decode_level(e.data) for e in entries if e.kind is EntryKind.LEVEL), default=0)

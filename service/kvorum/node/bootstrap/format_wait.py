@@ -1,13 +1,13 @@
-"""Delays requests that need a newer format version while the cluster is raising it.
+"""Delays requests that need a newer format level while the cluster is raising it.
 
-A new or just upgraded cluster serves requests a moment before its leader has raised the version
+A new or just upgraded cluster serves requests a moment before its leader has raised the level
 (:class:`kvorum.node.bootstrap.format_level.FormatLevel`). What a request does then depends on the
 members:
 
 =======================  =====================================================
 one runs an old release  it fails at once with ``Conflict``
 one is not connected     it waits briefly, and then fails with ``Conflict``
-all support the version  it waits until its timeout, and then is ``Rejected``
+all support the level    it waits until its timeout, and then is ``Rejected``
 =======================  =====================================================
 """
 
@@ -24,14 +24,14 @@ CONNECT_WAIT_S: Final = 2.0
 
 
 class FormatWait:
-    """Makes one caller's requests wait for the format version that they need."""
+    """Makes one caller's requests wait for the format level that they need."""
 
     def __init__(self, context: NodeContext, catch_up: Callable[[], Awaitable[None]]) -> None:
         self._context = context
         self._catch_up = catch_up
 
     async def require(self, level: int, feature: str) -> None:
-        """Return once this node has applied format version ``level``, which ``feature`` needs.
+        """Return once this node has applied format level ``level``, which ``feature`` needs.
 
         Raises ``Conflict`` if an operator must act first, or ``Rejected`` if a retry may succeed.
         """
@@ -39,8 +39,8 @@ class FormatWait:
         if context.machine.level >= level:
             return
         start_s, timeout_s = loop.time(), context.options.request_timeout_s
-        await self._catch_up()  # This node may not have applied the new version yet.
-        problem = f"{feature} requires format version {level}"
+        await self._catch_up()  # This node may not have applied the new level yet.
+        problem = f"{feature} requires format level {level}"
         while context.machine.level < level:
             context.fence.check()
             older, absent = self._blocking_members(level)
@@ -56,8 +56,7 @@ class FormatWait:
                 )
             if waited_s >= timeout_s:
                 raise Rejected(
-                    f"{problem}: the cluster is still upgrading its format version; "
-                    "retry in a moment"
+                    f"{problem}: the cluster is still upgrading its format level; retry in a moment"
                 )
             await asyncio.sleep(context.options.tick_s)
 

@@ -11,6 +11,6 @@ def is_sole_voter(core: Core) -> bool:
 
 
 def levels_of_peers(core: Core, peers: Peers) -> dict[NodeId, int]:
-    """Return the highest format version that each peer supports, or 0 if it is not connected."""
+    """Return the highest format level that each peer supports, or 0 if it is not connected."""
     others = core.membership.peers_of(core.state.node)
     return {member: peers.level_max_of(member) for member in others}

@@ -63,8 +63,8 @@ class StoreInfo(Struct, frozen=True):
     history_bytes: int
     leases: int
     watchers: int
-    format_level: int  # the format version in use
-    format_level_max: int  # the highest version that this release supports
+    format_level: int  # the format level in use
+    format_level_max: int  # the highest level that this release supports
     alarms: Collection[int] = ()  # numeric ids of the members with a NOSPACE alarm
 
 

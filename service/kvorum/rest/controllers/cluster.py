@@ -39,7 +39,7 @@ ClusterUid = Annotated[
     str,
     doc(
         "Random id, which differs if the cluster is created again, and survives a restore. Empty "
-        "below format version 9.",
+        "below format level 9.",
         "c41d7e09a2b65f38",
     ),
 ]
@@ -93,12 +93,12 @@ class StoreItem(Model, frozen=True, kw_only=True):
     format_level: Annotated[
         int,
         doc(
-            "Format version of the stored data. It is raised when all members support the next "
-            "version. Older releases cannot join after that.",
+            "Format level of the stored data. It is raised when all members support the next "
+            "level. Older releases cannot join after that.",
             4,
         ),
     ]
-    format_level_max: Annotated[int, doc("Newest format version that this node supports.", 4)]
+    format_level_max: Annotated[int, doc("Newest format level that this node supports.", 4)]
 
 
 class ClusterInfoResponse(NodeResponse, frozen=True, kw_only=True):

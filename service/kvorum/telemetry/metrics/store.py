@@ -57,7 +57,7 @@ _STORE_GAUGES: dict[str, str] = {
     "compacted_revision": "Oldest revision that can be read. Earlier history is compacted.",
     "history_revisions": "Number of past revisions that can be read and watched.",
     "history_bytes": "Size of the history: its keys and values, and an overhead for each change.",
-    "format_level": "Format version of the stored data. It increases once all members run a "
+    "format_level": "Format level of the stored data. It increases once all members run a "
     "release that supports the next one.",
 }
 _BACKUP_NOTE = "Read from the key _backups/last, which `kvorum backup` writes; absent without it."

@@ -51,7 +51,7 @@ class _EntryKindEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_EntryKind.V
     MEMBERSHIP: _EntryKind.ValueType  # 2
     """a new membership (§4.1)"""
     LEVEL: _EntryKind.ValueType  # 3
-    """one byte: a new format version, which all members support"""
+    """one byte: a new format level, which all members support"""
 
 class EntryKind(_EntryKind, metaclass=_EntryKindEnumTypeWrapper):
     """The kind of a log entry."""
@@ -63,7 +63,7 @@ NOOP: EntryKind.ValueType  # 1
 MEMBERSHIP: EntryKind.ValueType  # 2
 """a new membership (§4.1)"""
 LEVEL: EntryKind.ValueType  # 3
-"""one byte: a new format version, which all members support"""
+"""one byte: a new format level, which all members support"""
 Global___EntryKind: _TypeAlias = EntryKind  # noqa: Y015
 
 @_typing.final
@@ -781,7 +781,7 @@ class Hello(_message.Message):
     receiverVacant: _builtins.bool
     """an empty data directory at that address may take that id"""
     levelMax: _builtins.int
-    """newest format version that the caller supports; 0 means 3"""
+    """newest format level that the caller supports; 0 means 3"""
     asksToJoin: _builtins.bool
     """the caller is a read replica that asks to be added"""
     directHost: _builtins.str

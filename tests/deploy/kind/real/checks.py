@@ -222,7 +222,7 @@ def rollback(image):
     wait_for("the new format", lambda: format_level() == NEWEST_LEVEL)
     before = pod_uids()
     error = helm_error("rollback", "kvorum", "1", "--wait", TIMEOUT)
-    assert f"the cluster uses format version {NEWEST_LEVEL}" in error, error
+    assert f"the cluster uses format level {NEWEST_LEVEL}" in error, error
     assert pod_uids() == before, "the rejected rollback replaced a pod"
     helm("rollback", "kvorum", "2", TIMEOUT)  # clears the state pending-rollback
     kvorum("put", "greeting", "hello")

@@ -381,7 +381,7 @@ def test_a_release_that_cannot_read_the_format_is_rejected(*, force: bool) -> No
     plan = partial(next_before, may_move_lead=True, force=force)
     failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
     assert type(failure) is RolloutError
-    assert f"uses format version {NEWEST_LEVEL + 1}" in str(failure)
+    assert f"uses format level {NEWEST_LEVEL + 1}" in str(failure)
     assert not run.cluster.asked
 
 

@@ -82,7 +82,7 @@ def machine_at(index: int) -> StateMachine:
 
 
 def of_next_release(index: int) -> tuple[Snapshot, bytes]:
-    """Return an intact snapshot file whose state has a format version that is too new."""
+    """Return an intact snapshot file whose state has a format level that is too new."""
     first, *rest = blocks_at(index)
     return a_snapshot(index, [bytes((NEWEST_LEVEL + 1,)) + first[1:], *rest])
 
@@ -277,7 +277,7 @@ async def test_a_snapshot_overtaken_by_the_log_is_dropped() -> None:
 async def test_a_snapshot_overtaken_by_a_local_one_is_not_installed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The local one completes while the received one's format version is being recorded."""
+    """The local one completes while the received one's format level is being recorded."""
     storage = await with_own_snapshots(MemoryFileSystem())
     bench = Bench(storage)
 

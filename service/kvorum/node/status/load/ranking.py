@@ -4,9 +4,8 @@ A member ranks its own sources, and the same functions then merge the rankings o
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterable, Iterator, Iterator, Sequence
-from operator import itemgetter
-from operator import attrgetter, truediv
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from operator import attrgetter, itemgetter, truediv
 from typing import Final
 
 from msgspec import Struct
