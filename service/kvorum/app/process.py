@@ -43,6 +43,7 @@ from kvorum.app.security import (
     warn_of_open_peers,
 )
 from kvorum.app.signals import Terminal
+from kvorum.app.systemd import notify_systemd
 from kvorum.app.trimming import keep_trimmed, resident_bytes
 from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.errors import CorruptLog, StartError
@@ -476,6 +477,8 @@ class _Process:
         yield "transport", node.transport.run()
         yield "readiness", node.report_readiness()
         yield "terminal", self._terminal.watch_detach()
+        if address := os.environ.get("NOTIFY_SOCKET"):
+            yield "systemd", notify_systemd(address, lambda: web.started, node.service.is_ready)
         yield "loop lag", self._metrics.loop_lag.run()
         protocol = partial(web.protocol, is_admin_socket=True)
         admin = serve_admin_socket(

@@ -4,10 +4,9 @@ The signal has two meanings. For a daemon it means "reload your files", and the 
 certificates. It is also sent when the controlling terminal closes, and then the node stops. The two
 cases are told apart by checking whether the terminal still exists.
 
-This module is imported before the rest of the server, so it must stay cheap to import.
+SIGHUP kills the process until this module is imported, so even asyncio is imported only when used.
 """
 
-import asyncio
 import os
 import signal
 from collections.abc import Callable
@@ -33,6 +32,7 @@ class Terminal:
 
     def stop_if_closed(self, end: Callable[[], None]) -> None:
         """Call ``end`` if the terminal is closed now, or a moment later as the shell exits."""
+        import asyncio  # noqa: PLC0415 - slow to import
 
         def check() -> None:
             if self.is_closed:
@@ -46,6 +46,8 @@ class Terminal:
 
         If the terminal closed without a SIGHUP, a later SIGHUP then reloads instead of stopping.
         """
+        import asyncio  # noqa: PLC0415 - slow to import
+
         while _has_terminal():  # noqa: ASYNC110 - there is no event for this
             await asyncio.sleep(_POLL_S)
         await asyncio.sleep(_POLL_S)  # a SIGHUP may still arrive

@@ -53,6 +53,11 @@ def _reported(argv: Sequence[str] | None) -> int:
 
 def _run(argv: Sequence[str] | None, console: "Console") -> int:
     """Parse and run the command, then flush its output so that a write error can be reported."""
+    words = sys.argv[1:] if argv is None else argv
+    if words and words[0] == "serve":  # first, because loading the parser takes 0.2 s
+        from kvorum.app.signals import install_early_sighup_handler
+
+        install_early_sighup_handler()
     from kvorum.cli.arguments import parse
     from kvorum.cli.errors import failed, report_failure
     from kvorum.cli.parsers.common import JsonParser, load, parser_class
@@ -63,7 +68,7 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
     except OSError as error:  # even `Path.exists` raises, for a name that is too long or forbidden
         if error.filename is None:
             raise
-        as_json = parser_class(sys.argv[1:] if argv is None else argv) is JsonParser
+        as_json = parser_class(words) is JsonParser
         code = report_failure(
             failed(f"{error.filename}: {error.strerror}"), console, as_json=as_json
         )

@@ -11,7 +11,7 @@ import httpx
 import pytest
 
 from tests.support.dead_endpoint import dead_endpoint
-from tests.support.nodes import SLOW, NodeProcess
+from tests.support.nodes import PYTHON, SLOW, NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -49,6 +49,36 @@ def test_sighup_does_not_stop_a_node(node: NodeProcess) -> None:
     node.process.send_signal(signal.SIGHUP)
     assert _is_alive(node)
     assert node.stop() == 0
+
+
+SIGHUP_AT_IMPORT = """
+import runpy, signal, sys
+
+def send(event, arguments):
+    if event == "import" and arguments[0] in ("argparse", "asyncio", "grpc"):
+        signal.raise_signal(signal.SIGHUP)
+
+sys.addaudithook(send)
+runpy.run_module("kvorum.cli.main", run_name="__main__")
+"""
+
+
+def test_sighup_is_caught_before_the_slow_imports(node: NodeProcess) -> None:
+    node.command = (PYTHON, "-c", SIGHUP_AT_IMPORT, "serve")
+    node.start()
+
+
+def test_systemd_is_notified_without_a_quorum(node: NodeProcess) -> None:
+    name = f"kvorum-test-{os.getpid()}"
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(f"\0{name}")
+        systemd.settimeout(60)
+        node.launch(NOTIFY_SOCKET=f"@{name}", OTHER_NODES=f"localhost:{free_port()}")
+        ready, status = systemd.recv(4096).decode().split("\n")
+        assert ready == "READY=1"
+        assert status.startswith("STATUS=not ready: ")
+        assert node.request("GET", "/readyz").status_code == 503
+        assert node.stop() == 0
 
 
 def test_a_node_ends_with_the_terminal_that_it_was_started_in(node: NodeProcess) -> None:
