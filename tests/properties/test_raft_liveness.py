@@ -9,6 +9,7 @@ from random import Random
 
 import pytest
 
+from kvorum.testing.checks import log_of
 from tests.support.raft.chaos import seeded_ticks
 from tests.support.raft.cluster import RaftCluster
 from tests.support.raft.cores import ELECTION_TICKS_MAX
@@ -36,7 +37,7 @@ def decides(cluster: RaftCluster, ticks: int) -> bool:
             cluster.propose(leader, b"x")
         cluster.tick()
         cluster.settle()
-        fresh = cluster.invariants.decided[before:]
+        fresh = log_of(cluster.invariants.decided)[before:]
         if any(entry.data == b"x" for entry in fresh):
             return True
     return False
@@ -71,6 +72,6 @@ def test_lost_messages_only_slow_it_down(size: int, loss_percent: int) -> None:
         if cluster.leaders and ticks % 10 == 0 and proposed < 20:
             proposed += 1
             cluster.propose(cluster.leaders[0], b"%d" % proposed)
-        if sum(entry.data != b"" for entry in cluster.invariants.decided) >= 10:
+        if sum(entry.data != b"" for entry in log_of(cluster.invariants.decided)) >= 10:
             return
     raise AssertionError(f"only {len(cluster.invariants.decided)} entries were decided")

@@ -32,6 +32,7 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.types import ORIGIN, EntryId, EntryKind, Index, NodeId, Role, Term, Ticket
+from kvorum.testing.checks import Invariants
 from tests.support.raft.cores import (
     drain,
     eid,
@@ -44,7 +45,7 @@ from tests.support.raft.cores import (
     voters_up_to,
 )
 from tests.support.raft.disk import Recovered
-from tests.support.raft.invariants import durable_before_said
+from tests.support.raft.invariants import DiskView
 
 COMMITTED = (1, 1, 2)  # The terms of the entries that are committed in every run.
 STRANGER = 9
@@ -203,6 +204,7 @@ class Watcher:
         self.entries = list(log.page(log.first_index, log.last_index))
         self.applied = log.applied
         self.before = self._now()
+        self.invariants = Invariants()
 
     def _now(self) -> tuple[Term, Index, Index]:
         state = self.core.state
@@ -213,8 +215,9 @@ class Watcher:
         term, vote = state.term, state.vote
         ready = self.core.ready()
         found = Recovered(self.hard_state, voters_up_to(3), self.base, self.entries)
+        self.invariants._disks[state.node] = DiskView(lambda: found)
         for message in ready.messages:
-            durable_before_said(message, found, {})
+            self.invariants._durable_before_sent(message)
         assert [e.index for e in ready.committed] == list(range(self.applied + 1, log.applied + 1))
         self.applied = log.applied
         now = self._now()

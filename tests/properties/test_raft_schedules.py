@@ -1,6 +1,6 @@
 """Raft is safe under any schedule of ticks, deliveries, losses, crashes and slow disks.
 
-``tests.support.raft.invariants`` checks election safety, log matching, leader completeness and
+The cluster checks election safety, log matching, leader completeness and
 state machine safety (Raft paper, Figure 3), durability before sending (§3.8), and linearizable
 reads (§6.4).
 """

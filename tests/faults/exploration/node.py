@@ -28,7 +28,7 @@ from kvorum.raft.types import (
     NodeId,
     Ticket,
 )
-from tests.support.raft.invariants import require
+from kvorum.testing.checks import require
 
 
 def at_most(_low: int, high: int) -> int:

@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import NodeId
+from kvorum.testing.checks import InvariantBroken
 from tests.faults.exploration import checks
 from tests.faults.exploration.bounds import Bounds, History
 from tests.faults.exploration.local import (
@@ -41,7 +42,6 @@ from tests.faults.exploration.naming import Naming
 from tests.faults.exploration.node import ExploredNode, elect_first
 from tests.faults.exploration.numbering import Numbers
 from tests.faults.exploration.symmetry import Symmetry
-from tests.support.raft.invariants import InvariantError
 
 SIZE = 3
 State = int
@@ -181,7 +181,7 @@ class World:
                 after = self._remember(history, action, step)
             if step.notable:
                 self._check(nodes, self.histories[history], self.histories[after], step)
-        except InvariantError as error:
+        except InvariantBroken as error:
             raise Violation(action, str(error)) from error
         rest = given - DELIVER if given >= DELIVER and not action.again else -1
         nets = self._after(net, rest, step.sent)

@@ -8,10 +8,10 @@ kit sets up those situations directly.
 from random import Random
 
 from kvorum.raft.messages import AppendEntries, Message
+from kvorum.testing.checks import require
 from tests.support.raft.chaos import RECOVERY_TICKS_MAX, seeded_ticks, small_limits
 from tests.support.raft.cluster import RaftCluster
 from tests.support.raft.cores import ELECTION_TICKS_MAX
-from tests.support.raft.invariants import require
 
 
 def disturb(seed: int) -> None:

@@ -4,12 +4,12 @@ import asyncio
 from random import Random
 from unittest.mock import patch
 
+from kvorum.testing.checks import require
 from kvorum.testing.sim_clock import LoopClock
 from kvorum.testing.sim_cluster import ClusterOptions, SimulatedCluster
 from kvorum.testing.sim_node import RunningNode
 from kvorum.testing.trace import Trace
 from kvorum.testing.virtual_time import VirtualTimeLoop
-from tests.support.raft.invariants import require
 
 PATIENCE_S = 30.0
 CALL_S = 10.0

@@ -9,8 +9,8 @@ from random import Random
 
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
+from kvorum.testing.checks import require
 from tests.support.node.fakes import OTHER, Bench
-from tests.support.raft.invariants import require
 
 STEPS = 400
 

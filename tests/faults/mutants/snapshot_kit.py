@@ -7,10 +7,10 @@ from random import Random
 
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import Index
+from kvorum.testing.checks import require
 from tests.faults.mutants.disruption_kit import elected
 from tests.support.raft.chaos import seeded_ticks, small_limits
 from tests.support.raft.cluster import RaftCluster
-from tests.support.raft.invariants import require
 
 
 def restore(seed: int) -> None:

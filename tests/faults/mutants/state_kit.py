@@ -5,7 +5,7 @@ from random import Random
 from kvorum.mvcc.commands import Command, Delete, Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
-from tests.support.raft.invariants import require
+from kvorum.testing.checks import require
 
 KEYS = 40
 

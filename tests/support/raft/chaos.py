@@ -12,7 +12,6 @@ from kvorum.raft.types import CoreOptions, NodeId, RandomTicks, Term
 from tests.support.raft.changes import Changes
 from tests.support.raft.cluster import Member, Observer, RaftCluster
 from tests.support.raft.cores import ELECTION_TICKS_MAX, options
-from tests.support.raft.invariants import log_matching
 
 Step = tuple[int, int, int]
 UNDER_WAY_MAX = 200  # older messages are lost, as in a bounded queue
@@ -111,7 +110,6 @@ class Chaos:
             action(number, which)
             self.changes.start_newcomers()
             del cluster.net.queue[:-UNDER_WAY_MAX]
-        log_matching(cluster.running)
 
     # --- actions ---------------------------------------------------------------------
 
@@ -180,7 +178,6 @@ class Chaos:
                 self.changes.replace_lost(cluster.leaders[0])
                 self._propose_once_a_term(cluster.leaders[0], asked)
             if asked and self._all_applied(b"recovered"):
-                log_matching(cluster.running)
                 return ticks
             cluster.tick()
         raise AssertionError(f"no progress within {RECOVERY_TICKS_MAX} ticks without faults")

@@ -2,7 +2,7 @@
 
 Nothing happens spontaneously. The test ticks, delivers, saves and crashes in an order of its
 choice, so every run is reproducible. Saves are instant unless ``slow_disk`` is called, and a crash
-loses unsaved state. Every output is checked by ``raft_invariants``.
+loses unsaved state. Every output is checked by ``invariants``.
 
 Tests refer to nodes by number, which is also their address. A node that joins later or returns with
 an empty disk gets a new ID at its address from the leader's membership.
@@ -27,7 +27,7 @@ from kvorum.raft.types import (
 )
 from tests.support.raft.cores import ELECTION_TICKS_MIN, latest, node_id, options
 from tests.support.raft.disk import Disk
-from tests.support.raft.invariants import Invariants
+from tests.support.raft.invariants import CoreInvariants
 from tests.support.raft.member import Member, Shelf
 from tests.support.raft.network import Network, Selector, every
 
@@ -70,7 +70,7 @@ class RaftCluster:
             node: Member(node, Disk(*(disks or {}).get(number, new), founding), self._shelf)
             for number, node in enumerate(self.ids, 1)
         }
-        self.invariants = Invariants(founding)
+        self.invariants = CoreInvariants(founding)
         for number in range(1, size + 1):
             self.restart(number)
 
@@ -117,7 +117,7 @@ class RaftCluster:
             found.base,
         )
         member.restore()
-        self.invariants.started(member.node)
+        self.invariants.restarted(member)
         self._pump(member)
 
     def join(self, number: int) -> Member:
@@ -296,8 +296,8 @@ class RaftCluster:
         core, disk = member.running, member.disk
         while True:
             ready = core.ready()
-            self.invariants.check(core, ready, member.applied, self.members)
             member.take(ready)
+            self.invariants.check(member, ready)
             self._observer.ready(member, ready)
             self.net.send(ready.messages)
             self.net.send(member.send_chunks(ready.chunks_wanted))

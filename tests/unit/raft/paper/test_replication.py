@@ -22,7 +22,6 @@ from tests.support.raft.cores import (
     time_out,
     vote_response,
 )
-from tests.support.raft.invariants import log_matching
 from tests.support.raft.trace import kind_of
 
 
@@ -57,8 +56,8 @@ def test_log_matching() -> None:
     cluster.elect(1)
     cluster.propose(1, b"x")
     cluster.settle()
-    log_matching(cluster.running)
     assert {tuple(member.terms) for member in cluster.members.values()} == {(1, 1, 3, 4, 4)}
+    assert cluster[1].disk.entries == cluster[2].disk.entries == cluster[3].disk.entries
 
 
 def test_the_consistency_check_rejects_a_gap() -> None:
