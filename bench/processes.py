@@ -4,7 +4,6 @@ import http.client
 import json
 import os
 import signal
-import subprocess
 import tempfile
 import time
 import urllib.error
@@ -15,6 +14,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from threading import Event
 from typing import Any, TypeVar
+
+from tests.support.nodes import NodeProcess
 
 
 def processor_s(pid: int) -> float:
@@ -34,7 +35,7 @@ class Cluster(ABC):
     def __init__(self, size: int, directory: Path) -> None:
         self.nodes = tuple(range(1, size + 1))
         self._directory = directory
-        self._processes: dict[int, subprocess.Popen[bytes]] = {}
+        self._processes: dict[int, NodeProcess] = {}
 
     @abstractmethod
     def start(self, node: int) -> None: ...
@@ -54,14 +55,13 @@ class Cluster(ABC):
         self, node: int, name: str, command: Sequence[str], environ: Mapping[str, str]
     ) -> None:
         """Start a node's process and append its output to ``<name>.log``."""
-        with (self._directory / f"{name}.log").open("ab") as log:
-            self._processes[node] = subprocess.Popen(command, env=environ, stdout=log, stderr=log)
+        process = self._processes[node] = NodeProcess(self._directory, environ, name=name)
+        process.command = command
+        process.launch()
 
     def stop(self, node: int, how: signal.Signals) -> None:
         """Signal a node and wait until it exits."""
-        process = self._processes.pop(node)
-        process.send_signal(how)
-        process.wait()
+        self._processes.pop(node).stop(how)
 
     def close(self) -> None:
         """Kill all running nodes with SIGKILL."""
@@ -69,7 +69,7 @@ class Cluster(ABC):
             self.stop(node, signal.SIGKILL)
 
     def pid(self, node: int) -> int:
-        return self._processes[node].pid
+        return self._processes[node].process.pid
 
     def leader(self, *, within_s: float = 60.0) -> int:
         """Wait until all running nodes agree on a leader, and return it.

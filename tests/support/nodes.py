@@ -1,4 +1,7 @@
-"""Start real ``kvorum serve`` processes on free ports: one node, or a cluster of them."""
+"""Start real ``kvorum serve`` processes on free ports: one node, or a cluster of them.
+
+The chaos tests and the benchmarks also start their nodes, and etcd's, as a :class:`NodeProcess`.
+"""
 
 import os
 import signal
@@ -36,14 +39,17 @@ class NodeProcess:
     variables for that start only.
     """
 
-    def __init__(self, directory: Path, environ: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, directory: Path, environ: Mapping[str, str] | None = None, *, name: str = "node"
+    ) -> None:
         self.directory = directory
         self.environ = {"DATA_DIR": str(directory / "data"), **(environ or _single_node_settings())}
         self.command: Sequence[str] = (PYTHON, "-m", "kvorum.cli.main", "serve")
         self.tls: ssl.SSLContext | None = None  # If set, requests use HTTPS.
         self.terminal: int | None = None  # If set, the descriptor of the controlling terminal.
         self.is_started = False  # True from launch() until stop(), even if the process has exited.
-        self._log = directory / "node.log"
+        self.descriptors: Sequence[int] = ()  # Those that the process inherits.
+        self.log_file = directory / f"{name}.log"
         self._log_offset = 0
         self._process: subprocess.Popen[bytes] | None = None
 
@@ -63,12 +69,12 @@ class NodeProcess:
     @property
     def log(self) -> str:
         """The output since the latest start."""
-        return self._log.read_bytes()[self._log_offset :].decode(errors="replace")
+        return self.log_file.read_bytes()[self._log_offset :].decode(errors="replace")
 
     @property
     def full_log(self) -> str:
         """The output of all starts."""
-        return self._log.read_text(errors="replace") if self._log.exists() else ""
+        return self.log_file.read_text(errors="replace") if self.log_file.exists() else ""
 
     @property
     def wal(self) -> Path:
@@ -78,13 +84,14 @@ class NodeProcess:
     def launch(self, **changes: str) -> None:
         """Start the process without waiting for it."""
         terminal = self.terminal
-        with self._log.open("ab") as log:
+        with self.log_file.open("ab") as log:
             self._log_offset = log.tell()
             self._process = subprocess.Popen(
                 self.command,
                 env={**os.environ, **self.environ, **changes},
                 stdout=log,
                 stderr=log,
+                pass_fds=self.descriptors,
                 start_new_session=terminal is not None,
                 preexec_fn=None if terminal is None else partial(ioctl, terminal, TIOCSCTTY, 0),  # noqa: PLW1509 - no threads here
             )
@@ -205,6 +212,14 @@ class NodeGroup:
     def close(self) -> None:
         for node in self.nodes:
             node.close()
+
+
+def kill_together(nodes: Sequence[NodeProcess]) -> None:
+    """Send SIGKILL to all the nodes, and only then wait for them."""
+    for node in nodes:
+        node.process.kill()
+    for node in nodes:
+        node.stop(signal.SIGKILL)
 
 
 class LocalCluster(NodeGroup):

@@ -11,7 +11,6 @@ import tempfile
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from types import TracebackType
 from typing import Any, Self
 
 from tests.faults.chaos.commands import DIRECTORY_PREFIX, unmount_below
@@ -19,6 +18,7 @@ from tests.faults.chaos.places import MACHINES, Places
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient
 from tests.faults.chaos.slow_disk import LAUNCH, SlowDisk
 from tests.faults.chaos.waiting import eventually
+from tests.support.nodes import NodeProcess, kill_together
 from tests.support.tracebacks import tracebacks
 
 SERVICE = Path(__file__).resolve().parents[3] / "service"
@@ -61,19 +61,14 @@ class Processes:
         self._services = dict.fromkeys(MACHINES, service)
         self._slow_disks = slow_disks
         self._data = {node: self.directory / f"Node-{node}" for node in MACHINES}
-        self._log_began: dict[int, int] = {}
         self._log_checked: dict[int, int] = {}
+        self._nodes = {node: NodeProcess(self.directory, name=f"Node-{node}") for node in MACHINES}
         self._running: dict[int, subprocess.Popen[bytes]] = {}
 
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         self.close()
 
     # --- processes ---------------------------------------------------------------------
@@ -82,22 +77,15 @@ class Processes:
         """Start the given nodes, by default the initial members."""
         for node in self.places.nodes if nodes is None else nodes:
             assert node not in self._running, f"node {node} runs already"
-            launch: tuple[str, ...] = (sys.executable, str(LAUNCH))
-            channel: tuple[int, ...] = ()
+            process, launch = self._nodes[node], [sys.executable, str(LAUNCH)]
             if self._slow_disks:
-                disk = self.disks[node] = SlowDisk()
-                channel = (disk.theirs.fileno(),)
-                launch += ("--notify", str(channel[0]))
-            with self.log_file(node).open("ab") as log:
-                self._log_began[node] = log.tell()
-                self._running[node] = subprocess.Popen(
-                    [*self.places.inside(node), *launch, *self._command(node)],
-                    env=self._environment(node),
-                    cwd=self.directory,
-                    stdout=log,
-                    stderr=log,
-                    pass_fds=channel,
-                )
+                self.disks[node] = SlowDisk()
+                process.descriptors = (self.disks[node].theirs.fileno(),)
+                launch += ("--notify", str(process.descriptors[0]))
+            process.command = [*self.places.inside(node), *launch, *self._command(node)]
+            process.environ = self._environment(node)
+            process.launch()
+            self._running[node] = process.process
             if self._slow_disks:
                 self.disks[node].start()
 
@@ -108,7 +96,6 @@ class Processes:
         addresses = {each: self.address(each) for each in sorted({*self.places.nodes, node})}
         etcd_port = self.etcd_ports.get(node)
         return {
-            **os.environ,
             **({"ETCD_ADDRESS": f"127.0.0.1:{etcd_port}"} if etcd_port else {}),
             **self.settings,
             "PYTHONPATH": str(self._services[node]),
@@ -129,10 +116,9 @@ class Processes:
 
     def kill(self, nodes: Collection[int]) -> None:
         """Send SIGKILL to all the nodes, and only then wait for them."""
+        kill_together([self._nodes[node] for node in nodes])
         for node in nodes:
-            self._running[node].kill()
-        for node in nodes:
-            self._gone(node, self._running[node].wait())
+            self._gone(node, self._running[node].returncode)
 
     async def terminate(self, node: int, *, within_s: float = 20.0) -> int:
         """Send SIGTERM and return the exit code."""
@@ -184,7 +170,7 @@ class Processes:
         Only the last words of a node whose disk has failed may have one.
         """
         found = []
-        for node in self._log_began:
+        for node in (one for one in MACHINES if self.log_file(one).exists()):
             log = self.log_file(node).read_bytes()
             new = log[self._log_checked.get(node, 0) : log.rfind(b"\n") + 1]
             self._log_checked[node] = log.rfind(b"\n") + 1
@@ -222,12 +208,11 @@ class Processes:
         self._data[node] = directory
 
     def log_file(self, node: int) -> Path:
-        return self.directory / f"Node-{node}.log"
+        return self._nodes[node].log_file
 
     def said(self, node: int) -> str:
         """Return the node's log since its last start."""
-        content = self.log_file(node).read_bytes()[self._log_began[node] :]
-        return content.decode(errors="replace")
+        return self._nodes[node].log
 
     def last_words(self, node: int) -> str:
         """Return the node's last critical log message, or else its last log line."""

@@ -13,7 +13,6 @@ def test_each_traceback_is_reported_once_unless_the_disk_failed() -> None:
     with Processes(Loopback()) as processes:
         log = processes.log_file(1)
         log.write_text(FATAL % "[Errno 28] No space left on device")
-        processes._log_began[1] = 0
         assert not processes.new_tracebacks()
         with log.open("a") as file:
             file.write(FATAL % "division by zero" + '{"level":"error",' + TRACEBACK)

@@ -8,7 +8,7 @@ from urllib.parse import quote
 
 import httpx
 
-from tests.support.nodes import NodeGroup
+from tests.support.nodes import NodeGroup, kill_together
 from tests.support.plain_http import NO_TLS
 from tests.support.wait import eventually
 
@@ -38,11 +38,7 @@ class ShippedCluster(NodeGroup):
         self.leader()
 
     def kill(self, nodes: Sequence[int]) -> None:
-        """Send SIGKILL to all of them before waiting for any."""
-        for node in nodes:
-            self[node].process.kill()
-        for node in nodes:
-            self[node].stop(signal.SIGKILL)
+        kill_together([self[node] for node in nodes])
 
     @property
     def running(self) -> Sequence[int]:
