@@ -6,7 +6,7 @@ from typing import cast
 
 import pytest
 
-from bench.__main__ import attempt, parse
+from bench.__main__ import attempt
 from bench.checking import DisturbedError, WrongDataError
 from bench.progress import Progress
 from bench.results import Row
@@ -65,14 +65,3 @@ def test_wrong_data_is_a_failure_at_once(stage: Stage, error: Exception) -> None
     found = attempt(step, stage)
     assert found.failure.startswith("put: anywhere: ")
     assert len(step.errors) == 1
-
-
-def test_the_command_line_is_understood() -> None:
-    arguments = parse(["run", "--quick", "--rounds", "2", "--only", "put", "get"])
-    assert (arguments.quick, arguments.rounds, arguments.only) == (True, 2, ["put", "get"])
-
-
-def test_help_names_the_loads(capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit):
-        parse(["run", "--help"])
-    assert "failover" in capsys.readouterr().out

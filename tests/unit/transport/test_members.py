@@ -343,7 +343,6 @@ def test_a_lost_disk_is_reported_by_the_dialling_node() -> None:
     assert rejection.kind == RejectionKind.LOST_DISK
     assert one.own_node.lost == [TWO]
     assert "`kvorum recover`" in rejection.text
-    assert "`kvorum recover`" in rejection.text
 
 
 def test_a_callers_hello_never_gets_a_member_replaced() -> None:
